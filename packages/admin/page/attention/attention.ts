@@ -17,8 +17,6 @@ export interface Concern {
   readonly leadsTo: 'oldest' | 'failing' | 'held' | 'letters' | 'health' | null;
 }
 
-const OUTAGES: readonly string[] = ['BREAKER_OPEN', 'INBOX_UNAVAILABLE', 'THROTTLED'];
-
 /** The view that has more about a problem. The default is the health view. */
 const VIEWS: Readonly<Record<string, Concern['leadsTo']>> = {
   NOTHING_SUCCEEDS: 'failing',
@@ -35,18 +33,18 @@ const VIEWS: Readonly<Record<string, Concern['leadsTo']>> = {
 };
 
 export function concernsOf({ rootCauses }: PipelineResponse): Concern[] {
-  return rootCauses.map(({ code, consequences, severity, message, error, action }) => ({
+  return rootCauses.map(({ code, consequences, severity, message, error, action, isOutage }) => ({
     severity,
     codes: [code, ...consequences],
     what: sentence(message),
     why: error,
     next: sentence(withButtons(action)),
-    leadsTo: OUTAGES.includes(code) ? null : (VIEWS[code] ?? 'health'),
+    leadsTo: isOutage ? null : (VIEWS[code] ?? 'health'),
   }));
 }
 
-export function isOutage({ rootCauses }: PipelineResponse): boolean {
-  return rootCauses.some(({ code }) => OUTAGES.includes(code));
+export function hasOutage({ rootCauses }: PipelineResponse): boolean {
+  return rootCauses.some(({ isOutage }) => isOutage);
 }
 
 /** Describes the events and the offset that the first event of a strand blocks. */
@@ -64,11 +62,9 @@ export function verdictOf(pipeline: PipelineResponse): {
   readonly tone: 'good' | 'warn' | 'bad' | 'calm';
   readonly text: string;
 } {
-  const problems = pipeline.rootCauses.filter(
-    ({ code, severity }) => severity !== 'info' || OUTAGES.includes(code),
-  );
+  const problems = pipeline.rootCauses.filter(({ severity, isOutage }) => severity !== 'info' || isOutage);
   const [worst] = problems;
-  const others = problems.filter(({ code }) => !OUTAGES.includes(code));
+  const others = problems.filter(({ isOutage }) => !isOutage);
   if (worst?.code === 'PAUSED')
     return { tone: worst.severity === 'critical' ? 'bad' : 'warn', text: 'Paused by an operator' };
   if (others[0]?.severity === 'critical')
@@ -79,7 +75,7 @@ export function verdictOf(pipeline: PipelineResponse): {
           ? 'No events are being delivered'
           : 'The pipeline needs attention now',
     };
-  if (isOutage(pipeline))
+  if (hasOutage(pipeline))
     return {
       tone: worst?.severity === 'critical' ? 'bad' : 'warn',
       text: `Waiting for an outage to end${others.length === 0 ? '' : `; ${amount(others.length, 'other problem needs', 'other problems need')} attention`}`,

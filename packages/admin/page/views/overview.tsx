@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import type { PipelineResponse, StuckKeysResponse, PipelineDetailsResponse } from '@strandline/admin';
 import { pausePipeline, resumePipeline } from '../actions/pipelines.ts';
 import { get, pipelinePath } from '../api/client.ts';
-import { isOutage, verdictOf } from '../attention/attention.ts';
+import { hasOutage, verdictOf } from '../attention/attention.ts';
 import { StateBadge } from '../components/badge.tsx';
 import { ChangeButton } from '../components/button.tsx';
 import { ConcernList, StuckKeyList } from '../components/concern-list.tsx';
@@ -52,7 +52,7 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineResponse
           <StuckKeyList pipeline={name} stuck={stuck} />
         </Panel>
       )}
-      <ErrorGroups pipeline={name} isOutage={isOutage(pipeline)} />
+      <ErrorGroups pipeline={name} isOutage={hasOutage(pipeline)} />
       <OverviewCharts pipeline={name} />
       <Panel title="Current state">
         <Facts

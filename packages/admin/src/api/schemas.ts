@@ -95,7 +95,13 @@ export const pipelineSchema = z
     sample: sampleSchema.nullable().openapi({ description: 'The latest sample' }),
     health: healthSchema,
     rootCauses: z
-      .array(reportedProblemSchema.extend({ error: text.nullable(), consequences: z.array(text).readonly() }))
+      .array(
+        reportedProblemSchema.extend({
+          error: text.nullable(),
+          consequences: z.array(text).readonly(),
+          isOutage: z.boolean(),
+        }),
+      )
       .readonly()
       .openapi({ description: 'The problems without their consequences, and with the errors behind them' }),
   })

@@ -78,7 +78,15 @@ type Problem = PipelineResponse['health']['problems'][number];
 
 function having(...problems: [string, Problem['severity']][]): PipelineResponse {
   const rest = { message: 'it is so', action: 'Run strandline doctor', error: 'E: gone', consequences: [] };
-  return pipeline({ rootCauses: problems.map(([code, severity]) => ({ code, severity, ...rest })) });
+  const outages = new Set(['BREAKER_OPEN', 'THROTTLED']);
+  return pipeline({
+    rootCauses: problems.map(([code, severity]) => ({
+      code,
+      severity,
+      isOutage: outages.has(code),
+      ...rest,
+    })),
+  });
 }
 
 describe('the overview', () => {

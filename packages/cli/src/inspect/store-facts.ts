@@ -16,12 +16,6 @@ interface ReportFacts extends Instances {
   readonly log: { readonly head: string } | null;
 }
 
-const STORE_NAMES: Readonly<Record<FailedQuery['place'], string>> = {
-  offsets: 'the offset store',
-  source: 'the source',
-  deadLetters: 'the dead-letter table',
-};
-
 /**
  * The facts about a pipeline that only its stores and its source have.
  *
@@ -40,7 +34,7 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
     errors: unasked
       .filter((one) => !repeats(one, unasked))
       .map(({ place, code, message }) => ({
-        store: STORE_NAMES[place],
+        place,
         error: code === null ? message : `${code}: ${message}`,
       })),
     pausedBy: pausedBy && orderText(pausedBy),

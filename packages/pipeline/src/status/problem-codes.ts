@@ -20,6 +20,8 @@ export type OutageCode = 'BREAKER_OPEN' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
 export const NO_ACTION_HERE = 'No action needed here';
 /** Replaces that advice where the config makes the last retry final. */
 export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
+/** For a source that does not answer, as opposed to one that refuses. */
+export const AWAITS_SOURCE = `${NO_ACTION_HERE}: delivery resumes by itself when the server answers. If it is up, run strandline doctor`;
 
 const NO_ACTION = 'No action needed';
 const RETRY_ALL = 'Fix the cause. For keys that do not resume by themselves, run strandline retry-all';
@@ -52,8 +54,8 @@ export const PROBLEMS = {
   ],
   SOURCE_UNREACHABLE: [
     'critical',
-    'The source is reconnecting. If its server answers with an error, the message has the code.',
-    'Check its server, the network and the credentials',
+    'The source is reconnecting. If its server answers with an error, the message has the code, and the advice differs.',
+    AWAITS_SOURCE,
   ],
   SOURCE_READ_ONLY: [
     'critical',
@@ -187,6 +189,10 @@ export const PROBLEMS = {
 const BACKLOG: readonly ProblemCode[] = ['STALLED', 'BACKLOG_GROWING', 'READING_PAUSED', 'KEYS_CATCHING_UP'];
 const FAILURES: readonly ProblemCode[] = [...BACKLOG, 'KEYS_FAILING'];
 const OUTAGE: readonly ProblemCode[] = [...FAILURES, 'NOTHING_SUCCEEDS', 'BREAKER_RECOVERING'];
+/** The owner reports one of these, never both. */
+export const SQL_STORE: readonly ProblemCode[] = ['DEAD_LETTERS_UNREACHABLE', 'SQL_STORE_UNWRITABLE'];
+/** The SQL store and the inboxes are usually in the source's database. */
+const DATABASE: readonly ProblemCode[] = [...BACKLOG, ...SQL_STORE, 'INBOX_UNAVAILABLE'];
 
 /** The problems that follow from another one. If several causes are present, the first one here takes them. */
 export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode[]])[] = [
@@ -195,6 +201,11 @@ export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode
   ['INBOX_UNAVAILABLE', OUTAGE],
   ['THROTTLED', OUTAGE],
   ['NOTHING_SUCCEEDS', FAILURES],
+  ['SOURCE_UNREACHABLE', DATABASE],
+  ['REOPENING', DATABASE],
+  ['DEAD_LETTERS_UNREACHABLE', BACKLOG],
+  ['SQL_STORE_UNWRITABLE', BACKLOG],
+  ['OFFSETS_UNREACHABLE', BACKLOG],
 ];
 
 const ORDER: readonly Severity[] = ['critical', 'warning', 'info'];

@@ -3,11 +3,13 @@ import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import type { KeyFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
 import {
+  AWAITS_SOURCE,
   bySeverity,
   CONSEQUENCES,
   FIX_IN_TIME,
   NO_ACTION_HERE,
   PROBLEMS,
+  SQL_STORE,
   type Problem,
   type ProblemCode,
 } from './problem-codes.js';
@@ -22,7 +24,7 @@ interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpen
 
 /** The facts that a command has read from the stores and the source. They take precedence over a report. */
 export interface StoreFacts {
-  readonly errors: readonly { readonly store: string; readonly error: string }[];
+  readonly errors: readonly { readonly place: keyof typeof PLACES; readonly error: string }[];
   /** The author, time and note of the pause. */
   readonly pausedBy: string | null;
   readonly heldKeys: number | null;
@@ -40,6 +42,18 @@ export interface StoreFacts {
   /** Such as `partitions 2-3`. */
   readonly unownedPartitions: string | null;
 }
+
+interface Found extends Problem {
+  /** Its possible causes, where the code alone does not tell them. */
+  readonly follows?: readonly ProblemCode[];
+}
+
+/** What a command queries, and the problems by which the owner reports an outage there. */
+const PLACES = {
+  offsets: ['the offset store', ['OFFSETS_UNREACHABLE']],
+  source: ['the source', ['SOURCE_UNREACHABLE', 'REOPENING']],
+  deadLetters: ['the dead-letter table', SQL_STORE],
+} as const;
 
 /** Milliseconds. */
 const REPAIR_SHOWN_FOR = 86_400_000;
@@ -63,7 +77,7 @@ const READING_PAUSED: Readonly<Record<string, string>> = {
 export function problemsOf(facts: ProblemFacts): Problem[] {
   const { details, stores } = facts;
   const keys = [...keyProblems(facts)];
-  const problems = [
+  const problems: Found[] = [
     ...(stores === undefined ? [] : storeProblems(stores)),
     ...(details === null ? cannotOpen(facts.notOpened) : readinessProblems(details, facts)),
     ...(details === null
@@ -78,11 +92,17 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
       : []),
     ...(details === null ? [] : notices(details)),
   ];
-  const causes = CONSEQUENCES.filter(([cause]) => problems.some(({ code }) => code === cause));
   return problems.sort(bySeverity).map((one) => {
-    const [causedBy] = causes.find(([, consequences]) => consequences.includes(one.code)) ?? [];
-    return causedBy === undefined ? one : { ...one, causedBy };
+    const { code, severity, message, action } = one;
+    const root = rootOf(one, problems);
+    return { code, severity, message, action, ...(root !== one && { causedBy: root.code }) };
   });
+}
+
+function rootOf(one: Found, all: readonly Found[]): Found {
+  const listed = CONSEQUENCES.flatMap(([cause, codes]) => (codes.includes(one.code) ? cause : []));
+  const [cause] = (one.follows ?? listed).flatMap((wanted) => all.filter(({ code }) => code === wanted));
+  return cause === undefined ? one : rootOf(cause, all);
 }
 
 /** The outage that all keys wait for, if there is one. */
@@ -117,9 +137,12 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
   return Math.max(0, parked - releasing - overflowing);
 }
 
-function* storeProblems(stores: StoreFacts): Generator<Problem> {
+function* storeProblems(stores: StoreFacts): Generator<Found> {
   const { errors, failures, noOwner, hasUnreadableOwner, unownedPartitions } = stores;
-  for (const { store, error } of errors) yield problem('QUERY_FAILED', `cannot query ${store}: ${error}`);
+  for (const { place, error } of errors) {
+    const [name, follows] = PLACES[place];
+    yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows });
+  }
   for (const { process, error } of failures)
     yield problem('FAILED', `the pipeline failed on ${process}${error === null ? '' : `: ${error}`}`);
   if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
@@ -137,7 +160,7 @@ function* storeProblems(stores: StoreFacts): Generator<Problem> {
     yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
 }
 
-function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Problem> {
+function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Found> {
   const { state, owned, notOpened, offsetsReached } = facts;
   const { source, error } = details;
   if (details.repairing) {
@@ -166,8 +189,7 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     );
   else if (state === 'running' && !owned)
     yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
-  if (source?.state === 'reconnecting')
-    yield problem('SOURCE_UNREACHABLE', `${whyReconnecting(source.failure)}; reconnecting`);
+  if (source?.state === 'reconnecting') yield reconnecting(source.failure);
   else if (source?.readOnly === true)
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
   else if (source?.withheld !== undefined)
@@ -181,21 +203,25 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     yield problem(
       'OFFSETS_UNREACHABLE',
       'the offset cannot be saved',
-      details.sqlStoreUnwritable ? { action } : {},
+      details.sqlStoreUnwritable ? { action, follows: SQL_STORE } : {},
     );
   else if (!offsetsReached) yield problem('OFFSETS_UNREACHABLE', 'the offset store is unreachable');
 }
 
 function cannotOpen(code: string | null): Problem[] {
-  return code === null ? [] : [problem('REOPENING', `the pipeline failed to open (${code}); retrying`)];
+  if (code === null) return [];
+  const advice = code.endsWith('_UNREACHABLE') ? { action: AWAITS_SOURCE } : {};
+  return [problem('REOPENING', `the pipeline failed to open (${code}); retrying`, advice)];
 }
 
 /** A server that answers is not called unreachable. */
-function whyReconnecting(code: string | undefined): string {
-  if (code === undefined || code.endsWith('_UNREACHABLE')) return 'the source is unreachable';
-  return code.endsWith('_AUTHENTICATION')
-    ? `the source refuses the login (${code})`
-    : `the source cannot be read (${code})`;
+function reconnecting(code: string | undefined): Problem {
+  if (code === undefined || code.endsWith('_UNREACHABLE'))
+    return problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting');
+  const why = code.endsWith('_AUTHENTICATION') ? 'refuses the login' : 'cannot be read';
+  return problem('SOURCE_UNREACHABLE', `the source ${why} (${code}); reconnecting`, {
+    action: 'Check its server, the network and the credentials',
+  });
 }
 
 /** @param areKeysBlocked some keys cannot be delivered, which explains a backlog behind them */
@@ -362,7 +388,7 @@ function* notices(details: InstanceDetails): Generator<Problem> {
   }
 }
 
-function problem(code: ProblemCode, message: string, overrides: Partial<Problem> = {}): Problem {
+function problem(code: ProblemCode, message: string, overrides: Partial<Found> = {}): Found {
   const [severity, , action] = PROBLEMS[code];
   return { code, severity, message, action, ...overrides };
 }

@@ -1,7 +1,7 @@
 import type { ShortError } from '@strandline/core';
 import { errorText } from './error-text.js';
 import type { InstanceDetails } from './instance-details.js';
-import { bySeverity, type Problem, type ProblemCode } from './problem-codes.js';
+import { AWAITS_SOURCE, bySeverity, SQL_STORE, type Problem, type ProblemCode } from './problem-codes.js';
 import { awaitsBroker, outageOf } from './problems.js';
 
 /** A problem as a person reads it. Unlike a `Problem` it may quote a handler's error, so it is not for health output. */
@@ -10,7 +10,11 @@ export interface RootCause extends Problem {
   readonly error: string | null;
   /** The problems that only follow from it. It has the worst of their severities. */
   readonly consequences: readonly ProblemCode[];
+  /** The pipeline waits for a server or a service, and resumes by itself. */
+  readonly isOutage: boolean;
 }
+
+const OUTAGES: readonly ProblemCode[] = ['BREAKER_OPEN', 'INBOX_UNAVAILABLE', 'THROTTLED'];
 
 /** Folds each problem into the one that causes it. */
 export function rootCausesOf(problems: readonly Problem[], details: InstanceDetails | null): RootCause[] {
@@ -20,14 +24,27 @@ export function rootCausesOf(problems: readonly Problem[], details: InstanceDeta
       const consequences = problems.filter(({ causedBy }) => causedBy === problem.code);
       const [worst = problem] = [problem, ...consequences].sort(bySeverity);
       const error = details === null ? null : errorBehind(problem.code, details);
+      const query = consequences.find(({ code }) => code === 'QUERY_FAILED');
+      const codes = consequences.map(({ code }) => code);
       return {
         ...problem,
+        message: `${problem.message}${otherServers(codes)}`,
         severity: worst.severity,
-        error: error && errorText(error),
-        consequences: consequences.map(({ code }) => code),
+        error: error === null ? (query?.message ?? null) : errorText(error),
+        consequences: codes,
+        isOutage: OUTAGES.includes(problem.code) || problem.action === AWAITS_SOURCE,
       };
     })
     .sort(bySeverity);
+}
+
+/** These may be on servers of their own, so their outage must not go unmentioned. */
+function otherServers(consequences: readonly ProblemCode[]): string {
+  const names = [
+    ...(consequences.some((code) => SQL_STORE.includes(code)) ? ['the SQL store'] : []),
+    ...(consequences.includes('INBOX_UNAVAILABLE') ? ['an inbox'] : []),
+  ];
+  return names.length === 0 ? '' : `; ${names.join(' and ')} cannot be used either`;
 }
 
 function errorBehind(code: ProblemCode, details: InstanceDetails): ShortError | null {

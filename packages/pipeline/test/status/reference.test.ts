@@ -36,6 +36,9 @@ const CAUSES = `## Causes and consequences
 
 The console and the text of \`status\` show only the cause, with its error and the worst severity of the group. JSON keeps every
 problem, and names the cause of a consequence in \`causedBy\`. Exit codes and health statuses count them all.
+
+The SQL store and the inboxes are usually in the source's database, so their outage counts as part of the source's, whose message
+then names them. \`QUERY_FAILED\` follows from the owner's problem with the same store, and so does an offset that waits for its checkpoint.
 `;
 
 const WAITS = `## Why a key waits
