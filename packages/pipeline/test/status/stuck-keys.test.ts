@@ -1,7 +1,8 @@
 import { DeferError, inboxWait, PermanentError } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
+import { LEFT_OUT, redacted } from '../../src/delivery/state/redact.js';
 import { ENDED_REPLAY } from '../../src/delivery/state/replay-holds.js';
-import { readInstanceDetails } from '../../src/status/instance-details.js';
+import { readInstanceDetails, type InstanceDetails } from '../../src/status/instance-details.js';
 import { KeyExplainer } from '../../src/status/key-facts.js';
 import { waitOf, type KeyActions, type KeyFacts } from '../../src/status/key-wait.js';
 import { problemsOf } from '../../src/status/problems.js';
@@ -205,4 +206,18 @@ test.each([
   const explainer = new KeyExplainer(sources, () => ACTIONS);
   expect(explainer.of('42')).toMatchObject({ state: 'held', resumesByItself });
   expect(explainer.stuck().map(({ key }) => key)).toEqual(resumesByItself ? [] : ['42']);
+});
+
+test('a report without keys, as in the offset store, lists no stuck key', async () => {
+  const harness = await OutageHarness.start();
+  harness.append(['poison']);
+  await pass(1_000);
+  const stuck = (details: InstanceDetails) =>
+    new KeyExplainer(
+      { details, isStopped: false, controls: null, stored: null, now: 0 },
+      () => ACTIONS,
+    ).stuck();
+  const details = harness.pipeline.details();
+  expect(stuck(details)).toMatchObject([{ key: 'poison' }]);
+  expect(stuck(redacted(details, () => LEFT_OUT) as InstanceDetails)).toEqual([]);
 });
