@@ -121,11 +121,13 @@ test('a repair shows its progress, and the next process continues its comparison
   vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true });
   let [read, stopped] = [0, Promise.resolve()];
   let status: unknown;
+  // Pages end with the history's chunks, whose sizes depend on when they were written.
+  let entries = 0;
   site.onRead = (ids) => {
     vi.setSystemTime(Date.now() + 10_000);
     if (read >= ROWS / 2) {
       site.onRead = () => undefined;
-      [status, stopped] = [site.pipeline.status(), site.stop()];
+      [entries, status, stopped] = [read, site.pipeline.status(), site.stop()];
     }
     read += ids;
   };
@@ -137,6 +139,6 @@ test('a repair shows its progress, and the next process continues its comparison
   site.onRead = (ids) => void (read += ids);
   await site.start();
   await site.delivers(...range(1, ROWS + 1));
-  expect(site.log.fieldsOf('continuing an earlier comparison')).toEqual({ entries: ROWS / 2 });
+  expect(site.log.fieldsOf('continuing an earlier comparison')).toEqual({ entries });
   expect(read).toBeLessThan(ROWS * 0.6);
 });
