@@ -127,6 +127,15 @@ const unreachable = Object.assign(new Error('Redis is unreachable. Start it.'), 
   remedy: 'Start it.',
 });
 
+test('the busiest keys are listed only if the report has their names', async () => {
+  const listing = async (key: string): Promise<string> => {
+    const owner = instance('a', 'running', { epoch: 3, details: { ...details, hot: [{ key, events: 82 }] } });
+    return text(await reported({ instances: [owner] }));
+  };
+  expect(await listing('42')).toMatch(/hottest:\n +42 +82 events/);
+  expect(await listing('(left out)')).not.toContain('hottest');
+});
+
 describe('a partitioned log', () => {
   const position = '0:10 1:5 2:7 3:1';
   const state: LogState = { ...log, head: position, earliest: '0:0 1:0 2:0 3:0', bytesBehind: () => null };

@@ -51,6 +51,7 @@ export type { BookmarkClient, BookmarkView } from './operations/bookmarks.js';
 export type { OffsetClient, OffsetLogView, OffsetView, Review } from './operations/offsets.js';
 export type { SkipOptions, SkippedEvent } from './operations/skip-event.js';
 export type { OffsetMove } from './operations/offset-move.js';
+export { LEFT_OUT } from './delivery/state/redact.js';
 export { mergeDetails } from './status/aggregate.js';
 export { NO_DETAILS } from './status/observer.js';
 export type { Problem, ProblemCode, Severity } from './status/problem-codes.js';

@@ -1,5 +1,11 @@
 import { bytesText, durationText } from '@strandline/core';
-import { parkedKeysOf, rootCausesOf, type InstanceDetails, type RootCause } from '@strandline/pipeline';
+import {
+  LEFT_OUT,
+  parkedKeysOf,
+  rootCausesOf,
+  type InstanceDetails,
+  type RootCause,
+} from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
 import { waitText } from '../../output/key-wait.js';
 import { amount, printable, table } from '../../output/text.js';
@@ -208,9 +214,12 @@ function pruneOf(details: InstanceDetails | null): (readonly [string, string])[]
   return [['prune', text]];
 }
 
-/** In an outage every key is slow and has a backlog, so these lists would only name its victims. */
+/**
+ * In an outage every key is slow and has a backlog, so these lists would only name its victims. While the SQL store is
+ * away, the report has no names.
+ */
 function busyKeys({ turns, hot, partial, outageError }: InstanceDetails): string[] {
-  if (outageError !== undefined) return [];
+  if (outageError !== undefined || [...turns, ...hot].some(({ key }) => key === LEFT_OUT)) return [];
   return [
     ...section('slowest', turns, ({ key, id, attempt, age, stuck }) => [
       key,

@@ -1,0 +1,40 @@
+import { startMysql, startPostgres } from '@strandline/servers';
+import { runSql, waitUntil } from '@strandline/test-kit';
+import { expect, test } from 'vitest';
+import { InitFolder } from './init-folder.js';
+import { OUTBOX_COLUMNS } from './init-services.js';
+
+test.each([
+  ['Postgres', startPostgres, 'PG_UNREACHABLE'],
+  ['MySQL', startMysql, 'MYSQL_UNREACHABLE'],
+])(
+  'with the config of init, an outage of %s is one problem in status, and needs no action',
+  { timeout: 180_000 },
+  async (_, start, code) => {
+    await using server = await start({ exclusive: true });
+    const url = await server.createDatabase('shop');
+    await runSql(url, `create table outbox ${OUTBOX_COLUMNS}`);
+    await using shop = new InitFolder();
+    const flags = ['--url', url, '--table', 'outbox', '--key', 'k', '--apply'];
+    expect(await shop.runInit(...flags)).toMatchObject({ code: 0 });
+    const pipeline = await shop.start();
+    await runSql(url, "insert into outbox values (1, 'a', '{}')");
+    await shop.untilHandled(1);
+
+    await server.kill();
+    await waitUntil('the owner has reported the source and the SQL store', async () => {
+      const { stdout } = await shop.command('status', '--json');
+      return stdout.includes('No action needed here') && /SQL_STORE_|DEAD_LETTERS_/.test(stdout);
+    });
+    const status = await shop.command('status');
+    expect(status.code).toBe(1);
+    expect(status.stdout.match(/^ {2}! /gm), status.stdout).toHaveLength(1);
+    expect(status.stdout).toContain('the SQL store cannot be used either');
+    expect(status.stdout).toContain(`Cause: cannot query the source: ${code}`);
+
+    await server.start();
+    await runSql(url, "insert into outbox values (2, 'a', '{}')");
+    await waitUntil('delivery resumes', () => shop.handled.at(-1)?.id === '2');
+    expect(pipeline.status().state).toBe('running');
+  },
+);
