@@ -15,7 +15,9 @@ export class Life {
   readonly startedAt = Date.now();
   /** Moments from which on another one may have taken over without its knowing: it was stopped, or cut off. */
   readonly cuts: number[] = [];
-  #isPaused = false;
+  /** The times of each SIGSTOP and its SIGCONT. */
+  readonly freezes: { readonly from: number; readonly to: number }[] = [];
+  #pausedAt: number | null = null;
   #killedAt: number | null = null;
   #stopping = false;
   #endedAt: number | null = null;
@@ -70,15 +72,17 @@ export class Life {
   }
 
   pause(): void {
-    if (this.#isPaused || !this.isAlive) return;
-    this.#isPaused = true;
-    this.cutOff();
+    if (this.#pausedAt !== null || !this.isAlive) return;
     this.process.signal('SIGSTOP');
+    // After the signal, so that no call of this life has a later time.
+    this.#pausedAt = Date.now();
+    this.cuts.push(this.#pausedAt);
   }
 
   resume(): void {
-    if (!this.#isPaused) return;
-    this.#isPaused = false;
+    if (this.#pausedAt === null) return;
+    this.freezes.push({ from: this.#pausedAt, to: Date.now() });
+    this.#pausedAt = null;
     this.process.signal('SIGCONT');
   }
 

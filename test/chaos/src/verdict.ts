@@ -1,14 +1,8 @@
-import {
-  judge,
-  lifeOfTerm,
-  type CommittedRow,
-  type Finding,
-  type HistoryEntry,
-  type Judgement,
-} from '@strandline/test-kit';
+import { judge, type CommittedRow, type Finding, type Judgement } from '@strandline/test-kit';
 import type { Life } from './life.js';
 import { BROKEN } from './load/broken.js';
 import type { Stage } from './stage.js';
+import { termsOf, withInterruptedStarts } from './terms.js';
 import type { Unrest } from './unrest.js';
 
 /** Something that must not be. */
@@ -53,38 +47,12 @@ async function judgementOf(
   { crew, database, history, setup }: Stage,
   rows: readonly CommittedRow[],
 ): Promise<Judgement> {
-  const { entries } = history.refresh();
-  const terms = termsOf(crew.lives, entries);
+  const entries = withInterruptedStarts(crew.lives, history.refresh().entries);
   return judge(rows, entries, {
-    ended: endsOf(terms, entries),
-    paused: new Map(terms.map(({ run, life: { cuts } }) => [run, cuts])),
+    ...termsOf(crew.lives, entries),
     acrossKeys: setup.behaviour.acrossKeys,
     broken: new Set(setup.letters ? await database.idsWith(BROKEN) : []),
   });
-}
-
-/** A stretch for which a process owned the log: the judge takes each for a life, since each may begin anew. */
-interface Term {
-  readonly run: number;
-  readonly life: Life;
-}
-
-function termsOf(lives: readonly Life[], entries: readonly HistoryEntry[]): Term[] {
-  const runs = [...new Set(entries.map(({ run }) => run))];
-  return runs.flatMap((run) => {
-    const life = lives.find((each) => each.run === lifeOfTerm(run));
-    return life === undefined ? [] : [{ run, life }];
-  });
-}
-
-/** One that stops in order lets go of the log when its last handler has ended, and its process ends a little later. */
-function endsOf(terms: readonly Term[], entries: readonly HistoryEntry[]): Map<number, number> {
-  const last = new Map(entries.map(({ run, at }) => [run, at]));
-  const ends = terms.flatMap(({ run, life: { endedAt, exit } }) => {
-    if (endedAt === null) return [];
-    return [[run, exit?.code === 0 ? Math.min(last.get(run) ?? endedAt, endedAt) : endedAt] as const];
-  });
-  return new Map(ends);
 }
 
 function faultOf(kind: string, { says, excerpt, ids }: Finding, { history }: Stage): Fault {

@@ -1,11 +1,6 @@
-import {
-  judge,
-  lifeOfTerm,
-  type CommittedRow,
-  type HistoryEntry,
-  type Judgement,
-} from '@strandline/test-kit';
+import { judge, type CommittedRow, type HistoryEntry, type Judgement } from '@strandline/test-kit';
 import type { Life } from '../life.js';
+import { termsOf, withInterruptedStarts } from '../terms.js';
 import type { Fault } from '../verdict.js';
 import type { Unrest } from '../unrest.js';
 import { judgePublished, type Published } from './published.js';
@@ -49,7 +44,7 @@ export async function kafkaVerdictOf(
   );
   const published = judgePublished(rows, records);
   const { entries, succeeded } = stage.history.refresh();
-  const judgements = judgePartitions(stage, records, entries);
+  const judgements = judgePartitions(stage, records, withInterruptedStarts(stage.consumers.lives, entries));
   const crews = [stage.relays, stage.consumers];
   const faults: Fault[] = [
     ...(unrest === null
@@ -104,41 +99,15 @@ function judgePartitions(
     const calls = entries
       .filter(({ positions: [first = ''] }) => partitionOf(first) === partition)
       .map((entry) => ({ ...entry, ids: entry.positions }));
-    const terms = termsOf(stage.consumers.lives, calls);
     return judge(rows, calls, {
       acrossKeys: stage.behaviour.acrossKeys,
-      ended: endsOf(terms, calls),
-      paused: new Map(terms.map(({ run, life: { cuts } }) => [run, cuts])),
+      ...termsOf(stage.consumers.lives, calls),
     });
   });
 }
 
 function partitionOf(position: string): string {
   return position.slice(0, position.indexOf(':'));
-}
-
-interface Term {
-  readonly run: number;
-  readonly life: Life;
-}
-
-function termsOf(lives: readonly Life[], calls: readonly HistoryEntry[]): Term[] {
-  const runs = [...new Set(calls.map(({ run }) => run))];
-  return runs.flatMap((run) => {
-    const life = lives.find((each) => each.run === lifeOfTerm(run));
-    return life === undefined ? [] : [{ run, life }];
-  });
-}
-
-/** One that stops in order gives its partitions back when the last handler has ended, and its process ends later. */
-function endsOf(terms: readonly Term[], calls: readonly HistoryEntry[]): Map<number, number> {
-  const last = new Map(calls.map(({ run, at }) => [run, at]));
-  return new Map(
-    terms.flatMap(({ run, life: { endedAt, exit } }) => {
-      if (endedAt === null) return [];
-      return [[run, exit?.code === 0 ? Math.min(last.get(run) ?? endedAt, endedAt) : endedAt] as const];
-    }),
-  );
 }
 
 function faultsOf(judgement: Judgement, entries: readonly HistoryEntry[]): Fault[] {
