@@ -9,7 +9,7 @@ type Place = StoreFacts['errors'][number]['place'];
 const source = (failure?: string) =>
   ({ state: 'reconnecting', failure, lagBytes: null, lagEvents: null, reconnects: 1 }) as const;
 const STALLED = { unsettled: 5, trends: { ...NO_TRENDS, stalledAfter: 60, stalledFor: 90 } };
-const STORE_DOWN = { lettersAvailable: false, sqlStoreUnwritable: true, offsetsAvailable: false };
+const STORE_DOWN = { lettersAvailable: false, sqlStoreUnwritable: true, offsetsAvailable: false } as const;
 
 /** What `status` finds if its own queries of these places fail. */
 function seen(changes: Partial<InstanceDetails>, failed: Place[], notOpened: string | null = null) {
@@ -40,7 +40,7 @@ describe('an outage of the database', () => {
     ['SOURCE_UNREACHABLE', { source: source('PG_UNREACHABLE') }, null],
     ['REOPENING', {}, 'MYSQL_UNREACHABLE'],
   ])('is the one problem %s, which names what else fails', (code, changes, notOpened) => {
-    const all = { ...changes, ...STORE_DOWN, ...STALLED, inboxUnavailable: true };
+    const all = { ...changes, ...STORE_DOWN, ...STALLED, inboxUnavailable: true } as const;
     const { problems, causes } = seen(all, ['source', 'deadLetters'], notOpened);
     expect(causes).toMatchObject([
       { code, severity: 'critical', isOutage: true, error: 'cannot query the source: ECONNREFUSED' },
