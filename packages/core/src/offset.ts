@@ -75,7 +75,8 @@ export interface OffsetStore {
    * created from `seed`; in an existing one, only the identity is replaced.
    *
    * @param revision that of the offset from which the seed's identity was derived. An offset with another revision keeps
-   * its identity: a claim can arrive after later commits, even after its process has ended, and must not undo them.
+   * its identity: a claim can arrive after later commits, even after its process has ended, and must not undo them. It is -1
+   * if the caller found no offset.
    */
   claim(pipeline: string, seed: OffsetSeed, revision?: number): Promise<Offset>;
   /** Saves the offset atomically, fenced by epoch and then by revision. */

@@ -12,6 +12,12 @@ import { recordsOf, withoutRecords, withRecords } from '../../support/progress.j
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 
 /**
+ * The revision to claim with when there was no offset. One that has appeared since keeps its identity, because it may be
+ * that of another database's pipeline with the same name.
+ */
+const NO_REVISION = -1;
+
+/**
  * Loads and claims the offset for a source that opens. The source is given the position to resume at, from whichever
  * store applies.
  */
@@ -21,6 +27,7 @@ export class OffsetClaim {
   readonly #config: PipelineConfig;
   readonly #isNewServer: boolean;
   #isOpen = false;
+  #hasLoaded = false;
 
   /** @param isNewServer the history has vouched for the log's positions, but does not have the events since the checkpoint */
   constructor(config: PipelineConfig, isNewServer = false) {
@@ -36,6 +43,7 @@ export class OffsetClaim {
     // An open stream asks only whether another process has claimed, and must not depend on the SQL store for that.
     if (this.#isOpen) return config.offsets.load(storedAs(config));
     this.progress = await this.#require();
+    this.#hasLoaded = true;
     return this.progress.offset;
   };
 
@@ -45,7 +53,12 @@ export class OffsetClaim {
     const hasRecords =
       config.partition === undefined && (config.history ?? checkpointsOf(config)) !== undefined;
     if (!hasRecords) {
-      const saved = await config.offsets.claim(name, { ...seed, identity: withoutRecords(seed.identity) });
+      const expected = this.#hasLoaded && this.progress.saved === null ? NO_REVISION : undefined;
+      const saved = await config.offsets.claim(
+        name,
+        { ...seed, identity: withoutRecords(seed.identity) },
+        expected,
+      );
       this.progress = { saved, owner: null, offset: saved, behind: null, server: null };
       return saved;
     }
@@ -61,10 +74,10 @@ export class OffsetClaim {
     const identity = this.#identity(checked, stored);
     // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
     const kept = { identity, watermark: (stored ?? seed).watermark };
-    const revision = before.saved?.revision ?? 0;
+    const revision = before.saved?.revision ?? NO_REVISION;
     let saved = await config.offsets.claim(name, kept, revision);
     // The former owner has committed since the load, and may have named a newer checkpoint. It is fenced now.
-    if (saved.revision !== revision) return this.claim(seed);
+    if (saved.revision !== (before.saved?.revision ?? 0)) return this.claim(seed);
     // An offset store that has lost its epoch would be fenced by the SQL store.
     while (saved.epoch <= (before.owner?.epoch ?? 0))
       saved = await config.offsets.claim(name, kept, revision);
