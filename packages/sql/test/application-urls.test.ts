@@ -52,6 +52,14 @@ test.each([
   expect(mysqlPoolOptions(url).ssl).toEqual(ssl);
 });
 
+test("a pool may fetch the server's public key only if its URL allows that", () => {
+  expect(mysqlPoolOptions('jdbc:mysql://h/d?allowPublicKeyRetrieval=true')).toHaveProperty(
+    'allowPublicKeyRetrieval',
+    true,
+  );
+  expect(mysqlPoolOptions('mysql://u@h/d')).not.toHaveProperty('allowPublicKeyRetrieval');
+});
+
 test('a TLS parameter that cannot be honoured is refused', () => {
   expect(() => new PostgresEndpoint('jdbc:postgresql://h/d?sslfactory=com.example.Pinned')).toThrow(
     /sslfactory/,

@@ -5,6 +5,7 @@ import { databaseKindOf, type DatabaseKind } from './application-url.js';
 import { ConnectionError, urlError } from '../errors/connection-error.js';
 import { mysqlSettings } from './mysql-url.js';
 import { postgresSettings } from './postgres-url.js';
+import { SecurityParameters } from './security-parameters.js';
 
 /**
  * Options for `new pg.Pool(…)`, such as an inbox's, from any URL that `postgres()` accepts. The URL's schema becomes the
@@ -33,7 +34,12 @@ export function postgresPoolOptions(url: string): ClientConfig {
  * would ignore `ssl-mode`. A pool cannot fall back to plain text, so `ssl-mode=PREFERRED` requires TLS. Throws `SQL_URL`.
  */
 export function mysqlPoolOptions(url: string): ConnectionOptions {
-  return fromUrl(url, 'mysql', () => mysqlSettings(url).options);
+  return fromUrl(url, 'mysql', () => {
+    const { options } = mysqlSettings(url);
+    // The application's mysql2 may be newer than ours, and then needs this for a login without TLS.
+    const isAllowed = new SecurityParameters(url).take('allowPublicKeyRetrieval') !== undefined;
+    return isAllowed ? { ...options, allowPublicKeyRetrieval: true } : options;
+  });
 }
 
 function fromUrl<T>(url: string, kind: DatabaseKind, read: () => T): T {
