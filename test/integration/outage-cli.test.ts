@@ -1,8 +1,9 @@
-import { startMysql, startPostgres } from '@strandline/servers';
+import { startMysql, startPostgres, startRedis } from '@strandline/servers';
 import { runSql, waitUntil } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
 import { InitFolder } from './init-folder.js';
 import { OUTBOX_COLUMNS } from './init-services.js';
+import { CommandFolder, CONFIG } from './strandline-command.js';
 
 test.each([
   ['Postgres', startPostgres, 'PG_UNREACHABLE'],
@@ -36,5 +37,29 @@ test.each([
     await runSql(url, "insert into outbox values (2, 'a', '{}')");
     await waitUntil('delivery resumes', () => shop.handled.at(-1)?.id === '2');
     expect(pipeline.status().state).toBe('running');
+  },
+);
+
+test(
+  'without Redis, status names the cause and still shows the owner and its holds',
+  { timeout: 180_000 },
+  async () => {
+    await using server = await startPostgres({ exclusive: true });
+    await using redis = await startRedis({ exclusive: true });
+    const url = await server.createDatabase('shop');
+    await runSql(url, `create table outbox ${OUTBOX_COLUMNS}`);
+    await using folder = new CommandFolder();
+    const flags = ['--url', url, '--table', 'outbox', '--key', 'k', '--redis', redis.url, '--apply'];
+    expect(await folder.ask(['init', '--out', CONFIG, ...flags])).toMatchObject({ code: 0 });
+    const dotenv = ['--dotenv', '.env.strandline'];
+    await folder.start(['run', '--config', CONFIG, ...dotenv]).says('ready: running');
+    expect(await folder.ask(['keys', 'hold', '42', ...dotenv])).toMatchObject({ code: 0 });
+
+    await redis.kill();
+    const { code, stdout } = await folder.ask(['status', ...dotenv]);
+    expect(code).toBe(1);
+    expect(stdout).toContain('running on ');
+    expect(stdout).toContain('key 42 (held)');
+    expect(stdout).toContain('cannot query the offset store: OFFSETS_UNAVAILABLE');
   },
 );

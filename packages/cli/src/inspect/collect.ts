@@ -13,6 +13,12 @@ import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
 import { query, valueOf, type QueryResult } from './query.js';
 
+/**
+ * Milliseconds. The Redis store gives up a connection after five seconds. Only then does it name the cause, and do the
+ * reports and holds come from the SQL store alone.
+ */
+const OFFSETS_TIMEOUT = 8_000;
+
 /** The state of a pipeline as its stores and its source report it. */
 export interface PipelineSnapshot {
   readonly pipeline: string;
@@ -39,10 +45,10 @@ export async function collectState({
   deadLetters,
 }: Pipeline): Promise<PipelineSnapshot> {
   const [offset, instances, bookmarks, controls, log, letters, parked, waiting] = await Promise.all([
-    query(() => offsets.load(name)),
-    query(() => offsets.instances.list(name)),
-    query(() => offsets.bookmarks.list(name)),
-    query(() => controlsOf(offsets, name)),
+    query(() => offsets.load(name), OFFSETS_TIMEOUT),
+    query(() => offsets.instances.list(name), OFFSETS_TIMEOUT),
+    query(() => offsets.bookmarks.list(name), OFFSETS_TIMEOUT),
+    query(() => controlsOf(offsets, name), OFFSETS_TIMEOUT),
     query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
     deadLetters === null ? null : query(() => deadLetters.counts()),
     query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),

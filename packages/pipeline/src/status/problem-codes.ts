@@ -21,7 +21,7 @@ export const NO_ACTION_HERE = 'No action needed here';
 /** Replaces that advice where the config makes the last retry final. */
 export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
 /** For a source that does not answer, as opposed to one that refuses. */
-export const AWAITS_SOURCE = `${NO_ACTION_HERE}: delivery resumes by itself when the server answers. If it is up, run strandline doctor`;
+export const AWAITS_SOURCE = `${NO_ACTION_HERE}: delivery resumes by itself when the outage ends. If every server is up, run strandline doctor`;
 
 const NO_ACTION = 'No action needed';
 const RETRY_ALL = 'Fix the cause. For keys that do not resume by themselves, run strandline retry-all';
@@ -121,7 +121,7 @@ export const PROBLEMS = {
   INBOX_UNAVAILABLE: [
     'warning',
     "An outage: an inbox's database is read-only, is unreachable or refuses the login.",
-    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary`,
+    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary. If its pool has an old password, restart the process`,
   ],
   PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
   REPLAY_HOLD: [

@@ -198,14 +198,16 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     if (hazard !== undefined) yield problem('SOURCE_UNSAFE', hazard.problem, { action: hazard.remedy });
   if (awaitsInbox(details))
     yield problem('INBOX_UNAVAILABLE', 'an inbox cannot write to its database: its events wait');
+  if (!details.offsetsAvailable || !offsetsReached) yield offsetsProblem(details, facts);
+}
+
+function offsetsProblem(details: InstanceDetails, { notOpened, offsetsReached }: ProblemFacts): Found {
+  const message = details.offsetsAvailable ? 'the offset store is unreachable' : 'the offset cannot be saved';
+  if (notOpened?.startsWith('OFFSETS_') === true)
+    return problem('OFFSETS_UNREACHABLE', message, { follows: ['REOPENING'] });
   const action = 'Make the SQL store writable: the offset is saved only after its checkpoint';
-  if (!details.offsetsAvailable)
-    yield problem(
-      'OFFSETS_UNREACHABLE',
-      'the offset cannot be saved',
-      details.sqlStoreUnwritable ? { action, follows: SQL_STORE } : {},
-    );
-  else if (!offsetsReached) yield problem('OFFSETS_UNREACHABLE', 'the offset store is unreachable');
+  const awaitsCheckpoint = offsetsReached && details.sqlStoreUnwritable === true;
+  return problem('OFFSETS_UNREACHABLE', message, awaitsCheckpoint ? { action, follows: SQL_STORE } : {});
 }
 
 function cannotOpen(code: string | null): Problem[] {

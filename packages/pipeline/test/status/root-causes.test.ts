@@ -12,13 +12,18 @@ const STALLED = { unsettled: 5, trends: { ...NO_TRENDS, stalledAfter: 60, stalle
 const STORE_DOWN = { lettersAvailable: false, sqlStoreUnwritable: true, offsetsAvailable: false } as const;
 
 /** What `status` finds if its own queries of these places fail. */
-function seen(changes: Partial<InstanceDetails>, failed: Place[], notOpened: string | null = null) {
+function seen(
+  changes: Partial<InstanceDetails>,
+  failed: Place[],
+  notOpened: string | null = null,
+  offsetsReached = true,
+) {
   const details = { ...NO_DETAILS, ...changes };
   const problems = problemsOf({
     state: 'running',
     owned: notOpened === null,
     notOpened,
-    offsetsReached: true,
+    offsetsReached,
     details,
     stores: {
       errors: failed.map((place) => ({ place, error: 'ECONNREFUSED' })),
@@ -66,6 +71,19 @@ describe('an outage of the database', () => {
       { code: 'KEYS_HALTED' },
     ]);
   });
+});
+
+test('Redis is a second problem if it is away together with the database', () => {
+  const { causes } = seen({ source: source(), ...STORE_DOWN }, [], null, false);
+  expect(causes).toMatchObject([
+    { code: 'SOURCE_UNREACHABLE' },
+    { code: 'OFFSETS_UNREACHABLE', action: 'Check the offset store and its credentials' },
+  ]);
+});
+
+test('a start that waits for Redis is one problem', () => {
+  const { causes } = seen({}, ['offsets'], 'OFFSETS_UNAVAILABLE', false);
+  expect(causes).toMatchObject([{ code: 'REOPENING', error: 'cannot query the offset store: ECONNREFUSED' }]);
 });
 
 test.each<[string, Partial<InstanceDetails>, Place]>([
