@@ -49,7 +49,8 @@ async function readCatalog(
   { dialect, namespace, tables }: VersionedSchema,
 ): Promise<Catalog> {
   const catalog = new Map<string, ReadonlyMap<string, string | null>>();
-  for (const name of tables) {
+  // Another process may be creating them. In this order, a table that is found implies the earlier ones.
+  for (const name of tables.toReversed()) {
     const { rows } = await (dialect === 'postgres'
       ? session.run(POSTGRES_COLUMNS, [quoteTable({ schema: namespace, name })])
       : session.run(MYSQL_COLUMNS, [namespace, name]));

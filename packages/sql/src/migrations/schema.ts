@@ -41,7 +41,7 @@ export interface VersionedSchema {
   readonly lock: string;
   /** The Postgres schema or MySQL database; null for the connection's default. */
   readonly namespace: string | null;
-  /** Unquoted names of all tables of the latest version. */
+  /** Unquoted names of all tables of the latest version, in the order of their creation. */
   readonly tables: readonly string[];
   /** In ascending order of version. */
   readonly migrations: readonly Migration[];
