@@ -1,6 +1,6 @@
 import { durationText, type Order, type ShortError } from '@strandline/core';
 import { errorText } from './error-text.js';
-import { FIX_IN_TIME, NO_ACTION_HERE, type OutageCode } from './problem-codes.js';
+import { FIX_IN_TIME, NO_ACTION_HERE, RESTART_FOR_PASSWORD, type OutageCode } from './problem-codes.js';
 
 /** A key's first event in the owner's memory. Durations are in seconds. */
 export interface LiveFacts {
@@ -168,7 +168,10 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
     facts.isLimited === true
       ? ['if the outage ends before its retries run out', FIX_IN_TIME]
       : ['when the outage ends', NO_ACTION_HERE];
-  if (outage !== undefined) return answer('waiting', OUTAGES[outage.code], ends, meanwhile, outage.error);
+  if (outage !== undefined) {
+    const action = outage.code === 'INBOX_UNAVAILABLE' ? `${meanwhile}. ${RESTART_FOR_PASSWORD}` : meanwhile;
+    return answer('waiting', OUTAGES[outage.code], ends, action, outage.error);
+  }
   if (facts.awaitsBroker === true)
     return answer('retrying', 'Its broker is unreachable, full or without a leader', ends, meanwhile);
   if (live !== undefined && live.error !== null) {

@@ -20,6 +20,8 @@ export type OutageCode = 'BREAKER_OPEN' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
 export const NO_ACTION_HERE = 'No action needed here';
 /** Replaces that advice where the config makes the last retry final. */
 export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
+/** An inbox's pool is the application's, and never reads its credentials again. */
+export const RESTART_FOR_PASSWORD = 'If its pool has an old password, restart the process';
 /** For a source that does not answer, as opposed to one that refuses. */
 export const AWAITS_SOURCE = `${NO_ACTION_HERE}: delivery resumes by itself when the outage ends. If every server is up, run strandline doctor`;
 
@@ -121,7 +123,7 @@ export const PROBLEMS = {
   INBOX_UNAVAILABLE: [
     'warning',
     "An outage: an inbox's database is read-only, is unreachable or refuses the login.",
-    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary. If its pool has an old password, restart the process`,
+    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary. ${RESTART_FOR_PASSWORD}`,
   ],
   PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
   REPLAY_HOLD: [

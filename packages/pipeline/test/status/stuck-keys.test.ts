@@ -208,6 +208,14 @@ test.each([
   expect(explainer.stuck().map(({ key }) => key)).toEqual(resumesByItself ? [] : ['42']);
 });
 
+test('a key that waits for its inbox is told that a changed password needs a restart', () => {
+  const stored = { reason: 'overflow', error: null, releaseIn: 0 };
+  const actionIn = (code: 'INBOX_UNAVAILABLE' | 'BREAKER_OPEN') =>
+    waitOf({ stored, outage: { code, error: null } }, ACTIONS)?.action;
+  expect(actionIn('INBOX_UNAVAILABLE')).toMatch(/old password, restart the process$/);
+  expect(actionIn('BREAKER_OPEN')).toBe('No action needed here');
+});
+
 test('a report without keys, as in the offset store, lists no stuck key', async () => {
   const harness = await OutageHarness.start();
   harness.append(['poison']);

@@ -77,6 +77,7 @@ export class OffsetClaim {
     const revision = before.saved?.revision ?? NO_REVISION;
     let saved = await config.offsets.claim(name, kept, revision);
     // The former owner has committed since the load, and may have named a newer checkpoint. It is fenced now.
+    // A claim that creates the offset gives it revision 0.
     if (saved.revision !== (before.saved?.revision ?? 0)) return this.claim(seed);
     // An offset store that has lost its epoch would be fenced by the SQL store.
     while (saved.epoch <= (before.owner?.epoch ?? 0))

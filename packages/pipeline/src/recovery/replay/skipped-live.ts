@@ -8,7 +8,7 @@ import {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { BatchCallContext } from '../../delivery/engine/batch-context.js';
-import { type AnyHandler } from '../../delivery/engine/handlers.js';
+import type { AnyHandler } from '../../delivery/engine/handlers.js';
 import { errorFields } from '../../support/error-fields.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { pages } from '../../support/pages.js';
