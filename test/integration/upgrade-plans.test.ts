@@ -1,7 +1,7 @@
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { fixture, releases } from '../upgrade/fixtures.js';
-import { KEY_REPLAY, START_FROM } from '../upgrade/recovery-pipeline.js';
+import { keyReplay, START_FROM } from '../upgrade/recovery-pipeline.js';
 import { expectWhole, restorer, verified } from './upgrade-stage.js';
 
 const restored = restorer();
@@ -45,15 +45,16 @@ describe.each(releases('postgres-plans'))('release %s', (release) => {
       await golden.untilHandled(9);
       expect(golden.live).toEqual(['9']);
 
-      expect(await (await pipeline.replay(KEY_REPLAY)).finished).toMatchObject({
+      const { fillers = {}, replayed } = replayingKeys;
+      expect(await (await pipeline.replay(keyReplay(fillers))).finished).toMatchObject({
         state: 'completed',
         incompleteKeys: [{ key: 'mistyped' }],
       });
       await golden.untilHandled(8);
       // The failed key starts over, and its range includes the event that waits for the hold.
       expect(golden.idsOf('b')).toEqual(['3', '4', '8', '8']);
-      const untouched = ['5', '6', '7'].filter((id) => !replayingKeys.replayed.includes(id));
-      expect(golden.replayed.toSorted()).toEqual(['3', '4', ...untouched, '8']);
+      const untouched = ['5', '6', '7', ...Object.keys(fillers)].filter((id) => !replayed.includes(id));
+      expect(golden.replayed.toSorted()).toEqual(['3', '4', ...untouched, '8'].toSorted());
       expect((await pipeline.control.controls()).held).toEqual([]);
     });
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
-import { fixture, PIPELINE, releases } from '../upgrade/fixtures.js';
+import { fixture, releases } from '../upgrade/fixtures.js';
 import { untilParked } from '../upgrade/recovery-pipeline.js';
 import { expectWhole, restorer } from './upgrade-stage.js';
 
@@ -13,6 +13,7 @@ const restored = restorer();
 describe.each(releases('yaml'))('release %s', (release) => {
   describe.each(databaseKinds)('on %s', (kind) => {
     const { replaying, repairing } = fixture(release, `${kind}-recovery`);
+    const hasOldHistory = release === '453ab46' || release === '5b5a124';
 
     test('its pause, holds, dead letters, key mapping, history and unfinished replay continue', async () => {
       const golden = await restored(kind, replaying);
@@ -72,7 +73,7 @@ describe.each(releases('yaml'))('release %s', (release) => {
       const golden = await restored(kind, replaying);
       await using pipeline = golden.define();
       const loose = 'select 1 from strandline_history_ids where pending = 0';
-      expect(await golden.db.run(loose)).not.toEqual([]);
+      expect(await golden.db.run(loose)).toHaveLength(hasOldHistory ? 2 : 0);
       await pipeline.start();
       await waitUntil('its remembered ids are packed', async () => (await golden.db.run(loose)).length === 0);
       await pipeline.prune({ keep: 0, patience: 60_000 });
@@ -80,28 +81,20 @@ describe.each(releases('yaml'))('release %s', (release) => {
       expect(rows.map(({ id }) => Number(id))).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);
     });
 
-    test('a start converts its history to chunks, with the same entries', async () => {
-      const golden = await restored(kind, replaying);
-      const entries = async (): Promise<unknown[]> => {
-        const store = golden.store();
-        onTestFinished(() => store.close());
-        const history = store.history?.('required') ?? expect.fail('The store has no history.');
-        const found: unknown[] = [];
-        for (const { id: span } of (await history.state(PIPELINE))?.spans ?? [])
-          for await (const page of history.read(PIPELINE, { span, content: true })) found.push(...page);
-        return found;
-      };
-      const before = await entries();
-      const old = 'select 1 from strandline_history where ordinal between 0 and 4095';
-      expect(await golden.db.run(old)).toHaveLength(before.length);
-      const log = new TestLog();
-      await using pipeline = golden.define({ log });
-      await pipeline.start();
-      await waitUntil('it is converted', () => log.has('converted the history of an earlier release'));
-      expect(await golden.db.run(old)).toEqual([]);
-      expect(before).not.toEqual([]);
-      expect(await entries()).toEqual(before);
-    });
+    if (hasOldHistory)
+      test('a start converts its history to chunks, with the same entries', async () => {
+        const golden = await restored(kind, replaying);
+        const before = await golden.entries();
+        const old = 'select 1 from strandline_history where ordinal between 0 and 4095';
+        expect(await golden.db.run(old)).toHaveLength(before.length);
+        const log = new TestLog();
+        await using pipeline = golden.define({ log });
+        await pipeline.start();
+        await waitUntil('it is converted', () => log.has('converted the history of an earlier release'));
+        expect(await golden.db.run(old)).toEqual([]);
+        expect(before).not.toEqual([]);
+        expect(await golden.entries()).toEqual(before);
+      });
 
     test('its unfinished repair continues before the log', async () => {
       const golden = await restored(kind, repairing);

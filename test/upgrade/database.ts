@@ -25,7 +25,7 @@ export class GoldenDatabase implements AsyncDisposable {
     this.#pool =
       kind === 'postgres'
         ? new pg.Pool({ connectionString: url })
-        : mysql.createPool({ uri: url, dateStrings: true, supportBigNumbers: true });
+        : mysql.createPool({ uri: url, dateStrings: true, supportBigNumbers: true, jsonStrings: true });
   }
 
   async run(sql: string, values: readonly unknown[] = []): Promise<Record<string, unknown>[]> {
@@ -43,6 +43,22 @@ export class GoldenDatabase implements AsyncDisposable {
   async untilSlotsAreFree(): Promise<void> {
     const active = 'select 1 from pg_replication_slots where active';
     await waitUntil('the slots are free', async () => (await this.run(active)).length === 0);
+  }
+
+  /** Drops the slots, or purges the binlog. */
+  async loseLog(): Promise<void> {
+    if (this.kind === 'postgres') {
+      await this.untilSlotsAreFree();
+      await this.run('select pg_drop_replication_slot(slot_name) from pg_replication_slots');
+      return;
+    }
+    // A file stays while a reader has it open, and on MariaDB until its transactions are durable.
+    await waitUntil('the binlog is purged', async () => {
+      await this.run('flush binary logs');
+      const newest = (await this.run('show binary logs')).at(-1);
+      await this.run(`purge binary logs to '${String(newest?.['Log_name'])}'`);
+      return (await this.run('show binary logs')).every((file) => file['Log_name'] !== 'binlog.000001');
+    });
   }
 
   source(outbox: Strandline.OutboxTableOptions, start: 'now' | 'snapshot'): Source {

@@ -3,6 +3,7 @@ import type {
   Controls,
   DeadLetter,
   EventRecord,
+  HistoryEntry,
   InstanceReport,
   Offset,
   OffsetStore,
@@ -77,6 +78,8 @@ export interface StoredPipeline {
   readonly dump: readonly string[];
   readonly offsets: Readonly<Record<string, Offset>>;
   readonly controls: Controls;
+  /** Absent before eaeb910. */
+  readonly bookmarks?: readonly Bookmark[];
   readonly letters: readonly StoredLetter[];
   readonly verified: Readonly<Record<string, number>>;
   /** The name under which the release knew the server of its SQL store. Absent before 5b5a124. */
@@ -110,8 +113,30 @@ export interface ProgressFixture {
 /** `generate/plans.ts` describes these pipelines. */
 export interface PlansFixture {
   readonly marked: StoredPipeline;
-  readonly replayingKeys: StoredPipeline & { readonly replayed: readonly string[] };
+  readonly replayingKeys: StoredPipeline & {
+    readonly replayed: readonly string[];
+    /** Further rows, whose keys fill the second group. Absent before eaeb910. */
+    readonly fillers?: Readonly<Record<number, string>>;
+  };
   readonly catchingUp: StoredPipeline & { readonly transactions: Readonly<Record<string, unknown>> };
+}
+
+/** `generate/rebuilds.ts` describes these pipelines. */
+export interface RebuildsFixture {
+  readonly failed: StoredPipeline & { readonly run: string };
+  readonly killed: StoredPipeline;
+  readonly stopped: StoredPipeline;
+  readonly expired: StoredPipeline;
+}
+
+/** `generate/checks.ts` describes these pipelines. */
+export interface ChecksFixture {
+  readonly converting: StoredPipeline & { readonly entries: readonly HistoryEntry[] };
+  readonly reused: StoredPipeline & { readonly applied: readonly EventRecord[] };
+  readonly tableMark: StoredPipeline;
+  readonly checking: StoredPipeline;
+  /** Only on MariaDB. */
+  readonly refuted?: StoredPipeline;
 }
 
 export interface RelaysFixture {
@@ -147,6 +172,12 @@ export interface Fixtures {
   readonly 'postgres-plans': PlansFixture;
   readonly 'mysql-plans': PlansFixture;
   readonly 'mariadb-plans': PlansFixture;
+  readonly 'postgres-rebuilds': RebuildsFixture;
+  readonly 'mysql-rebuilds': RebuildsFixture;
+  readonly 'mariadb-rebuilds': RebuildsFixture;
+  readonly 'postgres-checks': ChecksFixture;
+  readonly 'mysql-checks': ChecksFixture;
+  readonly 'mariadb-checks': ChecksFixture;
   readonly relays: RelaysFixture;
   readonly yaml: YamlFixture;
 }

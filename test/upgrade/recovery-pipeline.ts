@@ -1,6 +1,14 @@
 // The generator runs these with a release, and the tests with the working tree.
-import type { Offset } from '@strandline/core';
-import type { DeadLetterStore, OutboxEvent, Pipeline, PipelineOptions, ReplayOptions } from 'strandline';
+import type { HistoryEntry, Offset } from '@strandline/core';
+import assert from 'node:assert/strict';
+import type {
+  DeadLetterStore,
+  OutboxEvent,
+  Pipeline,
+  PipelineOptions,
+  RebuildOptions,
+  ReplayOptions,
+} from 'strandline';
 import { TestLog } from '../kit/src/test-log.js';
 import { waitUntil } from '../kit/src/wait-until.js';
 import type { GoldenDatabase } from './database.js';
@@ -10,12 +18,17 @@ export const OUTBOX_DDL =
   'create table outbox (id bigint primary key, k varchar(20), type varchar(20), payload text)';
 
 /** A replay of several keys, of which the first has no event. */
-export const KEY_REPLAY = {
-  from: 'earliest',
-  keys: ['mistyped', 'a', 'b', 'c', 'd', 'e'],
-} as const satisfies ReplayOptions;
+export function keyReplay(fillers: Readonly<Record<number, string>> = {}): ReplayOptions {
+  return { from: 'earliest', keys: ['mistyped', 'a', 'b', 'c', 'd', ...Object.values(fillers), 'e'] };
+}
+
+/** A rebuild of several keys. */
+export const KEY_REBUILD = { keys: ['bad', 'worse', 'a', 'b'] } as const satisfies RebuildOptions;
 
 export const START_FROM = { pipeline: 'origin', at: 'earliest' } as const;
+
+/** Of each failure of the handler. Its stack names no file. */
+const CAUSE = Object.assign(new Error('the warehouse is closed'), { code: 'E_CLOSED', stack: 'closed' });
 
 /** Outbox rows, as the key of each id. */
 export type Rows = Readonly<Record<number, string | null>>;
@@ -24,12 +37,19 @@ export function insertOf(id: string, key: string | null): string {
   return `insert into outbox values (${id}, ${key === null ? 'null' : `'${key}'`}, 'changed', '{"n": ${id}}')`;
 }
 
+/** Its spaces, the order of its members and its number all change when it is parsed, or converted to `jsonb`. */
+export function untidyJson(id: string): string {
+  return `{"z":1.50,  "n" : ${id}, "a":"\\u00e4"}`;
+}
+
 /** A pipeline with dead letters and a history, and the ids that its handler was given. */
 export class RecoveryPipeline {
   readonly live: string[] = [];
   readonly replayed: string[] = [];
   /** Every event that was handled, live or in a replay. */
   readonly events: OutboxEvent[] = [];
+  /** The keys for which `onReplayStart` was called; undefined stands for all. */
+  readonly cleared: (string | undefined)[] = [];
   /** The ids for which the handler fails. */
   failing: readonly string[] = [];
 
@@ -51,7 +71,7 @@ export class RecoveryPipeline {
       handle: (event: OutboxEvent, { replay }) => {
         const { id } = event;
         if (this.failing.includes(id))
-          throw Object.assign(new library.PermanentError('refused'), { stack: 'refused' });
+          throw Object.assign(new library.PermanentError('refused'), { stack: 'refused', cause: CAUSE });
         (replay ? this.replayed : this.live).push(id);
         this.events.push(event);
       },
@@ -59,6 +79,41 @@ export class RecoveryPipeline {
     });
     pipeline.finished.catch(() => undefined);
     return pipeline;
+  }
+
+  /** With the hook that a rebuild needs. */
+  rebuildable(options: Partial<PipelineOptions> = {}): Pipeline {
+    const onReplayStart = ({ key }: { readonly key?: string | undefined }): unknown => this.cleared.push(key);
+    return this.define({ onReplayStart, ...options });
+  }
+
+  /** Closes the store after its use. */
+  async withStore<Result>(use: (store: DeadLetterStore) => Promise<Result> | undefined): Promise<Result> {
+    const store = this.store();
+    try {
+      return await (use(store) ?? assert.fail('the store lacks a feature'));
+    } finally {
+      await store.close();
+    }
+  }
+
+  notes(): Promise<ReadonlyMap<string, string>> {
+    return this.withStore((store) => store.idLists?.().notes(PIPELINE));
+  }
+
+  /** The whole history. */
+  entries(): Promise<HistoryEntry[]> {
+    return this.withStore(async (store) => {
+      const history = store.history?.('required') ?? assert.fail('the store has no history');
+      const found: HistoryEntry[] = [];
+      for (const { id: span } of (await history.state(PIPELINE))?.spans ?? [])
+        for await (const page of history.read(PIPELINE, { span, content: true })) found.push(...page);
+      return found;
+    });
+  }
+
+  async historyVersion(): Promise<number> {
+    return Number((await this.db.run('select version from strandline_history_owners'))[0]?.['version']);
   }
 
   store(): DeadLetterStore {

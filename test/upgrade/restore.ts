@@ -43,13 +43,16 @@ export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promi
   const through = inLog(completed.at(-1)?.last ?? watermark);
   const log = golden.log ?? { after: inLog(watermark), events: [], through };
   const stored = await withStoreServer(db, golden);
-  const { offsets } = await (db.kind === 'postgres'
+  const { offsets, bookmarks = [] } = await (db.kind === 'postgres'
     ? intoPostgres(db, stored, identity, log)
     : intoMysql(db, stored, identity, log));
   // Otherwise the history would expire as the fixture ages.
   for (const table of ['strandline_history_segments', 'strandline_history_spans'])
     await db.run(`update ${table} set written_at = ${String(Date.now())}`);
-  return new RecoveryPipeline(db, new Map(Object.entries(offsets)));
+  const storage = new Map(Object.entries(offsets));
+  for (const bookmark of bookmarks)
+    await db.library.memoryOffsets({ storage }).bookmarks.create(PIPELINE, bookmark);
+  return new RecoveryPipeline(db, storage);
 }
 
 /** A row of a repair or of a `startFrom` plan ends with the position after which the log continues. */

@@ -1,7 +1,7 @@
 import type { StoredPipeline } from './fixtures.js';
 
-/** A JSON object in a binary column, which a dump has in hexadecimal. The notes of id lists are stored like this. */
-const HEX_JSON = /(?<=x|X')7b22(?:[\da-f]{2})+/g;
+/** A JSON object, or a list of them, in a binary column, which a dump has in hexadecimal. The notes of id lists are stored like this. */
+const HEX_JSON = /(?<=x|X')(?:5b)?7b22(?:[\da-f]{2})+/g;
 
 function decode(hex: string): string {
   return Buffer.from(hex, 'hex').toString();

@@ -30,8 +30,8 @@ async function dumpPostgres(db: GoldenDatabase, table: string): Promise<string[]
   const columns = await texts(`select concat_ws(' ', attname, format_type(atttypid, atttypmod),
       (select 'collate ' || quote_ident(collname) from pg_collation where oid = attcollation and collname <> 'default'),
       case when attnotnull then 'not null' end, 'default ' || pg_get_expr(adbin, adrelid),
-      case attidentity when 'a' then format('generated always as identity (start %s)',
-        nextval(pg_get_serial_sequence('${table}', attname))) end)
+      case when attidentity <> '' then format('generated %s as identity (start %s)',
+        case attidentity when 'a' then 'always' else 'by default' end, nextval(pg_get_serial_sequence('${table}', attname))) end)
     from pg_attribute left join pg_attrdef on adrelid = attrelid and adnum = attnum
     where attrelid = ${oid} and attnum > 0 order by attnum`);
   const constraints = await texts(

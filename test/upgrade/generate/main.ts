@@ -5,16 +5,20 @@ import path from 'node:path';
 import type { Kind, Library } from '../database.js';
 import {
   FIXTURES,
+  type ChecksFixture,
   type Fixtures,
   type PlansFixture,
   type ProgressFixture,
+  type RebuildsFixture,
   type RecoveryFixture,
 } from '../fixtures.js';
+import { checksFixture } from './checks.js';
 import { databaseFixture } from './databases.js';
 import { kafkaFixture } from './kafka.js';
 import { storeFixtures } from './offset-stores.js';
 import { plansFixture } from './plans.js';
 import { progressFixture } from './progress.js';
+import { rebuildsFixture } from './rebuilds.js';
 import { recoveryFixture } from './recovery.js';
 import { relaysFixture } from './relays.js';
 import { released } from './release.js';
@@ -52,6 +56,12 @@ const fixtures: Fixtures = {
   'postgres-plans': postgres.plans,
   'mysql-plans': mysql.plans,
   'mariadb-plans': mariadb.plans,
+  'postgres-rebuilds': postgres.rebuilds,
+  'mysql-rebuilds': mysql.rebuilds,
+  'mariadb-rebuilds': mariadb.rebuilds,
+  'postgres-checks': postgres.checks,
+  'mysql-checks': mysql.checks,
+  'mariadb-checks': mariadb.checks,
   relays: await relaysFixture(checkout),
   yaml,
   kafka: await kafkaFixture(checkout),
@@ -61,13 +71,19 @@ mkdirSync(directory, { recursive: true });
 for (const [name, contents] of Object.entries(fixtures))
   writeFileSync(path.join(directory, `${name}.json`), `${JSON.stringify(contents, null, 2)}\n`);
 
-async function pipelineFixtures(
-  kind: Kind,
-): Promise<{ recovery: RecoveryFixture; progress: ProgressFixture; plans: PlansFixture }> {
+async function pipelineFixtures(kind: Kind): Promise<{
+  recovery: RecoveryFixture;
+  progress: ProgressFixture;
+  plans: PlansFixture;
+  rebuilds: RebuildsFixture;
+  checks: ChecksFixture;
+}> {
   const stage = new Stage(library, kind);
   return {
     recovery: await recoveryFixture(stage),
     progress: await progressFixture(stage),
     plans: await plansFixture(stage),
+    rebuilds: await rebuildsFixture(stage),
+    checks: await checksFixture(stage),
   };
 }

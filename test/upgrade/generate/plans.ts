@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { waitUntil } from '../../kit/src/wait-until.js';
 import type { PlansFixture, StoredPipeline } from '../fixtures.js';
-import { KEY_REPLAY, START_FROM, untilParked, type RecoveryPipeline } from '../recovery-pipeline.js';
+import { keyReplay, START_FROM, untilParked, type RecoveryPipeline } from '../recovery-pipeline.js';
 import { assertContains, deliver, stored, type Stage } from './stage.js';
 
 /** Has a release store the records from which replays are planned, and plans that it has not finished. */
@@ -47,22 +47,23 @@ async function marked(golden: RecoveryPipeline): Promise<StoredPipeline> {
 }
 
 /**
- * `KEY_REPLAY` has found its first key incomplete, finished the key a, and failed at row 4 of the key b, which stays held. It has
+ * `keyReplay` has found its first key incomplete, finished the key a, and failed at row 4 of the key b, which stays held. It has
  * not taken the key e from its list.
  */
 async function replayingKeys(golden: RecoveryPipeline): Promise<PlansFixture['replayingKeys']> {
-  await deliver(golden, { 1: 'a', 2: 'a', 3: 'b', 4: 'b', 5: 'c', 6: 'd', 7: 'e' });
+  // The first group has as many keys as the concurrency, and the second at most eight times as many.
+  const fillers = { 11: 'f', 12: 'g', 13: 'h', 14: 'i' };
+  await deliver(golden, { 1: 'a', 2: 'a', 3: 'b', 4: 'b', 5: 'c', 6: 'd', 7: 'e', ...fillers });
   golden.failing = ['4'];
   {
-    // The first group has as many keys as the concurrency, and the second at most four times as many.
     await using pipeline = golden.define({ concurrency: 1 });
-    await assert.rejects((await pipeline.replay(KEY_REPLAY)).finished, { code: 'REPLAY_FAILED' });
+    await assert.rejects((await pipeline.replay(keyReplay(fillers))).finished, { code: 'REPLAY_FAILED' });
   }
   const { replayed } = golden;
   assert.ok(['1', '2', '3'].every((id) => replayed.includes(id)) && !replayed.includes('7'));
   const fixture = await stored(golden);
   assertContains(fixture, /failed:\[b\],reportPages:1/);
-  return { replayed, ...fixture };
+  return { replayed, fillers, ...fixture };
 }
 
 /**

@@ -134,7 +134,7 @@ async function gaps(
 ): Promise<Pick<ProgressFixture, 'openGaps' | 'doubtful' | 'accepted'>> {
   await deliver(golden, { 1: 'a' });
   await golden.insert({ 2: 'a' });
-  await loseLog(golden);
+  await golden.db.loseLog();
   {
     await using pipeline = golden.define({ onGap: 'repair' });
     await pipeline.start();
@@ -161,19 +161,4 @@ async function gaps(
   const accepted = await stored(golden);
   assertContains(accepted, /isAccepted:true/);
   return { openGaps, doubtful, accepted };
-}
-
-async function loseLog({ db }: RecoveryPipeline): Promise<void> {
-  if (db.kind === 'postgres') {
-    await db.untilSlotsAreFree();
-    await db.run('select pg_drop_replication_slot(slot_name) from pg_replication_slots');
-    return;
-  }
-  // A file stays while a reader has it open, and on MariaDB until its transactions are durable.
-  await waitUntil('the binlog is purged', async () => {
-    await db.run('flush binary logs');
-    const newest = (await db.run('show binary logs')).at(-1);
-    await db.run(`purge binary logs to '${String(newest?.['Log_name'])}'`);
-    return (await db.run('show binary logs')).every((file) => file['Log_name'] !== 'binlog.000001');
-  });
 }

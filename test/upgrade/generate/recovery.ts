@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
-import { waitUntil } from '../../kit/src/wait-until.js';
 import type { RecoveryFixture } from '../fixtures.js';
 import { untilParked, type RecoveryPipeline } from '../recovery-pipeline.js';
-import { deliver, skip, stored, type Stage } from './stage.js';
+import { ageHistory, assertContains, deliver, skip, stored, untilExpired, type Stage } from './stage.js';
 
 /** Has a release store a history with gaps and repairs, and leave work unfinished. */
 export async function recoveryFixture(stage: Stage): Promise<RecoveryFixture> {
@@ -16,7 +15,7 @@ export async function recoveryFixture(stage: Stage): Promise<RecoveryFixture> {
 async function replaying(golden: RecoveryPipeline): Promise<RecoveryFixture['replaying']> {
   await golden.insert({ 1: 'a' });
   await deliver(golden, { 2: 'a', 3: 'b' });
-  await golden.db.run('update strandline_history_segments set written_at = 0');
+  await ageHistory(golden);
   await skip(golden, { 4: 'a', 5: 'b' });
   {
     await using pipeline = golden.define();
@@ -24,8 +23,7 @@ async function replaying(golden: RecoveryPipeline): Promise<RecoveryFixture['rep
   }
   await using pipeline = golden.define();
   await pipeline.start();
-  const remembered = 'select 1 from strandline_history_ids where pending = 0';
-  await waitUntil('two ids are remembered', async () => (await golden.db.run(remembered)).length === 2);
+  await untilExpired(golden);
   const { position: replayFrom } = await pipeline.bookmark('replay');
   await golden.insert({ 6: 'a', 7: 'a' });
   await golden.untilHandled(6, 7);
@@ -49,5 +47,5 @@ async function repairing(golden: RecoveryPipeline): Promise<RecoveryFixture['rep
   await pipeline.control.hold('held', { by: 'operator' });
   assert.equal((await pipeline.repair()).state, 'blocked');
   await pipeline.stop();
-  return await stored(golden);
+  return assertContains(await stored(golden), /marks of repair:/);
 }

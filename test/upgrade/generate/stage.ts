@@ -1,6 +1,7 @@
 import { recordOf } from '@strandline/core';
 import assert from 'node:assert/strict';
 import type { PipelineOptions } from 'strandline';
+import { waitUntil } from '../../kit/src/wait-until.js';
 import { DATABASE, GoldenDatabase, type Kind, type Library } from '../database.js';
 import { PIPELINE, type StoredPipeline } from '../fixtures.js';
 import { OUTBOX_DDL, RecoveryPipeline, type Rows } from '../recovery-pipeline.js';
@@ -27,7 +28,9 @@ export class Stage {
     await using server = await SERVERS[kind]({ exclusive: true });
     await using db = new GoldenDatabase(library, kind, await server.createDatabase(DATABASE), PIPELINE);
     for (const statement of statements) await db.run(statement);
-    for (let n = 0; kind === 'postgres' && n < SEGMENTS; n += 1) await db.switchWal();
+    // A scenario without tables restores a fixture, which moves the log itself.
+    const segments = kind === 'postgres' && statements.length > 0 ? SEGMENTS : 0;
+    for (let n = 0; n < segments; n += 1) await db.switchWal();
     return await scenario(new RecoveryPipeline(db), this);
   }
 }
@@ -44,6 +47,7 @@ export async function stored(golden: RecoveryPipeline): Promise<StoredPipeline> 
   return {
     offsets: Object.fromEntries(golden.storage),
     controls: await stopped.control.controls(),
+    bookmarks: await db.library.memoryOffsets({ storage: golden.storage }).bookmarks.list(PIPELINE),
     letters: letters.map((letter) => ({ ...letter, event: recordOf(letter.event) })),
     verified: { rows, delivered, pending, preexisting, missing },
     storeServer: (await deadLetters.checkpoints?.server?.()) ?? assert.fail('the store names no server'),
@@ -73,8 +77,19 @@ export async function skip(golden: RecoveryPipeline, rows: Rows): Promise<void> 
   await pipeline.offset.set('now');
 }
 
+/** The next owner expires the entries that exist now. */
+export async function ageHistory({ db }: RecoveryPipeline): Promise<void> {
+  await db.run('update strandline_history_segments set written_at = 0');
+}
+
+export async function untilExpired({ db }: RecoveryPipeline): Promise<void> {
+  const aged = 'select 1 from strandline_history_segments where written_at = 0';
+  await waitUntil('the old entries have expired', async () => (await db.run(aged)).length === 0);
+}
+
 /** Fails the generator if the release did not store the record that a scenario exists for. */
-export function assertContains(fixture: StoredPipeline, ...records: readonly RegExp[]): void {
+export function assertContains(fixture: StoredPipeline, ...records: readonly RegExp[]): StoredPipeline {
   const text = searchable(fixture);
   for (const record of records) assert.ok(record.test(text), `the fixture lacks ${String(record)}`);
+  return fixture;
 }

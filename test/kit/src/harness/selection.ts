@@ -47,8 +47,16 @@ export const CI = {
     // The long unit suites
     'packages/*',
   ],
-  /** Names of tests that the part `variants` runs instead. The upgrade fixtures of MariaDB do not match. */
-  deferred: ['^(?:on |after a )?mariadb', '^on Postgres 17'],
+  /**
+   * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on MySQL with at least one release, and the
+   * fixtures up to 5b5a124 also on MariaDB.
+   */
+  deferred: [
+    '^(?:on |after a )?mariadb',
+    '^on Postgres 17',
+    '^release eaeb910 on m',
+    '^\\w+ of release \\w+ on mariadb',
+  ],
 };
 
 export interface Part {
