@@ -22,6 +22,7 @@ import { Turns, type Turn } from './turns.js';
 export class Inbox<Tx> {
   readonly #database: Database<Tx>;
   readonly #name: string | null;
+  readonly #keep: number;
   readonly #leases: Leases<Tx>;
   readonly #turns: Turns;
   readonly #pruner: Pruner;
@@ -36,6 +37,7 @@ export class Inbox<Tx> {
     this.#watch = watch;
     this.#database = database;
     this.#name = name;
+    this.#keep = keep;
     this.#leases = new Leases(database);
     this.#turns = Turns.of(pool, database.size);
     this.#pruner = new Pruner(keep);
@@ -191,9 +193,14 @@ export class Inbox<Tx> {
       digests,
     );
     const { existing, related } = await connection.record(records, live);
-    return existing.length === 0 && !records.hasRepeats
-      ? events
-      : unrecorded(events, digests, existing, related);
+    if (existing.length === 0 && !records.hasRepeats) return events;
+    const onDoubt = ({ table, id }: OutboxEvent): void => {
+      ctx.log.warn(
+        { table, id },
+        "Skipped an event that is newer than an earlier release's record of its id. Either the inbox's clock is behind, or the ids have started over: then rebuild the event's key.",
+      );
+    };
+    return unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
   }
 
   #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {

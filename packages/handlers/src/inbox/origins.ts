@@ -25,7 +25,6 @@ import { crc32 } from 'node:zlib';
 const PREFIX = 40;
 const CHECKSUM = 8;
 const UNKNOWN = '0'.repeat(CHECKSUM);
-const NO_ORIGIN: EventOrigin = { content: null, transaction: null, server: null };
 
 export interface StoredRecord {
   readonly digest: string;
@@ -38,6 +37,14 @@ export interface EventDigests {
   readonly id: string;
   /** Null if the id suffices. */
   readonly origin: string | null;
+}
+
+/** How to treat the id records of releases up to 0.3.0, which have no origin record. */
+export interface BareRecords {
+  /** The inbox's option, in milliseconds. */
+  readonly keep: number;
+  /** Called for an event that is skipped although it seems to be newer than the record. */
+  readonly onDoubt: (event: OutboxEvent) => void;
 }
 
 /** @param server as in `CallRecord.outboxServer` */
@@ -78,6 +85,7 @@ export function unrecorded(
   digests: readonly EventDigests[],
   existing: readonly string[],
   related: readonly StoredRecord[],
+  bare: BareRecords,
 ): OutboxEvent[] {
   const seen = new Set(existing);
   const records = new Map<string, StoredRecord[]>();
@@ -93,24 +101,37 @@ export function unrecorded(
     if (origin === null || !isNew) return isNew;
     const earlier = records.get(prefixOf(id)) ?? [];
     add({ digest: origin, recordedAt: Infinity });
-    return !repeatsAny(event, { id, origin }, earlier);
+    return !repeatsAny(event, { id, origin }, earlier, bare);
   });
 }
 
+/**
+ * A bare id record has only its time, by which a clock that is behind looks like a new row with an old id. The releases that wrote
+ * it let the clocks differ by `keep`, and forbade reusing an id within `keep`, so it counts for that long. That ends early if a
+ * later origin record shows that two different events have had the id.
+ */
 function repeatsAny(
   event: OutboxEvent,
   { id, origin }: { readonly id: string; readonly origin: string },
   records: readonly StoredRecord[],
+  { keep, onDoubt }: BareRecords,
 ): boolean {
   const committedAt = isOfLog(event) ? Date.parse(event.transaction.commitTime) : null;
-  return records.some(({ digest, recordedAt }) => {
-    if (digest !== id) return isRedelivery(originOf(digest), recordedAt, originOf(origin), committedAt);
-    // An id record without an origin record of its own age is of an earlier release, and has only its time to go by.
-    const hasOrigin = records.some(
-      (one) => one.digest !== id && one.recordedAt <= recordedAt + CLOCK_TOLERANCE,
-    );
-    return !hasOrigin && isRedelivery(NO_ORIGIN, recordedAt, originOf(origin), committedAt);
-  });
+  const repeats = ({ digest, recordedAt }: StoredRecord, at: number | null): boolean =>
+    isRedelivery(originOf(digest), recordedAt, originOf(origin), at);
+  const origins = records.filter(({ digest }) => digest !== id);
+  if (origins.some((one) => repeats(one, committedAt))) return true;
+  const since = records.find(({ digest }) => digest === id)?.recordedAt;
+  if (since === undefined) return false;
+  const others = origins.filter((one) => one.recordedAt >= since - CLOCK_TOLERANCE && !repeats(one, null));
+  // The two records of an event have one time, unless a large batch has divided them between two statements.
+  const hasOrigin =
+    origins.some(({ recordedAt }) => recordedAt === since) ||
+    others.some(({ recordedAt }) => recordedAt <= since + CLOCK_TOLERANCE);
+  const lead = (committedAt ?? since) - since;
+  if (hasOrigin || lead > (others.length > 0 ? CLOCK_TOLERANCE : keep)) return false;
+  if (lead > CLOCK_TOLERANCE) onDoubt(event);
+  return true;
 }
 
 function originOf(digest: string): EventOrigin {

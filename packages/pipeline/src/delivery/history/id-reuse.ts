@@ -118,7 +118,7 @@ export class IdReuse {
     const isNoted = notes.gaps.get(NOTE)?.isAccepted === false;
     const problem =
       `New rows of ${table} have the ids of earlier events, such as ${id}, as happens after TRUNCATE or when a dump is loaded. They were delivered with the ` +
-      'same idempotency keys, so a receiver that deduplicates by that key or by the id may have dropped them. An inbox has applied them as new events.';
+      'same idempotency keys, so a receiver that deduplicates by that key or by the id may have dropped them. An inbox has applied them as new events, unless it has warned that it skipped them.';
     if (!isNoted || !this.#hasWarned) log.warn({ table, id, position }, `${problem} ${REMEDY}`);
     this.#hasWarned = true;
     if (isNoted) return;
