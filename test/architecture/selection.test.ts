@@ -43,6 +43,8 @@ const NAMES = [
   'postgres: an earlier owner had settled',
   'postgres: owners are stopped',
   'on Postgres 17 a failover',
+  'release eaeb910 on mysql its checkpoint replaces a lost offset',
+  'checks of release eaeb910 on mariadb a lost log is repaired beside its table mark',
 ];
 
 test.each(NAMES)('in every file, exactly one run has a test named "%s"', (name) => {
