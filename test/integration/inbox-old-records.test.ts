@@ -1,6 +1,6 @@
 import { CALL_RECORD, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { databaseKinds, TestLog } from '@strandline/test-kit';
-import mysql from 'mysql2/promise';
+import type mysql from 'mysql2/promise';
 import pg from 'pg';
 import { batchInbox, inbox, routeEffect } from 'strandline';
 import { describe, expect, test } from 'vitest';
