@@ -9,8 +9,6 @@ import { range } from './verify-project.js';
 
 const SERIAL = `create table outbox (id serial primary key, key text, payload text) partition by list (id);
   create table rest partition of outbox default`;
-/** A cached sequence gives no table mark. */
-const UNMARKED = `${SERIAL}; alter sequence outbox_id_seq cache 20`;
 
 class Site extends Deployment {
   onGap: 'repair' | 'stop' = 'repair';
@@ -77,11 +75,8 @@ class Site extends Deployment {
 
 afterEach(() => vi.useRealTimers());
 
-test.each([
-  ['with', SERIAL],
-  ['without', UNMARKED],
-])('rows that a promoted server omits precede the later ones, %s a table mark', async (_, table) => {
-  await using site = await Site.with(table);
+test('rows that a promoted server omits precede the later ones', async () => {
+  await using site = await Site.with(SERIAL);
   await site.release();
   await site.omit(2, 3);
   await site.sql(row(4));
@@ -111,7 +106,7 @@ test('without a free replication slot the check is left out with a warning', asy
 
 test('a repair shows its progress, and the next process continues its comparison', async () => {
   const ROWS = 6_000;
-  await using site = await Site.with(UNMARKED);
+  await using site = await Site.with(SERIAL);
   await site.sql(`insert into outbox select n, 'k', 'p' from generate_series(2, ${String(ROWS)}) n`);
   await site.delivers(...range(1, ROWS));
   await site.dropSlot();

@@ -129,15 +129,13 @@ export type {
   ServerLoad,
 } from './outbox-pruner.js';
 export type {
-  ColumnValue,
-  Frontier,
   OrderedRows,
   OutboxReader,
   RowReference,
   RowSuccession,
   ScannedRows,
   ScanReason,
-  TableFrontier,
+  TableSize,
 } from './outbox-reader.js';
 export { PROBE_RULES, probeGroupOf, type Probe } from './probe-choice.js';
 export { Ramp } from './ramp.js';

@@ -22,7 +22,7 @@ export interface RowSuccession {
  */
 export type ScannedRows = 'insertion' | 'all' | 'filtered-out';
 
-/** A column that the server fills from a counter or its clock, and a value of it. A time is in microseconds since 1970. */
+/** @deprecated See `OutboxReader.frontier`. */
 export interface ColumnValue {
   readonly column: string;
   readonly kind: 'counter' | 'time';
@@ -37,38 +37,35 @@ export interface OrderedRows {
    * the server does not assign one at a time, because the application may take such values in blocks.
    */
   readonly columns: readonly { readonly name: string; readonly isPresumed: boolean }[];
-  /** By id, the values of those columns and of the one in `Frontier`. NULL is left out, and so is a deleted row. */
+  /** By id, the values of those columns. NULL is left out, and so is a deleted row. */
   readonly rows: ReadonlyMap<string, Readonly<Record<string, bigint>>>;
 }
 
-/** Why a comparison must read a whole table. */
+/** Why a query must read a whole table. */
 export interface ScanReason {
   readonly problem: string;
   readonly remedy: string;
 }
 
-/** How far the tables have been written, and who may still write below that. */
-export interface Frontier {
-  readonly tables: readonly TableFrontier[];
-  /** The open transactions, each by a text that lasts as long as it does. Null if the server could not list them just now. */
-  readonly running: readonly string[] | null;
-  /** Changes when those texts lose their meaning, as in a restart. */
-  readonly server: string;
-  /** The server's time after the tables were read, in microseconds since 1970. */
-  readonly clock: bigint;
+/** What determines the time of a comparison for one table. */
+export interface TableSize {
+  readonly table: string;
+  /** The server's estimate. */
+  readonly rows: number;
+  /** Null if an index finds a row by its id. */
+  readonly slowLookUp: ScanReason | null;
 }
 
-export type TableFrontier = { readonly table: string } & (
-  | {
-      /** The row with the highest value of an indexed column; null if the table is empty. */
-      readonly top: (ColumnValue & { readonly id: string }) | null;
-    }
-  | {
-      readonly reason: ScanReason;
-      /** The server's estimate. */
-      readonly rows: number;
-    }
-);
+/** @deprecated See `OutboxReader.frontier`. */
+export interface Frontier {
+  readonly tables: readonly ({ readonly table: string } & (
+    | { readonly top: (ColumnValue & { readonly id: string }) | null }
+    | { readonly reason: ScanReason; readonly rows: number }
+  ))[];
+  readonly running: readonly string[] | null;
+  readonly server: string;
+  readonly clock: bigint;
+}
 
 /**
  * Queries the outbox table. It needs only the right to select from it, and works when the log has a gap or the slot is
@@ -106,12 +103,14 @@ export interface OutboxReader {
   orderValues?(ids: readonly string[]): Promise<readonly OrderedRows[]>;
   /** From now on, `order` does without this column. */
   avoid?(table: string, column: string): Promise<void>;
-  /** Without it, every comparison reads all rows. */
+  /** One result for each table, from which `doctor` estimates the time of a repair. */
+  sizes?(): Promise<readonly TableSize[]>;
+  /** @deprecated Never called, because every comparison reads all rows. */
   frontier?(): Promise<Frontier>;
   /**
    * The ids of rows in one consistent snapshot, in pages. A scan is not retried.
    *
-   * @param above by table, a value from `frontier`. Rows at or below it are left out.
+   * @param above is never passed. It remains for readers that declare it.
    */
   scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncIterable<readonly string[]>;
   /**

@@ -165,7 +165,6 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
         mayUseSchema: true,
         maySelect: true,
         mayDelete: false,
-        hiddenSequences: [],
         skipsDeletes: false,
         isRestricted: false,
         isOwnedByGrantee: true,

@@ -93,7 +93,7 @@ it('an id is looked up in its own table, whatever colons it has', async () => {
     hasRowsWithoutId: () => expect.unreachable(),
     scan: () => expect.unreachable(),
     orderValues: () => expect.unreachable(),
-    tops: () => expect.unreachable(),
+    sizes: () => expect.unreachable(),
   });
   const session = new CombinedSession({
     table: '',
@@ -105,7 +105,6 @@ it('an id is looked up in its own table, whatever colons it has', async () => {
         ]),
       ),
     logEnd: () => Promise.resolve(''),
-    activity: () => expect.unreachable(),
     close: () => Promise.resolve(),
   });
   const ids = ['urn:1', 'urn:2', 's:x.a:urn:1', 's:x.a:urn:2', 'gone.a:urn:1'];

@@ -488,10 +488,10 @@ const overflow: readonly Mutation[] = [
 
 const recovery: readonly Mutation[] = [
   {
-    name: 'a table mark does not wait for open transactions',
-    file: 'pipeline/recovery/repair/marker.js',
-    line: 'if (candidate.running.length === 0)',
-    becomes: 'if (true)',
+    name: 'a comparison leaves out the row with the oldest id or time',
+    file: 'pipeline/recovery/verify/comparison.js',
+    line: 'await join.addRows(ids);',
+    becomes: 'await join.addRows(ids.slice(Number(join.rows === 0)));',
   },
   {
     name: 'the log of a new server is read unchecked',

@@ -17,7 +17,7 @@ describe(`whichever of the log and the stores goes back in time (${String(RUNS)}
       'verdicts',
       'completeReplays',
       'pruned',
-      'bounded',
+      'oldValues',
     ])
       expect(figures.seen[count], count).toBeGreaterThan(RUNS / 20);
   });

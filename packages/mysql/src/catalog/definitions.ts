@@ -24,8 +24,6 @@ export interface ColumnDefinition {
   readonly isNullable: boolean;
   readonly isPrimary: boolean;
   readonly isAutoIncrement: boolean;
-  /** Its default is the time of the insert, and no update changes it. */
-  readonly isInsertTime: boolean;
   /** information_schema's `column_key` and `extra`, kept to detect changes. */
   readonly attributes: string;
 }
@@ -90,17 +88,15 @@ export function isTransactional({ engine }: TableEntry): boolean {
   return engine === 'InnoDB';
 }
 
-const CLOCK = /^\(?(current_timestamp|utc_timestamp|now|sysdate)(\(\d?\))?\)?$/i;
-
 export async function readColumns(
   sql: MysqlClient,
   tables: readonly QualifiedName[],
 ): Promise<ColumnDefinition[][]> {
   const select = `ordinal_position as ordinal, column_name as name, lower(column_type) as type,
-    character_set_name as charset, collation_name as collated, is_nullable as nullable, column_key as role, extra as extra,
-    column_default as fallback from information_schema.columns`;
+    character_set_name as charset, collation_name as collated, is_nullable as nullable, column_key as role, extra as extra
+    from information_schema.columns`;
   return (await queryEach(sql, select, tables)).map((rows) =>
-    rows.toSorted(byOrdinal).map(({ name, type, charset, collated, nullable, role, extra, fallback }) => ({
+    rows.toSorted(byOrdinal).map(({ name, type, charset, collated, nullable, role, extra }) => ({
       name: name ?? '',
       type: type ?? '',
       charset: charset ?? null,
@@ -108,7 +104,6 @@ export async function readColumns(
       isNullable: nullable === 'YES',
       isPrimary: role === 'PRI',
       isAutoIncrement: /auto_increment/i.test(extra ?? ''),
-      isInsertTime: CLOCK.test(fallback ?? '') && !/on update/i.test(extra ?? ''),
       attributes: `${role ?? ''} ${extra ?? ''}`,
     })),
   );

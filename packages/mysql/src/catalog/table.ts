@@ -41,9 +41,6 @@ export interface TableFacts {
   readonly collations: ReadonlyMap<string, string>;
   /** The outbox's id column, if an index begins with it. For an id inside JSON, a primary key of one column. */
   readonly indexedId: ColumnType | undefined;
-  /** The names of the columns with which an index begins, and of those that get the time of the insert. */
-  readonly indexed?: readonly string[];
-  readonly insertTimes?: readonly string[];
   /** The names of the columns that can be NULL. */
   readonly nullable: readonly string[];
   /** The columns of each unique index. */
@@ -114,8 +111,7 @@ export async function describeTable(
   const [primary, ...morePrimary] = columns.filter(({ isPrimary }) => isPrimary);
   const rowId = morePrimary.length === 0 ? primary?.name : undefined;
   const id = (hasIdPath(outbox) ? rowId : outbox.id)?.toLowerCase();
-  const indexed = indexes.flatMap((index) => (index.isBtree ? (index.columns[0] ?? []) : []));
-  const isIndexed = indexed.some((column) => column.toLowerCase() === id);
+  const isIndexed = indexes.some((index) => index.isBtree && index.columns[0]?.toLowerCase() === id);
   const counter = columns.find(({ isAutoIncrement }) => isAutoIncrement);
   const spelled = { schema: table.schema, name: table.name };
   const charsets = types.map(({ charset }) => charset);
@@ -125,8 +121,6 @@ export async function describeTable(
     columns: types,
     definition,
     indexedId: isIndexed ? types.find((column) => column.name.toLowerCase() === id) : undefined,
-    indexed,
-    insertTimes: columns.filter(({ isInsertTime }) => isInsertTime).map((column) => column.name),
     nullable: columns.filter(({ isNullable }) => isNullable).map((column) => column.name),
     uniqueKeys: uniqueKeys(indexes),
     charsets: await (shared?.charsets.include(sql, charsets) ?? Charsets.read(sql, charsets)),

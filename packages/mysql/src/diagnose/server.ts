@@ -106,7 +106,7 @@ function connections({ server: { session, user } }: MysqlFacts): Verdict {
   const limit = Number(session.get('max_user_connections') ?? 0);
   if (limit <= 0) return pass('the account has no connection limit');
   const remedy = `alter user ${user} with max_user_connections ${String(ADVISED_CONNECTIONS)}; -- as a user with CREATE USER`;
-  return connectionsVerdict({ subject: user, limit, remedy }, { running: 9, withCommand: 18 });
+  return connectionsVerdict({ subject: user, limit, remedy }, { running: 9, withCommand: 17 });
 }
 
 /** Readers that do not register, including Strandline's, are not listed, so a conflict with one is not found. */

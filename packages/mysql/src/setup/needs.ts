@@ -42,7 +42,11 @@ export interface Needs {
 
 /** Throws `SETUP_SERVER` for an unsupported version. */
 export async function readServer(sql: MysqlClient, target: string): Promise<SetupServer> {
-  const variables = await readVariables(sql, [...SERVER_VARIABLES, ...PURGE_VARIABLES]);
+  const variables = await readVariables(sql, [
+    ...SERVER_VARIABLES,
+    ...PURGE_VARIABLES,
+    'group_replication_group_name',
+  ]);
   const reported = factsOf(variables);
   // `10.11.6-MariaDB-log` is shown as `10.11.6`.
   const facts = { ...reported, version: /^[\d.]+/.exec(reported.version)?.[0] ?? reported.version };

@@ -207,10 +207,10 @@ function wantedGrants(
       target,
       why: 'The start snapshot locks the table briefly.',
     })),
-    ...want(deadLetters, {
+    ...want((server.variables.get('group_replication_group_name') ?? '') !== '', {
       privileges: ['process'],
       target: GLOBAL,
-      why: 'Optional: lets the user see which transactions are open, so that a repair reads only the newest rows.',
+      why: 'Optional: lets the user notice a primary that has lost the majority of its replication group.',
       isOptional: true,
     }),
     ...want(server.keptHours !== 'unknown', {

@@ -5,7 +5,6 @@ import {
   type Avoided,
   type OutboxSession,
 } from '@strandline/source-kit';
-import { readActivity } from '../catalog/activity.js';
 import { findHiddenTables } from '../catalog/hidden-tables.js';
 import { inspectServer } from '../catalog/server.js';
 import { findSourceTables, tablesOf } from '../catalog/source-tables.js';
@@ -48,7 +47,6 @@ export async function connectOutbox(
         const hidden = tables.outboxes && (await findHiddenTables(sql, facts, tables.outboxes));
         return hidden && `${hidden.problem} Run: ${hidden.remedy}`;
       },
-      activity: () => readActivity(sql, facts),
       logEnd: async () => formatPoint(facts.server, await logEnd(sql, facts)),
       close: () => {
         sql.destroy();

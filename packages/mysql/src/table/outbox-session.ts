@@ -1,24 +1,20 @@
 import type {
-  ColumnValue,
   OrderedRows,
   OutboxEvent,
   Position,
   RowReference,
   ScannedRows,
-  ScanReason,
-  TableFrontier,
+  TableSize,
 } from '@strandline/core';
 import {
   filteredOut,
   hasIdPath,
   insertionOrder,
-  isAbove,
   orderedRows,
   orderProblem,
-  tableFrontier,
+  tableSize,
   type Avoided,
   type OrderedTable,
-  type ServerActivity,
   type OrderCandidate,
   type OutboxSession,
   type SortedRow,
@@ -33,7 +29,6 @@ import {
   quoteTable,
   type MysqlClient,
 } from '@strandline/sql';
-import { readActivity } from '../catalog/activity.js';
 import { readEntries } from '../catalog/definitions.js';
 import type { ServerFacts } from '../catalog/server.js';
 import { checkUnchanged, type ColumnType, type MappedTable } from '../catalog/table.js';
@@ -125,20 +120,12 @@ export class MysqlOutboxSession implements OutboxSession {
     return [await orderedRows(this.#ordered, ids)];
   }
 
-  async tops(ofServer: ScanReason | null): Promise<TableFrontier[]> {
-    await checkUnchanged(this.#connected.sql, this.#connected.table);
-    return [await tableFrontier(this.#ordered, ofServer)];
+  async sizes(): Promise<TableSize[]> {
+    return [await tableSize(this.#ordered)];
   }
 
-  activity(): Promise<ServerActivity> {
-    return readActivity(this.#connected.sql, this.#connected.facts);
-  }
-
-  async *scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncGenerator<string[]> {
-    const bound = above?.get(this.table);
-    const filter =
-      (rows === 'filtered-out' ? ` and ${filteredOut(this.#connected.outbox)}` : '') +
-      (bound === undefined ? '' : ` and ${isAbove(quoteName(bound.column), bound)}`);
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#connected.outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;
     for await (const page of this.#connected.queries.pages(select))
@@ -162,8 +149,8 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   #describe(avoided: readonly string[]): OrderedTable {
-    const { sql, queries, table, outbox } = this.#connected;
-    const { autoIncrementColumn: counter, indexed = [], insertTimes = [] } = table;
+    const { sql, table, outbox } = this.#connected;
+    const { autoIncrementColumn: counter, indexedId } = table;
     const codec = { select: (column: string): string => `cast(${column} as binary)` };
     const withId = (names: readonly string[]): Selected[] => [
       this.#id,
@@ -177,20 +164,14 @@ export class MysqlOutboxSession implements OutboxSession {
       avoided,
       columns: table.columns.map((column) => ({
         ...candidateOf(column, counter),
-        isAssigned: column.name === counter || insertTimes.includes(column.name),
-        isIndexed: indexed.includes(column.name) && isSearchable(column.type),
+        isAssigned: column.name === counter,
       })),
       read: async (names, ids) => textsOf(await this.#byId(withId(names), ids)),
-      highest: async (name) => {
-        const [select, column] = [this.#select(withId([name])), quoteName(name)];
-        const nulls = table.nullable.includes(name)
-          ? await queries.bytes(`${select} where ${column} is null limit 1`)
-          : [];
-        return textsOf([...nulls, ...(await queries.bytes(`${select} order by ${column} desc limit 1`))])[0];
-      },
       estimateRows: async () => (await readEntries(sql, [table], { rows: true }))[0]?.rows ?? 0,
-      indexStatement: (name) => `alter table ${backquoteTable(table)} add index (${backquoteName(name)});`,
-      counterStatement: `alter table ${backquoteTable(table)} add column insert_order bigint not null auto_increment, add index (insert_order);`,
+      idIndex:
+        indexedId !== undefined && isSearchable(indexedId.type)
+          ? null
+          : `alter table ${backquoteTable(table)} add index (${backquoteName(outbox.id)});`,
     };
   }
 

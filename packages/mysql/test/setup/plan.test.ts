@@ -88,13 +88,19 @@ describe('the plan for MySQL and MariaDB', () => {
   test('adds the grants for a start snapshot and dead letters, and escapes wildcards in the database name', () => {
     const made = texts(server(), NOTHING, { start: 'snapshot', deadLetters: true });
     expect(made[5]).toBe("grant lock tables on `my\\_shop`.* to 'strandline'@'%';");
-    expect(made[6]).toBe("grant process on *.* to 'strandline'@'%';");
-    expect(made.slice(7)).toEqual(
+    expect(made.slice(6)).toEqual(
       DEAD_LETTER_TABLES.map(
         (name) =>
           `grant create, select, insert, update, delete on \`my_shop\`.\`${name}\` to 'strandline'@'%';`,
       ),
     );
+  });
+
+  test('grants process only to a member of a replication group', () => {
+    const variables = new Map([...server().variables, ['group_replication_group_name', 'a-group']]);
+    const grant = "grant process on *.* to 'strandline'@'%';";
+    expect(texts(server({ variables }))).toContain(grant);
+    expect(texts(server(), NOTHING, { deadLetters: true })).not.toContain(grant);
   });
 
   test("creates a database of our own, and grants nothing in the application's but the outbox", () => {

@@ -102,7 +102,7 @@ export async function diagnoseStores(
         judge: () => origin,
       },
       {
-        /** With `history`, each table can have a mark, so that a repair need not read all of it. */
+        /** With `history`: how long the comparison of the outbox takes that precedes a repair. It warns above 10 seconds. */
         check: 'pipeline-repair-cost',
         why: 'After a lost log or a change of server, delivery waits while the outbox is compared with the history.',
         judge: () => cost,

@@ -1,6 +1,5 @@
 import type { QualifiedTable } from '@strandline/source-kit';
 import type pg from 'pg';
-import { SEQUENCES } from './id-sequence.js';
 import { isAdministered, ownerWithOid, type Owner } from './owners.js';
 import { selectRow, selectRows } from './query.js';
 import { hidesRows, isRestricted } from './row-security.js';
@@ -93,8 +92,6 @@ export interface TablePrivileges {
   readonly mayUseSchema: boolean;
   readonly maySelect: boolean;
   readonly mayDelete: boolean;
-  /** The quoted names of its columns' sequences that the grantee cannot read. */
-  readonly hiddenSequences: readonly string[];
   /** Row-level security can hide rows from the grantee. */
   readonly hidesRows: boolean;
   /** It can also keep the grantee from deleting rows. */
@@ -125,9 +122,6 @@ export function readTablePrivileges(
        has_schema_privilege(grantee, n.oid, 'usage') is true as "mayUseSchema",
        has_table_privilege(grantee, c.oid, 'select') is true as "maySelect",
        has_table_privilege(grantee, c.oid, 'delete') is true as "mayDelete",
-       array(select distinct format('%s.%I', q.relnamespace::regnamespace, q.relname) from pg_attribute a, pg_sequence s join pg_class q on q.oid = s.seqrelid
-         where a.attrelid = c.oid and s.seqrelid in ${SEQUENCES}
-           and not has_sequence_privilege(grantee, s.seqrelid, 'select, usage')) as "hiddenSequences",
        (${hidesRows()} or ${hidesRows('d')}) is true as "skipsDeletes",
        ${hidesRows()} is true as "hidesRows", ${isRestricted()} as "isRestricted",
        pg_has_role(g.oid, c.relowner, 'usage') is true as "isOwnedByGrantee",

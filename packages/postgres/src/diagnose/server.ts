@@ -170,7 +170,7 @@ function connections({ connectionLimit, server, service }: PostgresFacts): Verdi
   const subject = `${of} ${of === 'role' ? server.role : quoteName(server.database)}`;
   const raise = `alter ${subject} connection limit ${String(ADVISED_CONNECTIONS)};`;
   const remedy = of === 'role' ? asAdministrator(service, raise) : asOwner(raise, server.databaseOwner);
-  return connectionsVerdict({ subject: `the ${subject}`, limit, remedy }, { running: 8, withCommand: 14 });
+  return connectionsVerdict({ subject: `the ${subject}`, limit, remedy }, { running: 8, withCommand: 13 });
 }
 
 function walSenderTimeout({ replication, config }: PostgresFacts): Verdict | null {

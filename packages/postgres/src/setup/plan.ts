@@ -1,11 +1,5 @@
 import { quoteName, quoteTable } from '@strandline/sql';
-import {
-  DEAD_LETTER_SCHEMA,
-  optional,
-  outboxTableSteps,
-  type Choice,
-  type Step,
-} from '@strandline/source-kit/setup';
+import { DEAD_LETTER_SCHEMA, outboxTableSteps, type Choice, type Step } from '@strandline/source-kit/setup';
 import { distinctOwners } from '../catalog/owners.js';
 import type { StoreRole } from '../catalog/privileges.js';
 import { outboxDumpSteps, storeDumpSteps } from './dump-steps.js';
@@ -34,7 +28,6 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice): Step[] 
     ...forRole,
     ...[
       ...grantSteps(server, needs, choice),
-      ...sequenceSteps(needs, choice),
       ...largeObjectSteps(server, needs, choice),
       ...rowSecuritySteps(server, needs, choice),
       ...pruneGrantSteps(server, needs, choice),
@@ -82,15 +75,6 @@ function grantSteps(server: SetupServer, { mayConnect, tables }: Needs, { role }
         ),
       ),
   ];
-}
-
-function sequenceSteps({ tables }: Needs, { role, deadLetters }: Choice): Step[] {
-  const why = 'Lets a repair read only the newest rows.';
-  return (deadLetters ? tables : []).flatMap(({ hiddenSequences, owner }) =>
-    hiddenSequences.map((name) =>
-      optional(step(`grant select on sequence ${name} to ${quoteName(role)};`, why, ownerOf('table', owner))),
-    ),
-  );
 }
 
 /** A managed service has no superuser to grant pg_largeobject. The objects' owner can read them, and so can its members. */

@@ -7,7 +7,6 @@ import {
 } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
-import { readActivity } from '../catalog/insert-order.js';
 import { findAllTables } from '../catalog/outboxes.js';
 import { logEnd } from '../prune/log-end.js';
 import { PostgresOutboxSession } from './outbox-session.js';
@@ -39,7 +38,6 @@ export async function connectOutbox(request: SessionRequest, avoided: Avoided): 
             () => new PostgresOutboxSession(sql, mapped, request, avoided),
           ]),
         ),
-      activity: () => readActivity(sql),
       logEnd: () => logEnd(sql),
       close: () => endClient(sql),
     });

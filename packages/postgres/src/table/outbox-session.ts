@@ -1,25 +1,21 @@
 import type {
-  ColumnValue,
   OrderedRows,
   OutboxEvent,
   Position,
   RowReference,
   RowSuccession,
   ScannedRows,
-  ScanReason,
-  TableFrontier,
+  TableSize,
 } from '@strandline/core';
 import {
   filteredOut,
   hasIdPath,
   insertionOrder,
-  isAbove,
   orderedRows,
   orderProblem,
-  tableFrontier,
+  tableSize,
   type Avoided,
   type OrderedTable,
-  type ServerActivity,
   uuidDigits,
   type OrderCandidate,
   type OutboxSession,
@@ -28,12 +24,7 @@ import {
 import { codeOf, endClient, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
-import {
-  readActivity,
-  isTransactionStart,
-  readColumnSupport,
-  sequenceProblem,
-} from '../catalog/insert-order.js';
+import { isTransactionStart, readColumnSupport } from '../catalog/insert-order.js';
 import { readStatistics } from '../catalog/statistics.js';
 import { publicationMissing, readPublishedTables } from '../catalog/publication.js';
 import { checkRowsVisible } from '../catalog/row-security.js';
@@ -53,9 +44,6 @@ const DOCUMENT_PAGE = 500;
  * 22), like one of a dropped tenant, or one from before the type was changed.
  */
 const NOT_COMPARABLE = /^(42883|42704|0A000|22...)$/;
-
-/** Without statistics, the planner expects a third of the table above a bound, and would walk all of it in the order of the scan. */
-const BY_BOUND = 'set local enable_seqscan = off; set local enable_indexscan = off; set local jit = off';
 
 /** Queries of the outbox table. They work without the slot. */
 export class PostgresOutboxSession implements OutboxSession {
@@ -135,30 +123,23 @@ export class PostgresOutboxSession implements OutboxSession {
     return [await orderedRows(await this.#ordered(), ids)];
   }
 
-  async tops(ofServer: ScanReason | null): Promise<TableFrontier[]> {
-    return [await tableFrontier(await this.#ordered(), ofServer)];
+  async sizes(): Promise<TableSize[]> {
+    return [await tableSize(await this.#ordered())];
   }
 
-  activity(): Promise<ServerActivity> {
-    return readActivity(this.#sql);
-  }
-
-  async *scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncGenerator<string[]> {
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
     const id = quoteName(this.#outbox.id);
-    const bound = above?.get(this.table);
-    const filter =
-      (rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '') +
-      (bound === undefined ? '' : ` and ${isAbove(quoteName(bound.column), bound)}`);
+    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `select ${id} from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}${order}`;
     const size = hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE;
-    for await (const page of this.#pages(select, size, bound === undefined ? '' : BY_BOUND))
+    for await (const page of this.#pages(select, size))
       yield page.flatMap(([cell]) => this.#idOf(cell) ?? []);
   }
 
-  async *#pages(select: string, size: number, settings = ''): AsyncGenerator<(string | null)[][]> {
+  async *#pages(select: string, size: number): AsyncGenerator<(string | null)[][]> {
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
-    await this.#sql.query(`begin isolation level read committed read only; ${settings}`);
+    await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
     for (;;) {
@@ -216,25 +197,21 @@ export class PostgresOutboxSession implements OutboxSession {
     const { oid, sqlName, columns, partitioned } = this.#facts;
     const { id } = this.#outbox;
     const support = new Map((await readColumnSupport(sql, oid)).map((column) => [column.name, column]));
-    const textsOf = (rows: (string | null)[][]): [string | null, ...(string | null)[]][] =>
-      rows.map(([cell, ...values]) => [this.#idOf(cell), ...values]);
     return {
       table: this.table,
       outbox: this.#outbox,
       avoided: this.#avoided,
-      columns: columns
-        .map(candidateOf)
-        .map((column) => ({ isAssigned: false, isIndexed: false, ...support.get(column.name), ...column })),
-      read: async (names, ids) => textsOf(await this.#byId([id, ...names], ids)),
-      highest: async (name) => {
-        const text = `select ${quoteName(id)}, ${quoteName(name)} from ${sqlName} order by 2 desc nulls first limit 1`;
-        return textsOf(await textRows(sql, { text }))[0];
-      },
-      counterProblem: (name, value) => sequenceProblem(sql, oid, name, value),
+      columns: columns.map((column) => ({
+        ...candidateOf(column),
+        isAssigned: support.get(column.name)?.isAssigned === true,
+      })),
+      read: async (names, ids) =>
+        (await this.#byId([id, ...names], ids)).map(([cell, ...values]) => [this.#idOf(cell), ...values]),
       estimateRows: async () => (await readStatistics(sql, [oid])).get(oid)?.rows ?? 0,
-      indexStatement: (name) =>
-        `create index ${partitioned ? '' : 'concurrently '}on ${sqlName} (${quoteName(name)});`,
-      counterStatement: `alter table ${sqlName} add column insert_order bigint generated always as identity; create index on ${sqlName} (insert_order);`,
+      idIndex:
+        support.get(id)?.isIndexed === true
+          ? null
+          : `create index ${partitioned ? '' : 'concurrently '}on ${sqlName} (${quoteName(id)});`,
     };
   }
 

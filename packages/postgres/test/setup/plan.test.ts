@@ -39,7 +39,6 @@ const TABLE: TableNeeds = {
   mayUseSchema: true,
   maySelect: true,
   mayDelete: false,
-  hiddenSequences: [],
   skipsDeletes: false,
   isOwner: true,
   hidesRows: false,

@@ -1,20 +1,18 @@
 import type {
-  ColumnValue,
   OrderedRows,
   OutboxEvent,
   Position,
   RowReference,
   RowSuccession,
   ScannedRows,
-  ScanReason,
-  TableFrontier,
+  TableSize,
 } from '@strandline/core';
-import type { OutboxSession, ServerActivity } from './sql-outbox-reader.js';
+import type { OutboxSession } from './sql-outbox-reader.js';
 
 /** The queries of one table. They take and return ids as the table stores them. */
 export type TableQueries = Pick<
   OutboxSession,
-  'rows' | 'remap' | 'hasRowsWithoutId' | 'ids' | 'scan' | 'orderProblem' | 'orderValues' | 'tops'
+  'rows' | 'remap' | 'hasRowsWithoutId' | 'ids' | 'scan' | 'orderProblem' | 'orderValues' | 'sizes'
 >;
 
 /**
@@ -22,10 +20,7 @@ export type TableQueries = Pick<
  */
 type TablesByPrefix = ReadonlyMap<string, () => TableQueries>;
 
-interface CombinedOptions extends Pick<
-  OutboxSession,
-  'table' | 'hiddenTables' | 'activity' | 'logEnd' | 'close'
-> {
+interface CombinedOptions extends Pick<OutboxSession, 'table' | 'hiddenTables' | 'logEnd' | 'close'> {
   tables(): Promise<TablesByPrefix>;
 }
 
@@ -81,21 +76,15 @@ export class CombinedSession implements OutboxSession {
     return found;
   }
 
-  async tops(ofServer: ScanReason | null): Promise<TableFrontier[]> {
-    const found: TableFrontier[] = [];
-    for (const [prefix, open] of await this.#options.tables())
-      for (const one of await open().tops(ofServer))
-        found.push('top' in one && one.top ? { ...one, top: { ...one.top, id: prefix + one.top.id } } : one);
+  async sizes(): Promise<TableSize[]> {
+    const found: TableSize[] = [];
+    for (const open of (await this.#options.tables()).values()) found.push(...(await open().sizes()));
     return found;
   }
 
-  activity(): Promise<ServerActivity> {
-    return this.#options.activity();
-  }
-
-  async *scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncGenerator<string[]> {
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
     for (const [prefix, open] of await this.#options.tables())
-      for await (const ids of open().scan(rows, above)) yield ids.map((id) => prefix + id);
+      for await (const ids of open().scan(rows)) yield ids.map((id) => prefix + id);
   }
 
   /** A scan reads one table after another, so the order of a key whose rows are in several tables is unknown. */

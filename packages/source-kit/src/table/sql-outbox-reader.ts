@@ -1,10 +1,7 @@
 import {
   StrandlineError,
-  type ColumnValue,
-  type Frontier,
   type OrderedRows,
-  type ScanReason,
-  type TableFrontier,
+  type TableSize,
   type OutboxEvent,
   type OutboxReader,
   type Position,
@@ -15,11 +12,6 @@ import {
 
 /** By table, the columns that must not give the order. */
 export type Avoided = ReadonlyMap<string, readonly string[]>;
-
-export interface ServerActivity extends Omit<Frontier, 'tables'> {
-  /** Why the open transactions are never known. */
-  readonly reason: ScanReason | null;
-}
 
 /** The queries of one database on one connection. */
 export interface OutboxSession {
@@ -33,8 +25,7 @@ export interface OutboxSession {
   /** May include ids that the server considers equal to a requested one. */
   ids(ids: readonly string[]): Promise<readonly string[]>;
   orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]>;
-  tops(ofServer: ScanReason | null): Promise<readonly TableFrontier[]>;
-  activity(): Promise<ServerActivity>;
+  sizes(): Promise<readonly TableSize[]>;
   readonly scan: OutboxReader['scan'];
   readonly hiddenTables?: OutboxReader['hiddenTables'];
   logEnd(): Promise<Position>;
@@ -107,20 +98,13 @@ export class SqlOutboxReader implements OutboxReader {
     this.order = await this.#query((session) => Promise.resolve(session.order));
   }
 
-  frontier(): Promise<Frontier> {
-    return this.#query(async (session) => {
-      const tables = await session.tops(null);
-      const { reason, ...activity } = await session.activity();
-      return { ...activity, tables: reason === null ? tables : await session.tops(reason) };
-    });
+  sizes(): Promise<readonly TableSize[]> {
+    return this.#query((session) => session.sizes());
   }
 
-  async *scan(
-    rows: ScannedRows,
-    above?: ReadonlyMap<string, ColumnValue>,
-  ): AsyncGenerator<readonly string[]> {
+  async *scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
     try {
-      yield* (await this.#connected()).scan(rows, above);
+      yield* (await this.#connected()).scan(rows);
     } catch (error) {
       throw this.#explain(error);
     } finally {

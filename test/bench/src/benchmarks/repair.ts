@@ -19,8 +19,6 @@ const KEYS = 1_000;
 /** Rows of one insert, and the most that are undelivered while the table is filled. */
 const CHUNK = 10_000;
 const BACKLOG = 200_000;
-/** Milliseconds in which the table mark follows the last event. */
-const MARKING = 5_000;
 
 /** The time until delivery resumes after a lost log or a change of server, with a small table and a large one. */
 export async function repair(stage: Stage): Promise<Figure[]> {
@@ -80,7 +78,6 @@ class Shop implements AsyncDisposable {
       await shop.#write(Math.min(CHUNK, rows - shop.#written));
     }
     await shop.#until(pipeline, rows);
-    await sleep(MARKING);
     return shop;
   }
 
@@ -99,9 +96,7 @@ class Shop implements AsyncDisposable {
     await this.#until(pipeline, this.#written);
     if (pipeline.totals().repairs !== Number(after === 'lost log'))
       throw new FaultError(`${this.#name}: wrong count of repairs.`);
-    const elapsed = this.#firstEventAt() - began;
-    await sleep(MARKING);
-    return elapsed;
+    return this.#firstEventAt() - began;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,6 +13,8 @@ export interface Row extends PlannedRow {
   readonly transaction: string;
   /** Unix milliseconds. */
   readonly time: number;
+  /** Its column `created_at`, in microseconds. */
+  readonly createdAt: number;
 }
 
 /** Everything that a standby has a copy of. */
@@ -28,10 +30,10 @@ interface Contents {
   nextId: number;
 }
 
-/** A transaction that has taken an id, and not committed yet. */
-export interface OpenTransaction {
-  readonly name: string;
-  readonly id: number;
+/** The values for a row that has not committed yet. */
+export interface Taken {
+  readonly id?: number;
+  readonly createdAt: number;
 }
 
 /** The first commit of the first cluster. Each later cluster begins earlier. */
@@ -53,7 +55,9 @@ export class Database {
   incarnation = 0;
   /** While a synchronous standby lags, streams read no further than this point. */
   horizon = Infinity;
-  readonly open = new Set<OpenTransaction>();
+  /** The values that open transactions have taken, and those that the application keeps outside of one. */
+  readonly #open = new Set<Taken>();
+  readonly #kept = new Set<Taken>();
   /** The rows that the log has lost without a sign. */
   readonly omitted = new Set<Row>();
   readonly #setup: Setup;
@@ -61,7 +65,7 @@ export class Database {
   readonly #forks = new Map<number, number>();
   readonly #listeners = new Set<() => void>();
   #rows = 0;
-  #transactions = 0;
+  #lastTime = 0;
 
   constructor(setup: Setup) {
     this.#setup = setup;
@@ -98,20 +102,29 @@ export class Database {
     return Math.min(...[...this.#forks].filter(([former]) => former >= timeline).map(([, point]) => point));
   }
 
-  begin(): OpenTransaction {
-    const transaction = { name: String(this.#transactions++), id: this.contents.nextId++ };
-    this.open.add(transaction);
-    return transaction;
+  begin(time: number): Taken {
+    const taken = { id: this.contents.nextId++, createdAt: this.#now(time) };
+    this.#open.add(taken);
+    return taken;
+  }
+
+  /** The application takes the value that orders a later row. It outlasts a failover. */
+  reserve(time: number): Taken {
+    const id = this.#setup.orderedBy === 'id' && { id: this.contents.nextId++ };
+    const taken = { ...id, createdAt: this.#now(time) };
+    this.#kept.add(taken);
+    return taken;
   }
 
   /**
    * Without rows it is a transaction on other tables.
    *
-   * @param begun has the id of the only row. If a failover has ended it, the application has begun again.
+   * @param begun has the values of the only row. If a failover has ended it, the application has begun again.
    */
-  commit(planned: readonly PlannedRow[], time: number, begun?: OpenTransaction): readonly Row[] {
+  commit(planned: readonly PlannedRow[], time: number, begun?: Taken): readonly Row[] {
     const { contents, system } = this;
-    const taken = begun !== undefined && this.open.delete(begun) ? begun.id : null;
+    const taken =
+      begun !== undefined && (this.#open.delete(begun) || this.#kept.delete(begun)) ? begun : null;
     contents.lastCommit += 1;
     const transaction = String(1_000 + this.#rows);
     const rows = planned.map((row, index): Row => {
@@ -119,11 +132,12 @@ export class Database {
       return {
         ...row,
         n: this.#rows++,
-        id: String(taken ?? contents.nextId++),
+        id: String(taken?.id ?? contents.nextId++),
         system,
         point,
         transaction,
         time,
+        createdAt: taken?.createdAt ?? this.#now(time),
       };
     });
     contents.log.push(...rows);
@@ -149,7 +163,7 @@ export class Database {
     this.contents = standby;
     this.#forks.set(this.timeline, this.end);
     this.timeline += 1;
-    this.open.clear();
+    this.#open.clear();
     this.#disconnect();
     return lost;
   }
@@ -180,7 +194,7 @@ export class Database {
     this.system += 1;
     this.timeline = 1;
     this.#forks.clear();
-    this.open.clear();
+    this.#open.clear();
     const lastCommit = Math.floor(FIRST_COMMIT / this.system ** 2);
     this.contents = { ...this.contents, log: [], slots: new Map(), purged: endOf(lastCommit), lastCommit };
     this.#disconnect();
@@ -190,7 +204,14 @@ export class Database {
   truncate(): void {
     this.contents.table.clear();
     this.contents.nextId = 1;
-    this.open.clear();
+    this.#open.clear();
+    this.#kept.clear();
+  }
+
+  /** No two rows have the same time. */
+  #now(time: number): number {
+    this.#lastTime = Math.max(this.#lastTime + 1, Math.round(time * 1_000));
+    return this.#lastTime;
   }
 
   #disconnect(): void {

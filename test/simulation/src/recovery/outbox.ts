@@ -1,5 +1,5 @@
-import type { HeldBack, OutboxPruner, OutboxReader, RegisteredPipeline } from '@strandline/core';
-import type { Database } from './database.js';
+import type { HeldBack, OrderedRows, OutboxPruner, OutboxReader, RegisteredPipeline } from '@strandline/core';
+import type { Database, Row } from './database.js';
 import { eventOf, rowNumberOf, TABLE } from './events.js';
 import { pointOf, positionOf } from './positions.js';
 import type { World } from './world.js';
@@ -11,7 +11,7 @@ export function outboxReader(world: World): OutboxReader {
   const { database, scenario } = world;
   return {
     table: TABLE,
-    order: 'id',
+    order: scenario.setup.orderedBy,
     read: (references) =>
       Promise.resolve(
         references.map(({ id, position, transaction }) => {
@@ -32,13 +32,9 @@ export function outboxReader(world: World): OutboxReader {
         }),
       ),
     existing: (ids) => Promise.resolve(ids.filter((id) => database.contents.table.has(id))),
-    ...(scenario.setup.checks && marking(world)),
-    async *scan(rows, above) {
-      const least = Number(above?.get(TABLE)?.value ?? 0);
-      world.seen.bounded += Number(least > 0);
-      const ids = await Promise.resolve(
-        rows === 'filtered-out' ? [] : idsOf(database).filter((id) => Number(id) > least),
-      );
+    ...(scenario.setup.checks && { orderValues: (ids) => Promise.resolve([orderValues(world, ids)]) }),
+    async *scan(rows) {
+      const ids = await Promise.resolve(rows === 'filtered-out' ? [] : sortedIds(world));
       for (let from = 0; from < ids.length; from += PAGE) yield ids.slice(from, from + PAGE);
     },
     logEnd: () => Promise.resolve(positionOf(database.end)),
@@ -46,29 +42,20 @@ export function outboxReader(world: World): OutboxReader {
   };
 }
 
-function idsOf({ contents }: Database): string[] {
-  return [...contents.table.keys()].sort((a, b) => Number(a) - Number(b));
+function valueOf({ scenario }: World, { id, createdAt }: Row): number {
+  return scenario.setup.orderedBy === 'id' ? Number(id) : createdAt;
 }
 
-function marking({ database, clock }: World): Pick<OutboxReader, 'frontier' | 'orderValues'> {
-  return {
-    frontier: () => {
-      const id = idsOf(database).at(-1);
-      const top =
-        id === undefined ? null : ({ id, column: 'id', kind: 'counter', value: BigInt(id) } as const);
-      return Promise.resolve({
-        tables: [{ table: TABLE, top }],
-        running: [...database.open].map(({ name }) => name),
-        server: `${String(database.system)}.${String(database.timeline)}`,
-        clock: BigInt(Math.round(clock.wall)) * 1_000n,
-      });
-    },
-    orderValues: (ids) => {
-      const found = ids.filter((id) => database.contents.table.has(id));
-      const rows = new Map(found.map((id) => [id, { id: BigInt(id) }]));
-      return Promise.resolve([{ table: TABLE, columns: [{ name: 'id', isPresumed: true }], rows }]);
-    },
-  };
+function sortedIds(world: World): string[] {
+  const rows = [...world.database.contents.table.values()];
+  return rows.sort((a, b) => valueOf(world, a) - valueOf(world, b)).map(({ id }) => id);
+}
+
+function orderValues(world: World, ids: readonly string[]): OrderedRows {
+  const name = world.scenario.setup.orderedBy;
+  const found = ids.flatMap((id) => world.database.contents.table.get(id) ?? []);
+  const rows = new Map(found.map((row) => [row.id, { [name]: BigInt(valueOf(world, row)) }]));
+  return { table: TABLE, columns: [{ name, isPresumed: true }], rows };
 }
 
 /** Every row is old enough. As on MySQL, the server does not know its readers. */

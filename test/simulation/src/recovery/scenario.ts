@@ -57,12 +57,22 @@ export interface ReplayCommand {
 /** `at` is milliseconds after the first start. */
 export type Scheduled<Step> = Step & { readonly at: number };
 
+export interface Commit {
+  readonly rows: readonly PlannedRow[];
+  /** The transaction takes its id and time so many milliseconds before it commits. */
+  readonly open?: number;
+  /**
+   * The application has chosen the value of its only row's `orderedBy` column before the first event of the schedule, outside any
+   * transaction. An ORM does that when it takes ids in blocks, or sends its own clock.
+   */
+  readonly isOld?: true;
+}
+
 /** A recovery schedule as plain data. */
 export interface RecoveryScenario {
   readonly seed: number;
   readonly setup: Setup;
-  /** With `open`, the transaction takes its ids so many milliseconds before it commits. */
-  readonly commits: readonly Scheduled<{ readonly rows: readonly PlannedRow[]; readonly open?: number }>[];
+  readonly commits: readonly Scheduled<Commit>[];
   readonly faults: readonly Scheduled<Fault>[];
   readonly commands: readonly Scheduled<Command>[];
 }
@@ -98,10 +108,12 @@ export interface Setup {
   /** Milliseconds that a handler call takes at most. */
   readonly slowest: number;
   /**
-   * The table can have a mark, and the server guarantees nothing about a failover. The schedule begins after rows have been
-   * delivered for long enough to give a mark.
+   * The server guarantees nothing about a failover, so its log is checked against the table. The schedule begins some seconds
+   * after the first rows were delivered.
    */
   readonly checks: boolean;
+  /** The column by which the table sorts its rows. */
+  readonly orderedBy: 'id' | 'created_at';
 }
 
 /** The values that a minimized scenario has unless its failure needs another. */
@@ -123,6 +135,7 @@ export const PLAIN_SETUP: Omit<Setup, 'log'> = {
   failingCalls: 0,
   slowest: 2,
   checks: false,
+  orderedBy: 'id',
 };
 
 export const KEYS: readonly string[] = ['a', 'b', 'c'];
@@ -134,10 +147,12 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
   const random = new Random(seed ^ 0x7ec0);
   const gaps = new Random(seed ^ 0x6a95);
   const checks = new Random(seed ^ 0xc4ec);
-  const setup = {
+  const values = new Random(seed ^ 0x01d5);
+  const setup: Setup = {
     ...drawSetup(random, gaps),
     overflows: new Random(seed ^ 0x0f10).chance(0.15),
     checks: checks.chance(0.3),
+    orderedBy: values.pick(['id', 'id', 'created_at']),
   };
   const faults = times(random.pick([0, 1, 1, 1, 2, 2, 3, 4]), () => drawFault(random, setup));
   if (setup.onGap === 'repair') faults.push(...drawLostLogs(gaps, faults));
@@ -167,7 +182,22 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     faults: inOrder([...faults, ...purge.faults]),
     commands: inOrder([...commands, ...purge.commands]),
   };
-  return setup.checks ? withChecks(checks, scenario) : scenario;
+  return withOldValues(values, setup.checks ? withChecks(checks, scenario) : scenario);
+}
+
+/** Adds rows whose id or time is older than that of every delivered row, where a fault is most likely to hide them. */
+function withOldValues(random: Random, scenario: RecoveryScenario): RecoveryScenario {
+  const { faults } = scenario;
+  if (faults.length === 0 || random.chance(0.4)) return scenario;
+  // A key of its own, because the values of one key must be in commit order.
+  const rows = [{ key: 'w', fate: 'ok' } as const];
+  const old = times(random.between(1, 3), (): Scheduled<Commit> => {
+    const fault = random.pick(faults);
+    const before = Math.max(fault.down, 'lag' in fault ? fault.lag : 0);
+    return { at: Math.max(0, fault.at - random.between(0, before)), rows, isOld: true };
+  });
+  const next = { at: Math.max(...old.map(({ at }) => at)) + random.between(1, 600), rows };
+  return { ...scenario, commits: inOrder([...scenario.commits, ...old, next]) };
 }
 
 /** Adds a transaction that is open until the log is lost, and a failover that only the table can reveal. */
@@ -221,7 +251,7 @@ function drawPurge(random: Random): Pick<RecoveryScenario, 'commits' | 'faults' 
   };
 }
 
-function drawSetup(random: Random, gaps: Random): Omit<Setup, 'overflows' | 'checks'> {
+function drawSetup(random: Random, gaps: Random): Omit<Setup, 'overflows' | 'checks' | 'orderedBy'> {
   const onGap = gaps.chance(0.35) ? 'repair' : 'stop';
   return {
     onGap,

@@ -5,7 +5,7 @@ import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';
 import { exempt } from '../exemptions.js';
 import type { Client } from './client.js';
-import { Database, type OpenTransaction, type Row } from './database.js';
+import { Database, type Row, type Taken } from './database.js';
 import { finish } from './ending.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
@@ -31,8 +31,8 @@ export type Outcome<T> =
 /** Milliseconds for the first start, and for a whole schedule. */
 const FIRST_START = 400;
 const LONGEST = 600_000;
-/** Milliseconds in which a table gets its first mark. */
-const MARKING = 4_500;
+/** Milliseconds for which a pipeline with `checks` runs before the schedule begins. */
+const LEAD = 4_500;
 
 /** All that there is in one recovery schedule. */
 export class World implements Facts {
@@ -56,7 +56,7 @@ export class World implements Facts {
     replays: 0,
     completeReplays: 0,
     pruned: 0,
-    bounded: 0,
+    oldValues: 0,
   };
   /** Every row that has committed, by its number, and those that a failover has discarded. */
   readonly rows: Row[] = [];
@@ -172,7 +172,7 @@ export class World implements Facts {
 
   say(line: () => string): void {
     this.trace?.(
-      `${(this.clock.now - FIRST_START - (this.scenario.setup.checks ? MARKING : 0)).toFixed(1).padStart(8)}  ${line()}`,
+      `${(this.clock.now - FIRST_START - (this.scenario.setup.checks ? LEAD : 0)).toFixed(1).padStart(8)}  ${line()}`,
     );
   }
 
@@ -332,16 +332,17 @@ export class World implements Facts {
     this.service.resume();
     if (setup.neighbour) this.neighbour.resume();
     await this.sleep(FIRST_START);
-    const lead = setup.checks ? MARKING : 0;
+    const lead = setup.checks ? LEAD : 0;
     if (setup.checks)
       for (const at of [0, 600])
         this.clock.after(at, () => {
           this.#commit([{ key: 'x', fate: 'ok' }]);
         });
-    for (const { at, rows, open } of commits) {
-      let begun: OpenTransaction | undefined;
+    for (const { at, rows, open, isOld } of commits) {
+      this.seen.oldValues += Number(isOld === true);
+      let begun = isOld && this.database.reserve(this.clock.wall);
       if (open !== undefined)
-        this.clock.after(Math.max(0, lead + at - open), () => (begun = this.database.begin()));
+        this.clock.after(Math.max(0, lead + at - open), () => (begun = this.database.begin(this.clock.wall)));
       this.clock.after(lead + at, () => {
         this.#commit(rows, begun);
       });
@@ -361,7 +362,7 @@ export class World implements Facts {
     await finish(this);
   }
 
-  #commit(planned: readonly PlannedRow[], begun?: OpenTransaction): void {
+  #commit(planned: readonly PlannedRow[], begun?: Taken): void {
     const rows = this.database.commit(planned, this.clock.wall, begun);
     this.say(
       () =>

@@ -88,26 +88,6 @@ export class Recorder {
     return { after: this.#recentAfter, events: entries.filter(({ filtered }) => filtered !== true) };
   }
 
-  /** The events that were read, filtered ones included. */
-  get count(): number {
-    return this.#queue.end;
-  }
-
-  /** The events from this count on, as far as they are still in memory. */
-  since(count: number): readonly RecentEvent[] {
-    return [...this.#queue.range(Math.max(count, this.#queue.first), this.#queue.end)];
-  }
-
-  /** No event was read after this position. */
-  get lastPosition(): Position {
-    const last = this.since(this.count - 1)[0]?.position ?? this.#recentAfter;
-    return isLogPosition(last) ? last : (this.#logStart ?? last);
-  }
-
-  get newestSpan(): number {
-    return this.#owned.spans.at(-1)?.id ?? 0;
-  }
-
   /** Grows with each write. */
   get revision(): number {
     return this.#owned.revision;

@@ -161,11 +161,6 @@ export class Timeline {
     return { after, beforeEntry: null };
   }
 
-  /** The last segment of a log span that ends at or before a position. */
-  async segmentBefore(span: HistorySpan, position: Position): Promise<HistorySegment | undefined> {
-    return (await this.#seek(span, ({ last }) => this.compare(last, position) <= 0)).skipped;
-  }
-
   /** The last segment that is skipped, and the entries of the next one. */
   async #seek(
     span: HistorySpan,

@@ -10,7 +10,6 @@ import { IdJoin } from '../../support/id-join.js';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { decodeProgress, type Progress } from '../../support/progress.js';
 import { StartPlan } from './start-plan.js';
-import { removeMark } from './table-mark.js';
 import { readUnreadIds } from './unread-ids.js';
 
 const PREFIX = 'baseline:';
@@ -140,7 +139,6 @@ export class Baseline {
     const scope = scopeDue(earlier, progress, recorded && !(await this.#endsUnscannedGap(offset, earlier)));
     if (scope === null) return;
     if (progress.at.kind === 'repair') this.#start = await StartPlan.load(lists, pipeline);
-    if (earlier.length > 0) await removeMark(lists, pipeline);
     const list = newList();
     await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
     for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);

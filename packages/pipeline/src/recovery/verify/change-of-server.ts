@@ -98,32 +98,32 @@ async function checkLog(context: VerifyContext): Promise<string | null> {
   const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
   const shifted = await findShifted(context, timeline, first);
   if (shifted !== null) return `row ${shifted} is not where it was on the former server`;
-  const comparison = new Comparison(context, { isBounded: true, isStrict: true });
+  const comparison = new Comparison(context, { isStrict: true });
   try {
     const { report, gaps } = await comparison.run(undefined);
-    const { bound, recent } = comparison;
-    const hasOpenGap = gaps.some(({ span }) => span > (bound?.mark.span ?? -1));
+    const hasOpenGap = gaps.length > 0;
     // An operator who has set the offset on this server has passed over the missing rows.
     const isSkipped = hasOpenGap && (await context.recovery.isUnproven?.(offset)) !== true;
     const isPassed = passedBy(timeline, offset.watermark);
     let unexplained = 0;
     for await (const page of comparison.missing()) {
       const rows = await unskipped(context, page, isPassed);
-      // The missing rows of a known gap precede the log. Without a mark, those that an operator has passed over long ago would
-      // refute every later server.
+      // The missing rows of a known gap precede the log. Those that an operator has passed over long ago must not refute every
+      // later server.
       const [omitted] =
         report.gap !== null
           ? await sortedAfter(context, rows, [...first.events.values()], 'one of its key')
-          : hasOpenGap && bound === null
-            ? await sortedAfter(context, rows, recent.slice(-COMPARED_EVENTS), 'all')
+          : hasOpenGap
+            ? await sortedAfter(context, rows, comparison.recent.slice(-COMPARED_EVENTS), 'all')
             : rows;
       if (omitted !== undefined && !isSkipped) return `it omits row ${omitted.id}`;
       unexplained += rows.length;
     }
     if (report.gap !== null) return null;
+    // `isBounded` is a released field.
     if (unexplained === 0)
       log.info(
-        { rows: report.rows, isBounded: bound !== null },
+        { rows: report.rows, isBounded: false },
         'the server has changed, and its log has passed the check',
       );
     else

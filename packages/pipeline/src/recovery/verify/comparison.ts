@@ -13,7 +13,6 @@ import { rowsWithIds } from '../../support/current-rows.js';
 import { repairOf } from '../../support/position.js';
 import { notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
-import { Bound, Unbounded } from './bound.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
@@ -31,8 +30,6 @@ const REPORTED_ROWS = 100;
 const PROGRESS_INTERVAL = 5_000;
 
 interface ComparisonOptions {
-  /** Compares only the rows above the table mark, unless that would be unsound. */
-  readonly isBounded?: boolean;
   readonly progress?: CheckProgress;
   /**
    * For the check of a new server's log. A dead letter then accounts for no row, since the log must have its event unless the
@@ -71,10 +68,11 @@ type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & 
  * One comparison of the outbox with everything that accounts for a row. The order of reading makes it exact beside a
  * running pipeline: the table, the end of the log, the log after the saved offset, and then the history. A row of the table
  * lies before that end. If it lies before the offset too, the history had settled it before the offset was saved.
+ *
+ * It reads every row. No value shows that a row is old enough to be left out, because applications write ids and times themselves,
+ * also into columns that have a default: a row that commits now can have an id from a block that was taken yesterday.
  */
 export class Comparison {
-  /** After `run`: null if it has read everything. */
-  bound: Bound | null = null;
   readonly #context: VerifyContext;
   readonly #options: ComparisonOptions;
   #join = new IdJoin();
@@ -89,51 +87,41 @@ export class Comparison {
   }
 
   /**
-   * Begins again if the table mark turns out not to hold, or the rows turn out to be sorted by the wrong column.
+   * Begins again if the rows turn out to be sorted by the wrong column.
    *
    * @param restarted the checked offset, and the start of a new log that replaces what follows it
    */
   async run(onMissing: VerifyOptions['onMissing'], restarted?: Restarted): Promise<Compared> {
     const { outbox, log } = this.#context;
-    for (let { isBounded = false } = this.#options; ;) {
-      try {
-        this.bound = isBounded ? await Bound.read(this.#context) : null;
-        const read = await this.#read(restarted);
-        const { replaceable, problem, dispute } = await this.#checkOrder(read);
-        if (replaceable.length === 0 || outbox.avoid === undefined) {
-          if (problem === null && dispute !== null)
-            log.warn(
-              { dispute },
-              'a repair follows the counter; check that the application takes no ids in blocks',
-            );
-          return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
-        }
-        log.info(
-          { columns: replaceable },
-          'these columns do not follow commit order; comparing again without them',
-        );
-        for (const { table, column } of replaceable) await outbox.avoid(table, column);
-        isBounded &&= replaceable.every(
-          ({ table, column }) => this.bound?.above.get(table)?.column !== column,
-        );
-      } catch (error) {
-        if (!(error instanceof Unbounded)) throw error;
-        log.info({ reason: error.message }, 'comparing the whole outbox');
-        isBounded = false;
+    for (;;) {
+      const read = await this.#read(restarted);
+      const { replaceable, problem, dispute } = await this.#checkOrder(read);
+      if (replaceable.length === 0 || outbox.avoid === undefined) {
+        if (problem === null && dispute !== null)
+          log.warn(
+            { dispute },
+            'a repair follows the counter; check that the application takes no ids in blocks',
+          );
+        return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
       }
+      log.info(
+        { columns: replaceable },
+        'these columns do not follow commit order; comparing again without them',
+      );
+      for (const { table, column } of replaceable) await outbox.avoid(table, column);
       await this.#join.close();
       [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
     }
   }
 
-  /** After `run`: see `RowCheck`. Empty unless there is a gap or a bound. */
+  /** After `run`: see `RowCheck`. Empty unless there is a gap. */
   get recent(): readonly HistoryEntry[] {
     return this.#check?.recent ?? [];
   }
 
   /** The ids of the rows that are compared, in the order of a repair. */
   scan(): AsyncIterable<readonly string[]> {
-    return this.#context.outbox.scan('insertion', this.bound?.above);
+    return this.#context.outbox.scan('insertion');
   }
 
   async #read(restarted: Restarted | undefined): Promise<Read> {
@@ -169,20 +157,14 @@ export class Comparison {
       offset: log.offset,
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
     };
-    await this.bound?.locate(timeline, log, gaps);
     const hasLostIds =
       this.#options.isStrict === true && timeline?.steps.some(({ span }) => isCut(span)) === true;
     this.#check =
-      timeline !== null && (hasGap || hasLostIds || this.bound !== null)
-        ? new RowCheck(context, timeline, gaps, lost)
-        : null;
+      timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
-    // The rows that predate the history lie below the mark.
-    const baseline = this.bound === null ? await this.#addBaseline() : earlier;
+    const baseline = await this.#addBaseline();
     const isRetyped = rowTypes.replaces(this.#knownTypes);
-    if (this.bound !== null && (isRetyped || this.#check?.reused.size !== 0))
-      throw new Unbounded('ids were reused');
     const late = new LateRows(context, gaps, gap !== null, passedBy(timeline, log.offset.watermark));
     return { log, gaps, hasGap, baseline, isRetyped, late, counts: await join.join(signal) };
   }
@@ -191,9 +173,8 @@ export class Comparison {
     const order = new RowOrder(this.#context, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
     const { recent } = this;
     const tables = (await this.#context.outbox.orderValues?.(recent.map(({ id }) => id))) ?? [];
-    this.bound?.checkValues(recent, tables);
     order.learn(recent, tables);
-    for await (const rows of this.missing(this.bound)) await order.check(rows);
+    for await (const rows of this.missing()) await order.check(rows);
     return order;
   }
 
@@ -269,23 +250,18 @@ export class Comparison {
     return { report, log, gaps, gapDoubts: ofGaps };
   }
 
-  /**
-   * After `run`: the missing rows as they are now, in the order of the scan.
-   *
-   * @param bound is asked about each of them
-   */
-  async *missing(bound: Bound | null = null): AsyncGenerator<readonly MissingRow[]> {
-    for await (const events of this.missingEvents(bound))
+  /** After `run`: the missing rows as they are now, in the order of the scan. */
+  async *missing(): AsyncGenerator<readonly MissingRow[]> {
+    for await (const events of this.missingEvents())
       yield events.map((event) => missingRowOf(event, this.#context.config));
   }
 
   /** The same with their content. */
-  async *missingEvents(bound: Bound | null = null): AsyncGenerator<readonly OutboxEvent[]> {
+  async *missingEvents(): AsyncGenerator<readonly OutboxEvent[]> {
     const { outbox, history, pipeline } = this.#context;
     for await (const candidates of this.#join.unmatched(ROWS_PER_QUERY)) {
       // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
-      const recorded = await history.lookUp(pipeline, candidates, { entries: bound !== null });
-      for (const id of candidates) bound?.checkUnmatched(id, recorded.get(id));
+      const recorded = await history.lookUp(pipeline, candidates);
       const isMissing = (id: string): boolean =>
         recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
       const ids = [...new Set(candidates)].filter(isMissing);
@@ -326,7 +302,7 @@ export class Comparison {
       this.#knownTypes.add(ids);
       this.#count(ids.length, 'history');
     };
-    const checked = check?.settledIds(onRecorded, this.bound, this.#options.progress);
+    const checked = check?.settledIds(onRecorded, this.#options.progress);
     for await (const ids of checked ?? history.settledIds(pipeline)) {
       if (checked === undefined) onRecorded(ids);
       await this.#join.addKnown('delivered', ids);

@@ -145,10 +145,9 @@ export class OnGap implements GapPolicy {
     try {
       const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context);
       const refuted = refutation && asGap(refutation, 'lost');
-      const { found, at, rows, isBounded } = await planRepair(
+      const { found, at, rows } = await planRepair(
         { ...context, refuted },
         {
-          isBounded: true,
           approve: async (compared) => {
             if (compared.report.gap === null) throw new NoGap();
             const reason = await whyUnsafe(context, compared);
@@ -162,12 +161,11 @@ export class OnGap implements GapPolicy {
         },
       );
       if (at === null || found.gap === null) throw new NoGap();
+      // `isBounded` is a released field.
       log.warn(
-        { code, rows, order: found.order, isBounded, position: at.log },
+        { code, rows, order: found.order, isBounded: false, position: at.log },
         'repairing the gap: the missing rows are delivered from the table, and then the log continues',
       );
-      if (isBounded === true)
-        log.info({}, 'the comparison was bounded by the table mark; `strandline verify` compares all rows');
       this.#attempts = 0;
       return rows;
     } catch (cause) {

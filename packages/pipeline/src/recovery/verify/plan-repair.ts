@@ -6,7 +6,6 @@ import { HistoryNotes } from '../../delivery/history/notes.js';
 import { claimHistory } from '../../delivery/history/open-history.js';
 import { isSameLog } from '../../delivery/history/spans.js';
 import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
-import { removeMark } from '../repair/table-mark.js';
 import { isRetryable, PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { inLog, repairOf, repairPosition, type RepairPosition } from '../../support/position.js';
@@ -28,15 +27,11 @@ export interface PlannedRepair {
   readonly rows: number;
   /** An unfinished repair was found, and nothing was planned. */
   readonly continued: boolean;
-  /** Only the rows above the table mark were compared. */
-  readonly isBounded?: boolean;
 }
 
 export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'> {
   /** Throws to refuse the repair. Called before anything is changed, and again if the log had to be restarted. */
   readonly approve: (compared: Compared, isAgain: boolean) => Promise<void>;
-  /** Whether to compare only the rows above the table mark, where that is sound. */
-  readonly isBounded?: boolean;
   /**
    * If it returns true, a lost log is restarted before the approval, and again given up after a refusal. That saves one of two
    * comparisons.
@@ -79,11 +74,11 @@ export async function withRepairLock<T>(
  */
 export async function planRepair(
   context: LockedContext,
-  { onMissing, accept, approve, planned, mayRestartFirst, isBounded = false }: PlanRequest,
+  { onMissing, accept, approve, planned, mayRestartFirst }: PlanRequest,
 ): Promise<PlannedRepair> {
   const plan = new RepairPlan(context.lists, context.pipeline);
   const progress = new CheckProgress(context);
-  let comparison = new Comparison(context, { isBounded, progress });
+  let comparison = new Comparison(context, { progress });
   // Each row that a comparison has found missing must be in the plan, unless it was deleted meanwhile.
   const expected = new IdJoin();
   let [mayBeUsed, isInterrupted] = [false, false];
@@ -114,7 +109,7 @@ export async function planRepair(
       resume = await changeLog(context, log.offset, null);
       // Rows that committed since the first comparison are not in the new log either.
       await comparison.close();
-      comparison = new Comparison(context, { isBounded: comparison.bound !== null, progress });
+      comparison = new Comparison(context, { progress });
       const again = await comparison.run((rows) => expected.addRows(deliverableIds(rows)), {
         ...log,
         resume,
@@ -140,13 +135,12 @@ export async function planRepair(
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
     await parked.place(at, () => comparison.scan());
-    if (comparison.bound === null) await removeMark(context.lists, context.pipeline);
     await plan.finish(rows);
     mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at), completed });
     await plan.removeOthers();
-    return { found, at, rows, continued: false, isBounded: comparison.bound !== null };
+    return { found, at, rows, continued: false };
   } catch (error) {
     isInterrupted = context.signal.aborted || isRetryable(error);
     throw error;

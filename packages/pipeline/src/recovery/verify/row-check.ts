@@ -17,7 +17,6 @@ import { rowsWithIds } from '../../support/current-rows.js';
 import { inLog } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
-import type { Bound } from './bound.js';
 import type { CheckProgress, RowCounts } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 import { RECENT } from '../coverage/row-order.js';
@@ -79,22 +78,17 @@ export class RowCheck {
   /** The ids of the settled events that are still the rows of the table, in pages. */
   async *settledIds(
     onRecorded: (ids: readonly string[]) => void,
-    bound: Bound | null,
     progress: CheckProgress | undefined,
   ): AsyncGenerator<readonly string[]> {
     const { history, pipeline, outbox } = this.#context;
     const timeline = this.#timeline;
     this.#unsettled = new Set(await history.pendingIds(pipeline));
-    const stretches =
-      bound?.stretches ??
-      timeline.steps.map((step) => ({
-        step,
-        after: step.isTable ? step.span.after : step.start,
-        through: step.end,
-      }));
-    // The rows at the mark are still there, and precede the gap.
-    this.counts.kept = this.counts.keptBeforeGaps = bound?.mark.tables.length ?? 0;
-    const parts = stretches.map(({ step, after, through }) => [step?.span.id, after, through]);
+    const stretches = timeline.steps.map((step) => ({
+      step,
+      after: step.isTable ? step.span.after : step.start,
+      through: step.end,
+    }));
+    const parts = stretches.map(({ step, after, through }) => [step.span.id, after, through]);
     const subject = JSON.stringify([
       this.#lost?.offset.watermark,
       this.#lost?.offset.completed.length,
@@ -120,7 +114,6 @@ export class RowCheck {
       records.map(({ id }) => id).filter((id) => !this.#unsettled.has(id));
     for (const stretch of stretches) {
       const { step } = stretch;
-      if (step === null) continue;
       const isOwed = this.#owedIn(step);
       for await (const page of entriesOf(timeline, stretch, { content: true })) {
         onRecorded(page.map(({ id }) => id));
@@ -133,7 +126,7 @@ export class RowCheck {
       }
     }
     // Last, because expiry moves ids from the entries to here.
-    for await (const page of bound === null ? history.rememberedChecksums(pipeline) : []) {
+    for await (const page of history.rememberedChecksums(pipeline)) {
       onRecorded(page.map(({ id }) => id));
       for (const marks of chunksOf(page)) {
         const read = async (): Promise<typeof marks> => {
