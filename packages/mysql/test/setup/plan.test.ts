@@ -97,9 +97,8 @@ describe('the plan for MySQL and MariaDB', () => {
   });
 
   test('grants process only to a member of a replication group', () => {
-    const variables = new Map([...server().variables, ['group_replication_group_name', 'a-group']]);
     const grant = "grant process on *.* to 'strandline'@'%';";
-    expect(texts(server({ variables }))).toContain(grant);
+    expect(texts(server({}, { group_replication_group_name: 'a-group' }))).toContain(grant);
     expect(texts(server(), NOTHING, { deadLetters: true })).not.toContain(grant);
   });
 

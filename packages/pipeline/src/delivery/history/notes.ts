@@ -53,6 +53,7 @@ const DELETED = 'deleted';
 const MOVED = 'moved';
 const REFUTED = 'refuted';
 const SERVERS = 'servers';
+const SERVER_SINCE = 'server since';
 const MAX_SERVERS = 100;
 
 /** Names the gap before a span. A repair's span does not exist yet when the repair is planned, so it goes by its plan. */
@@ -97,6 +98,17 @@ export class HistoryNotes {
     return JSON.parse(this.#notes.get(SERVERS) ?? '[]') as SourceIdentity[];
   }
 
+  /** Where the history ended when an owner came to this server from another one. Undefined if none has noted that. */
+  serverSince(server: SourceIdentity): Position | undefined {
+    const since = JSON.parse(this.#notes.get(SERVER_SINCE) ?? 'null') as OffsetSeed | null;
+    return since !== null && isSameLog(since.identity, server, 'same') ? since.watermark : undefined;
+  }
+
+  /** Version 0.4.0 left this note. It compared only the newest rows with the log of a new server, and may have missed others. */
+  get hadTableMark(): boolean {
+    return this.#notes.has('table mark');
+  }
+
   /** Up to this position, the table has shown that the log is wrong. */
   get refutedThrough(): OffsetSeed | null {
     return JSON.parse(this.#notes.get(REFUTED) ?? 'null') as OffsetSeed | null;
@@ -135,10 +147,13 @@ export class HistoryNotes {
     if (!this.hasMoved) await this.#set(MOVED, new Date().toISOString());
   }
 
-  async addServer(identity: SourceIdentity): Promise<void> {
-    const { servers } = this;
-    if (servers.some((known) => isSameLog(known, identity, 'same'))) return;
-    await this.#set(SERVERS, JSON.stringify([...servers, serverOf(identity)].slice(-MAX_SERVERS)));
+  /** @param end where the history ends */
+  async addServer(identity: SourceIdentity, end: Position): Promise<void> {
+    const [{ servers }, server] = [this, serverOf(identity)];
+    if (!servers.some((known) => isSameLog(known, server, 'same')))
+      await this.#set(SERVERS, JSON.stringify([...servers, server].slice(-MAX_SERVERS)));
+    if (this.servers.length > 1 && this.serverSince(server) === undefined)
+      await this.#set(SERVER_SINCE, JSON.stringify({ identity: server, watermark: end }));
   }
 
   setRefuted({ identity, watermark }: OffsetSeed): Promise<void> {

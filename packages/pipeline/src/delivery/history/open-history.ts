@@ -9,6 +9,7 @@ import {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
+import { inLog } from '../../support/position.js';
 import { decodeProgress } from '../../support/progress.js';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
 import { LogWriter } from './log-writer.js';
@@ -99,12 +100,15 @@ async function keepNotes(
   await lists?.prepare();
   const notes = await HistoryNotes.read(lists, config.name);
   await notes.setContents(config.source.keyMapping);
-  await notes.addServer(stream.identity);
   const all = begun === null ? spans : [...spans, begun];
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  await notes.addServer(
+    stream.identity,
+    logSpans(all, compare).at(-1)?.through ?? inLog(stream.offset).watermark,
+  );
   if (all[0]?.since === null) await notes.setOrigin(all[0].after);
   if (earlierGenerations(all).length > 0) await notes.setMoved();
   if (begun === null || spans.length === 0 || notes.gap(gapName(begun), begun.after) !== undefined) return;
-  const compare: Compare = (a, b) => stream.compare(a, b);
   const steps = sequenceOf(all, compare);
   const step = steps.find(({ span }) => span.id === begun.id);
   // The offset can be moved back into a gap. What is known about that gap then holds for the part that is left of it.

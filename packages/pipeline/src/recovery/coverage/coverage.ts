@@ -2,6 +2,7 @@ import { gapName } from '../../delivery/history/notes.js';
 import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { stretchesOf, type Range } from './divide.js';
+import { mayOmitEvents } from './unchecked-log.js';
 
 /** `unknown`: no event is known to be missing, but some may have been lost. */
 export type Verdict = 'complete' | 'missing' | 'unknown';
@@ -11,12 +12,14 @@ export function verdictOf(isMissing: boolean, doubts: readonly unknown[]): Verdi
   return doubts.length > 0 ? 'unknown' : 'complete';
 }
 
-/** Events that a range lacks, or may lack. All but the first two concern those that are older than the history. */
+/** Events that a range lacks, or may lack. All but the first three concern those that are older than the history. */
 export type Omission =
   /** Neither the history nor the log has this stretch, and no repair in the range has made up for it. */
   | { readonly cause: 'gap'; readonly stretch: Stretch }
   /** A repair in the range could not show that the table still had all of its rows. */
   | { readonly cause: 'doubtful repair'; readonly problem: string }
+  /** Only the log has this stretch. It was delivered from another server, and this one's log may omit some of it. */
+  | { readonly cause: 'unchecked log' }
   /** They have expired, or the history was turned on later, and the table was not asked. */
   | { readonly cause: 'left out' }
   /** The same for a key that is known to have such events, which the table may still have. */
@@ -27,12 +30,14 @@ export type Omission =
   | { readonly cause: 'rows unknown' }
   /** Version 0.2.0 has expired events, and did not note whether their rows were deleted. */
   | { readonly cause: 'rows untracked' }
+  /** A row was never delivered, and nothing shows that it is older than the history. */
+  | { readonly cause: 'row missed'; readonly id: string }
   /** The table has them, but not their order. */
   | { readonly cause: 'order unknown'; readonly problem: string };
 
 /** Whether nothing shows that the range is wrong. Only a strict replay is refused for a doubt. */
 export function isDoubt({ cause }: Omission): boolean {
-  return cause === 'rows unknown' || cause === 'rows untracked' || cause === 'order unknown';
+  return ['rows unknown', 'rows untracked', 'order unknown', 'unchecked log'].includes(cause);
 }
 
 export interface Coverage {
@@ -53,8 +58,19 @@ export async function coverage(timeline: Timeline, range: Range): Promise<Covera
   const omissions = [
     ...stretches.flatMap((stretch) => omissionsIn(timeline, stretch)),
     ...(await unrepaired(timeline, repeats)),
+    ...(await uncheckedAmong(timeline, stretches)),
   ];
   return { stretches, omissions };
+}
+
+/** One omission if the log may lack delivered events of these stretches, and otherwise none. */
+export async function uncheckedAmong(
+  timeline: Timeline,
+  stretches: readonly Stretch[],
+): Promise<readonly Omission[]> {
+  for (const stretch of stretches)
+    if (await mayOmitEvents(timeline, stretch)) return [{ cause: 'unchecked log' }];
+  return [];
 }
 
 function omissionsIn(timeline: Timeline, stretch: Stretch): readonly Omission[] {

@@ -13,6 +13,11 @@ export function hasLostRows(notes: HistoryNotes): boolean {
   return notes.hasDeletedRows || [...notes.gaps.values()].some(({ doubts }) => doubts.length > 0);
 }
 
+/** Whether the pipeline may have run before it had a history. Version 0.2.0 wrote no note, but marked its first span. */
+export function beganLate({ notes, steps }: Timeline): boolean {
+  return notes.origin === undefined && !steps.some(({ span }) => span.since === null);
+}
+
 /**
  * What has become of the rows of the events that have expired from the history, or precede a position in it. A row that has `changed`
  * was updated, or is a new one with the id of a deleted one. `unseen`: there are no such events.

@@ -1,7 +1,7 @@
 import type { OutboxReader } from '@strandline/core';
 import { listsOf } from '../../delivery/history/notes.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
-import { baselineLists, type BaselineList } from '../repair/baseline.js';
+import { baselineLists, idsOf, type BaselineList } from '../repair/baseline.js';
 
 /* The baseline shows which rows the table had when the history began. */
 
@@ -37,11 +37,9 @@ async function baselineOf({ request }: Timeline): Promise<readonly BaselineList[
 /** The list was taken after the start, so it can also have rows that the log or the snapshot has delivered. */
 async function* unrecordedIds(timeline: Timeline, { list }: BaselineList): AsyncGenerator<readonly string[]> {
   const { request } = timeline;
-  for (let page = 0; ; page += 1) {
-    const ids = (await listsOf(request)?.page(request.name, list, page)) ?? null;
-    if (ids === null) return;
+  const lists = listsOf(request);
+  for await (const ids of lists === undefined ? [] : idsOf(lists, request.name, list))
     yield await unrecordedAmong(timeline, ids);
-  }
 }
 
 async function unrecordedAmong({ request }: Timeline, ids: readonly string[]): Promise<readonly string[]> {

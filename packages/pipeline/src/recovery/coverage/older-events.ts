@@ -4,10 +4,18 @@ import { listsOf } from '../../delivery/history/notes.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { Omission } from './coverage.js';
-import { entriesUpTo, hasLostRows, stateOfOlderRows, stateOfUntrackedRows } from './deleted-rows.js';
+import {
+  beganLate,
+  entriesUpTo,
+  hasLostRows,
+  stateOfOlderRows,
+  stateOfUntrackedRows,
+} from './deleted-rows.js';
 import { mayHaveHadRows } from './first-rows.js';
 import { stateOf } from './gaps.js';
+import { findMissedRows } from './missed-rows.js';
 import { findOlderRows, orderProblems, type FoundRows } from './older-rows.js';
+import { mayHaveChangedServer } from './unchecked-log.js';
 
 export interface OlderRange {
   /** Where the history takes over. */
@@ -46,8 +54,9 @@ export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): P
     expired === null || (key !== undefined && expired.has(key));
   const isTableAsked = expired === null || expired.size > 0;
   const hasGaps = timeline.notes.gaps.size > 0 || timeline.steps.some(({ followsGap }) => followsGap);
+  const mayHaveMissed = timeline.notes.hadTableMark && mayHaveChangedServer(timeline);
   const isSearched = fromTable
-    ? !isStrict || isTableAsked || hasGaps || (await mayHaveHadRows(timeline))
+    ? !isStrict || isTableAsked || hasGaps || mayHaveMissed || (await mayHaveHadRows(timeline))
     : !isOrigin && (expired === null ? !hasLostRows(timeline.notes) : hasGaps);
   const search = outbox && isSearched ? { ...range, outbox } : null;
   const rows = search && (await findOlderRows(timeline, search));
@@ -55,14 +64,17 @@ export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): P
     // After the search, so that a row that is deleted in between is missed by neither.
     const lost = isTableAsked ? await lostEvents(timeline, range, rows) : null;
     const unordered = search && rows && fromTable ? await orderProblems(search, rows) : null;
+    const missed = search && rows && fromTable ? await findMissedRows(timeline, search, rows) : null;
     const omissionsOf = (key?: string): readonly Omission[] => {
       const isLeftOut =
         !fromTable && key !== undefined && (expired?.has(key) === true || rows?.ofKeys.has(key) === true);
       const problem = unordered?.get(keys && key);
+      const id = missed?.get(keys && key);
       const cause = mayHaveExpired(key) ? lost : null;
       if (isLeftOut && cause !== 'rows deleted') return [{ cause: outbox ? 'rows left out' : 'left out' }];
       return [
         ...(cause === null ? [] : [{ cause }]),
+        ...(id === undefined ? [] : [{ cause: 'row missed', id } as const]),
         ...(problem === undefined ? [] : [{ cause: 'order unknown', problem } as const]),
       ];
     };
@@ -122,9 +134,4 @@ async function lostEvents(
   const untracked = await stateOfUntrackedRows(timeline, outbox);
   if (untracked === null) return 'rows unknown';
   return untracked === 'kept' || (untracked === 'presumed' && !isStrict) ? null : 'rows untracked';
-}
-
-/** Whether the pipeline may have run before it had a history. Version 0.2.0 wrote no note, but marked its first span. */
-function beganLate({ notes, steps }: Timeline): boolean {
-  return notes.origin === undefined && !steps.some(({ span }) => span.since === null);
 }

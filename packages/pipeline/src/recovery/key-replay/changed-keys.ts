@@ -4,6 +4,7 @@ import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { isLogPosition, repairOf } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { uncheckedAmong } from '../coverage/coverage.js';
 import { stretchesOf, type Range } from '../coverage/divide.js';
 import { withCorrections } from '../replay/corrected-log.js';
 import { gapError, type Omissions } from '../replay/incomplete.js';
@@ -63,6 +64,7 @@ async function* keysAfter(
     .flatMap(({ step, after }) => (step === null && timeline.isInLog(after) ? after : []))
     .sort(timeline.compare);
   if (unrecorded !== undefined) yield* inLog(timeline, unrecorded, kept);
+  for (const omission of await uncheckedAmong(timeline, stretches)) omissions.judge(omission);
   for (const stretch of stretches) {
     if (stretch.step !== null) yield* inHistory(timeline, stretch);
     else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions.isStrict));

@@ -66,7 +66,8 @@ export class KeyRanges {
       const { omissions } = await coverage(timeline, { after, until });
       const doubts = new Map<string, Omission>();
       for (const key of isStrict ? [] : keys)
-        for (const doubt of older.omissionsOf(key).filter(isDoubt)) doubts.set(doubt.cause, doubt);
+        for (const doubt of [...older.omissionsOf(key), ...omissions].filter(isDoubt))
+          doubts.set(doubt.cause, doubt);
       const hasRows = fromTable && older.rows !== null && (!isStrict || older.rows.count > 0);
       return new KeyRanges(replay, timeline, start, {
         doubts: [...doubts.values()].map(sentenceOf),

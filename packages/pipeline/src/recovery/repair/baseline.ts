@@ -53,6 +53,19 @@ export async function baselineLists(lists: IdListStore, pipeline: string): Promi
     .map(([list, note]) => ({ ...(JSON.parse(note) as Omit<BaselineList, 'list'>), list }));
 }
 
+/** The ids of one list, in pages. */
+export async function* idsOf(
+  lists: IdListStore,
+  pipeline: string,
+  list: string,
+): AsyncGenerator<readonly string[]> {
+  for (let page = 0; ; page += 1) {
+    const ids = await lists.page(pipeline, list, page);
+    if (ids === null) return;
+    yield ids;
+  }
+}
+
 /** Adds rows that `verify` no longer judges. */
 export async function acceptRows(
   lists: IdListStore,

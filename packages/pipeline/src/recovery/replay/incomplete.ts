@@ -2,7 +2,7 @@ import type { Unrestorable } from '../../delivery/history/restore.js';
 import { type Stretch } from '../../delivery/history/stretches.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
 import { recordedPosition } from '../../support/position.js';
-import type { Omission } from '../coverage/coverage.js';
+import { isDoubt, type Omission } from '../coverage/coverage.js';
 import type { ReplayRequest } from './options.js';
 
 const ANYWAY = 'To replay what there is, add --allow-incomplete.';
@@ -28,9 +28,17 @@ export class Omissions {
     if (!this.#areAllowed) throw error;
     this.sentences.push(problemOf(error));
   }
+
+  /** A doubt refuses only a strict replay. Any other one reports it. */
+  judge(omission: Omission): void {
+    if (this.isStrict || !isDoubt(omission)) this.add(omissionError(omission, this.isStrict));
+    else this.sentences.push(sentenceOf(omission));
+  }
 }
 
 const OLDER_EVENTS = {
+  'unchecked log':
+    "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others.",
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
   'rows left out': 'The key has events that are older than the history.',
   'rows deleted': 'Outbox rows that are older than the history have been deleted.',
@@ -48,6 +56,8 @@ export function omissionError(omission: Omission, isStrict = false): PipelineErr
 export function sentenceOf(omission: Omission): string {
   if (omission.cause === 'gap') return problemOf(gapError(omission.stretch));
   if (omission.cause === 'doubtful repair') return `A repair in the range is incomplete. ${omission.problem}`;
+  if (omission.cause === 'row missed')
+    return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. strandline verify lists such rows (docs/guides/verify.md#rows-that-were-passed-over).`;
   if (omission.cause === 'order unknown')
     return `The order of outbox rows that are older than the history is unknown. ${omission.problem}`;
   return OLDER_EVENTS[omission.cause];

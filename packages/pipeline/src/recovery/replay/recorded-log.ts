@@ -8,7 +8,7 @@ import { Timeline, type TimelineRequest } from '../../delivery/history/timeline.
 import type { PipelineError } from '../../support/errors.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { decodePosition, olderRowPosition, repairOf } from '../../support/position.js';
-import { coverage } from '../coverage/coverage.js';
+import { coverage, isDoubt } from '../coverage/coverage.js';
 import { stretchesOf } from '../coverage/divide.js';
 import { inSnapshotError, omissionError, Omissions, unrestorableError } from './incomplete.js';
 import type { ReplayRequest } from './options.js';
@@ -151,7 +151,7 @@ async function openRange(
   refuseDuringRepair(timeline, after, until);
   // Rows may have been deleted while a replay of them was interrupted.
   const { isOrigin } = isStrict && row !== null && row.row > 0 ? await tableStart(timeline) : first;
-  const omissions = new Omissions(allowIncomplete || group !== undefined);
+  const omissions = new Omissions(allowIncomplete || group !== undefined, isStrict);
   const start: RangeStart =
     group === undefined
       ? await openStart(timeline, { row, after, isOrigin, key: filter.key, isStrict, omissions })
@@ -171,7 +171,9 @@ async function openRange(
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
     const route = { timeline, restorer, openLog, keys, isStrict };
     const covered = await coverage(timeline, { after, until, since, before });
-    for (const omission of covered.omissions) omissions.add(omissionError(omission, isStrict));
+    // `KeyRanges` reports the doubts of a group once, for all its keys.
+    for (const omission of covered.omissions)
+      if (group === undefined || isStrict || !isDoubt(omission)) omissions.judge(omission);
     const legs = await planRoute(covered.stretches, {
       ...route,
       omissions,
@@ -202,7 +204,8 @@ async function openRange(
     return {
       reader,
       omissions: [...start.omissions, ...omissions.sentences],
-      isPartialRebuild: start.isPartialRebuild,
+      // Also after a mere doubt about the log, because the table can serve in its place.
+      isPartialRebuild: start.isPartialRebuild || omissions.sentences.length > 0,
       isOrdered: reader.isOrdered,
       tableOrder: start.tableOrder,
     };

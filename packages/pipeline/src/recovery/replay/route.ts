@@ -10,6 +10,7 @@ import type { Restorer, Unrestorable } from '../../delivery/history/restore.js';
 import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { isUnchecked, mayHaveChangedServer } from '../coverage/unchecked-log.js';
 import { unrestorableError, type Omissions } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 
@@ -87,8 +88,9 @@ export async function isReadable(
 
 /** Another server's log may omit events that the history has from the former one, or have them elsewhere. */
 async function* recordedIds(stretch: Stretch, { timeline }: RouteRequest): AsyncGenerator<string, void> {
-  // The log leaves out a table that was removed from `outboxes`.
-  if (timeline.notes.servers.length < 2 || 'outboxes' in timeline.state.identity) return;
+  if (!mayHaveChangedServer(timeline)) return;
+  // The log leaves out a table that was removed from `outboxes`, so it is taken as it is if the server vouches for it.
+  if ('outboxes' in timeline.state.identity && !(await isUnchecked(timeline, stretch))) return;
   for await (const page of entriesOf(timeline, stretch, { content: false }))
     for (const { id } of page) yield id;
 }
@@ -113,7 +115,11 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     timeline.compare(earliest, first.entry.position) < 0
   ) {
     const rest: Leg = { ...stretch, after: isInLog ? after : earliest, source: 'log' };
-    if (await isReadable(rest, request, recordedIds(rest, request)))
+    const isWhole = await isReadable(rest, request, recordedIds(rest, request));
+    // The events that it lacks may be those of a removed table.
+    const isDoubted = !isWhole && 'outboxes' in timeline.state.identity && (await isReadable(rest, request));
+    if (isDoubted) omissions.judge({ cause: 'unchecked log' });
+    if (isWhole || isDoubted)
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
   if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, request.isStrict));

@@ -4,7 +4,7 @@ import { HistoryNotes, type Doubt } from '../../delivery/history/notes.js';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { isCut } from '../../delivery/history/spans.js';
 import { Timeline } from '../../delivery/history/timeline.js';
-import { acceptRows, hasReusedIds, type BaselineList } from '../repair/baseline.js';
+import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
@@ -330,9 +330,7 @@ export class Comparison {
     const unsettled = new Set(await history.pendingIds(pipeline));
     const baseline = await loadBaseline(this.#context);
     for (const { list } of baseline) {
-      for (let page = 0; ; page += 1) {
-        const ids = await lists.page(pipeline, list, page);
-        if (ids === null) break;
+      for await (const ids of idsOf(lists, pipeline, list)) {
         this.#knownTypes.add(ids);
         await this.#join.addKnown(
           'preexisting',

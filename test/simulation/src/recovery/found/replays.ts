@@ -639,4 +639,48 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: "a replay took expired events from a new server's log, which omitted one, and reported that it was complete",
+    scenario: scenario(
+      1798616362,
+      { log: 'binlog', stateTables: true, expires: true, oldRows: 2, slowest: 40, checks: true },
+      {
+        commits: [
+          commit(381, 'b'),
+          commit(1010, 'b'),
+          commit(1784, 'c'),
+          commit(1852, 'b'),
+          commit(1860, 'c'),
+          commit(1933, 'c'),
+          commit(2343, 'c'),
+          commit(3963, 'b'),
+        ],
+        faults: [
+          { at: 2384, kind: 'omit commits', down: 0, lag: 600 },
+          { at: 3991, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [
+          {
+            at: 3608,
+            kind: 'replay',
+            from: 'earliest',
+            key: 'a',
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the same with one event',
+    scenario: scenario(
+      1798616362,
+      { log: 'binlog', expires: true, checks: true },
+      {
+        commits: [commit(2343, 'c'), commit(3963, 'b')],
+        faults: [{ at: 2384, kind: 'omit commits', down: 0, lag: 600 }],
+      },
+    ),
+  },
 ];
