@@ -2,7 +2,7 @@ import type { ServerProcess } from '../origins/server-process.js';
 
 /** How a Postgres is wanted. Any of these asks for a server of its own; `{}` takes the environment's too. */
 export interface PostgresOptions {
-  /** A major version, as in `14`: an image, or conda-forge's build. By default 18, whose local binaries come from npm. */
+  /** A major version, as in `14`: an image, or conda-forge's build. The local binaries of 19, and of the default 18, come from npm. */
   readonly version?: string;
   /** Server settings on top of the defaults, as in `{ fsync: 'on' }`. */
   readonly settings?: Readonly<Record<string, string>>;
