@@ -73,6 +73,8 @@ const PUBLICATION = {
   name: 'strandline_orders',
   viaRoot: true,
   allTables: false,
+  allSequences: false,
+  exceptions: [],
   inserts: true,
   updates: false,
   deletes: false,

@@ -28,7 +28,8 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   // `npm test` keeps neither name. The CI suites keep the first, for the upgrade fixtures.
   [/./, (keeps) => (keeps('tables in mariadb') || keeps('mariadb') ? [prepareMysqlServer('mariadb')] : [])],
   [/mysql-(versions|values)|(source|log-reader)-mysql/, () => mysqlServersOfRun().map(prepareMysqlServer)],
-  [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
+  [/postgres-versions-continuity/, () => ['13', '14', '17'].map(preparePostgres)],
+  [/postgres-versions-exceptions/, () => [preparePostgres('19')]],
   [/postgres-lost-commits|managed-services/, () => [preparePostgres('14')]],
   [/after-failover/, () => [preparePostgres('16')]],
   [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],

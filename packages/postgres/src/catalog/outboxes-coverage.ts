@@ -2,9 +2,8 @@ import type { OutboxSet } from '@strandline/source-kit';
 import { postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
 import { matching } from './outboxes.js';
-import { HAS_DATA } from './table.js';
 
-/** Which tables match `outboxes`, and how a publication covers them. */
+/** Notices changes to the tables that match `outboxes`, and to their entries in a publication. It takes no lock on them. */
 export class OutboxesCoverage {
   /** One row for each table. */
   readonly #tables: string;
@@ -15,11 +14,10 @@ export class OutboxesCoverage {
       version >= 150_000
         ? 'pg_publication_namespace s on (s.pnnspid, s.pnpubid) = (n.oid, p.oid)'
         : 'pg_publication_rel s on false';
+    // `state` is constant, and keeps the fingerprints in saved offsets valid.
     this.#tables = `
       select c.oid, n.nspname, c.relname, c.relpersistence, coalesce(r.xmin, s.xmin) as joined, r.oid as entry,
-        case when p.puballtables or r.oid is not null or s.oid is not null then 'published'
-             when ${HAS_DATA} then 'written'
-             else 'empty' end as state,
+        'published' as state,
         case when c.relhassubclass then (
           select count(*) from pg_inherits i join pg_class k on k.oid = i.inhrelid
           where i.inhparent = c.oid and (k.relpersistence <> 'p' or k.relkind = 'f' or not k.relispartition)
@@ -31,20 +29,12 @@ export class OutboxesCoverage {
       where ${matching(set)}`;
   }
 
-  /** Changes when a table is created or dropped, joins or leaves the publication, or is first written while outside it. */
+  /** Changes when a table is created or dropped, or gains or loses an entry in the publication. */
   async fingerprint(sql: pg.Client): Promise<string> {
     const { rows } = await sql.query<{ sum: string }>(
       `select coalesce(sum(hashtextextended(t::text, 0)), 0)::text as sum from (${this.#tables}) t`,
     );
     return rows[0]?.sum ?? '';
-  }
-
-  /** The oids of the tables that the publication lacks, and whether each has been written. */
-  async unpublished(sql: pg.Client): Promise<ReadonlyMap<number, 'written' | 'empty'>> {
-    const { rows } = await sql.query<{ oid: string; state: 'written' | 'empty' }>(
-      `select oid::text, state from (${this.#tables}) t where state <> 'published'`,
-    );
-    return new Map(rows.map(({ oid, state }) => [Number(oid), state]));
   }
 
   /** The oids of the tables that may have joined the publication within the log that the slot retains. */

@@ -2,12 +2,13 @@ import { OutboxSet, TablePattern, type OutboxTable, type QualifiedTable } from '
 import { postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
 import type { PostgresConfig } from '../config/config.js';
-import { despiteDrops } from './query.js';
+import { despiteDrops, selectRows } from './query.js';
 import { readServer } from './server.js';
 import {
   checkedTable,
   describeTables,
   findOutboxTable,
+  HAS_DATA,
   IS_USER_TABLE,
   type MappedTable,
   type TableFacts,
@@ -59,6 +60,18 @@ export async function findMatches(sql: pg.Client, set: OutboxSet): Promise<Match
     return outbox === null ? [] : [{ qualified, outbox, table: checkedTable(table, outbox) }];
   });
   return found.sort((a, b) => (a.table.name < b.table.name ? -1 : 1));
+}
+
+/** The names of the tables into which rows have been inserted. One that has been dropped or renamed is left out. */
+export async function findWritten(sql: pg.Client, tables: readonly MappedTable[]): Promise<string[]> {
+  if (tables.length === 0) return [];
+  const rows = await selectRows<{ name: string }>(
+    sql,
+    `select name from unnest($1::oid[], $2::text[]) t (oid, name) join pg_class c using (oid)
+       join pg_namespace n on n.oid = c.relnamespace where name = nspname || '.' || relname and ${HAS_DATA} order by name`,
+    [tables.map(({ table }) => table.oid), tables.map(({ table }) => table.name)],
+  );
+  return rows.map(({ name }) => name);
 }
 
 /** The tables of `outbox` and of `outboxes`. */

@@ -6,7 +6,7 @@ import { PostgresSourceError } from '../config/errors.js';
 import { ownerWithOid, type Owner } from './owners.js';
 import { readTablePrivileges } from './privileges.js';
 import { despiteDrops, selectRows } from './query.js';
-import { mappedColumns, type ColumnFacts, type MappedTable } from './table.js';
+import { mappedColumns, type ColumnFacts, type MappedTable, type TableFacts } from './table.js';
 
 /** duplicate_object, or unique_violation if the other transaction committed during the statement. */
 const ALREADY_THERE = new Set(['42710', '23505']);
@@ -19,7 +19,11 @@ export interface Publication {
   readonly deletes: boolean;
   readonly truncates: boolean;
   readonly viaRoot: boolean;
+  /** FOR ALL TABLES. That does not show whether a table is published: `readPublishedTables` does. */
   readonly allTables: boolean;
+  readonly allSequences: boolean;
+  /** The EXCEPT list of Postgres 19. `tables` has the `schema.table` of the table and of its partitions. */
+  readonly exceptions: readonly { readonly sqlName: string; readonly tables: readonly string[] }[];
   /** publish_generated_columns = stored. */
   readonly hasGeneratedColumns: boolean;
   readonly owner: Owner;
@@ -32,11 +36,15 @@ export interface PublishedTable {
   readonly filter: string | null;
 }
 
-// to_jsonb reads the columns that older versions lack: pubgencols came with 18, attnames and rowfilter with 15.
+// to_jsonb reads the columns that older versions lack: puballsequences came with 19, pubgencols with 18, attnames and rowfilter with 15.
 const PUBLICATIONS = `
   select oid, pubname as name, pubinsert as inserts, pubupdate as updates, pubdelete as deletes, pubtruncate as truncates,
     pubviaroot as "viaRoot", puballtables as "allTables", to_jsonb(p) ->> 'pubgencols' = 's' is true as "hasGeneratedColumns",
-    ${ownerWithOid('p.pubowner')} as owner
+    to_jsonb(p) ->> 'puballsequences' = 'true' is true as "allSequences", ${ownerWithOid('p.pubowner')} as owner,
+    array(select json_build_object('sqlName', (pg_identify_object('pg_class'::regclass, prrelid, 0)).identity, 'tables', array(
+        select nspname || '.' || relname from pg_class c join pg_namespace n on n.oid = relnamespace
+        where c.oid = prrelid or relispartition and pg_partition_root(c.oid) = prrelid))
+      from pg_publication_rel r where prpubid = p.oid and puballtables order by r.oid) as exceptions
   from pg_publication p`;
 
 const PUBLISHED_TABLES = `
@@ -88,21 +96,33 @@ export function unpublishedColumns(
   return table.columns.filter(({ name }) => mapped.includes(name) && columns?.includes(name) === false);
 }
 
-/**
- * Whether the publication exists. Throws `PG_PUBLICATION_MISMATCH` if it would not deliver the tables' inserts.
- *
- * @param options `mayBeDropped` if the caller has found the tables published, so that an absent one was just dropped
- */
+/** Null if the publication does not exist. Throws `PG_PUBLICATION_MISMATCH` if it would not deliver the tables' inserts. */
 export async function checkPublication(
   sql: pg.Client,
   name: string,
   tables: readonly MappedTable[],
-  { filtered, mayBeDropped = false }: { readonly filtered: boolean; readonly mayBeDropped?: boolean },
-): Promise<boolean> {
+  options: { readonly filtered: boolean },
+): Promise<Publication | null> {
   const publication = await readPublication(sql, name);
-  if (publication === null) return false;
-  if (!publication.inserts) throw mismatch(name, 'does not publish inserts');
-  if (tables.length === 0) return true;
+  if (publication === null) return null;
+  const [missing] = await findUnpublished(sql, publication, tables, options);
+  if (missing === undefined) return publication;
+  throw mismatch(
+    name,
+    `does not contain the table ${missing.table.name}`,
+    publishRemedy(publication, [missing]),
+  );
+}
+
+/** The tables that the server does not list as published. Throws `PG_PUBLICATION_MISMATCH` for any other defect. */
+export async function findUnpublished<Table extends MappedTable>(
+  sql: pg.Client,
+  { name, inserts, viaRoot }: Publication,
+  tables: readonly Table[],
+  { filtered }: { readonly filtered: boolean },
+): Promise<Table[]> {
+  if (!inserts) throw mismatch(name, 'does not publish inserts');
+  if (tables.length === 0) return [];
   const members = await readPublishedTables(
     sql,
     name,
@@ -111,14 +131,17 @@ export async function checkPublication(
   for (const { table, outbox } of tables) {
     const member = members.get(table.name);
     if (member !== undefined) checkMember(name, member, { table, outbox }, filtered);
-    else if (table.partitioned && !publication.viaRoot)
+    else if (
+      table.partitioned &&
+      !viaRoot &&
+      (await readPublicationsOf(sql, table.oid)).some((one) => one.name === name)
+    )
       throw mismatch(
         name,
         `publishes the partitions of ${table.name} under their own names (publish_via_partition_root is off)`,
       );
-    else if (!mayBeDropped) throw mismatch(name, `does not contain the table ${table.name}`);
   }
-  return true;
+  return tables.filter(({ table }) => !members.has(table.name));
 }
 
 function checkMember(
@@ -140,11 +163,10 @@ export function publishGeneratedStatement(name: string): string {
   return `alter publication ${quoteName(name)} set (publish_generated_columns = stored);`;
 }
 
-function mismatch(
-  name: string,
-  problem: string,
-  remedy = "Alter the publication, or set an unused name in postgres({ publication: '…' }) to have Strandline create one.",
-): Error {
+export const ALTER_OR_RENAME =
+  "Alter the publication, or set an unused name in postgres({ publication: '…' }) to have Strandline create one.";
+
+function mismatch(name: string, problem: string, remedy = ALTER_OR_RENAME): Error {
   return new PostgresSourceError('PG_PUBLICATION_MISMATCH', `The publication ${name} ${problem}.`, remedy);
 }
 
@@ -184,8 +206,36 @@ export function createPublicationStatement(
   return `create publication ${quoteName(name)}${forAll ? ' for all tables' : listed} with (publish = 'insert', publish_via_partition_root = true${generated})`;
 }
 
-export function addTablesStatement(name: string, tables: readonly MappedTable[]): string {
-  return `alter publication ${quoteName(name)} add table ${sqlNames(tables)}`;
+/**
+ * The statement that publishes these tables. ADD TABLE is refused for a publication FOR ALL TABLES, whose EXCEPT list can
+ * only be replaced, by a superuser. Null if that list is not what leaves them out.
+ */
+export function publishStatement(
+  {
+    name,
+    allTables,
+    allSequences,
+    exceptions,
+  }: Pick<Publication, 'name' | 'allTables' | 'allSequences' | 'exceptions'>,
+  tables: readonly Pick<TableFacts, 'name' | 'sqlName'>[],
+): string | null {
+  const alter = `alter publication ${quoteName(name)}`;
+  if (!allTables) return `${alter} add table ${tables.map(({ sqlName }) => sqlName).join(', ')};`;
+  const kept = exceptions.filter((one) => !tables.some((table) => one.tables.includes(table.name)));
+  if (kept.length === exceptions.length) return null;
+  // Without ONLY, the tables that inherit from one would be excepted too.
+  const except =
+    kept.length === 0 ? '' : ` except (${kept.map(({ sqlName }) => `table only ${sqlName}`).join(', ')})`;
+  return `${alter} set all tables${except}${allSequences ? ', all sequences' : ''};`;
+}
+
+export function publishRemedy(publication: Publication, tables: readonly MappedTable[]): string {
+  const statement = publishStatement(
+    publication,
+    tables.map(({ table }) => table),
+  );
+  const role = publication.allTables ? 'a superuser' : 'the owner of the publication and the tables';
+  return statement === null ? ALTER_OR_RENAME : `Run as ${role}: ${statement}`;
 }
 
 /** Adds tables to the publication. False if the role may not, or if another session has added or dropped one. */
@@ -195,7 +245,7 @@ export async function tryToPublish(
   tables: readonly MappedTable[],
 ): Promise<boolean> {
   try {
-    await sql.query(withoutTimeout(addTablesStatement(name, tables)));
+    await sql.query(withoutTimeout(`alter publication ${quoteName(name)} add table ${sqlNames(tables)}`));
     return true;
   } catch (error) {
     const kind = postgresErrorKind(error);
@@ -207,10 +257,10 @@ export async function tryToPublish(
 /** Whether this role owns the publication and the tables, as `tryToPublish` needs. */
 export async function mayPublish(
   sql: pg.Client,
-  name: string,
+  { owner }: Publication,
   tables: readonly { readonly qualified: QualifiedTable }[],
 ): Promise<boolean> {
-  if ((await readPublication(sql, name))?.owner.isSession !== true) return false;
+  if (!owner.isSession) return false;
   const privileges = await readTablePrivileges(
     sql,
     tables.map(({ qualified }) => qualified),

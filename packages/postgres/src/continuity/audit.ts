@@ -70,19 +70,25 @@ export async function auditLog(
   }
 }
 
-/** Waits for the transactions that are writing to the outbox now: their rows are decoded only when they commit. */
+/**
+ * Waits for the transactions that are writing to the outbox now: their rows are decoded only when they commit.
+ *
+ * @param audit `altering` is the oid of a publication: transactions that alter it are awaited too
+ */
 export async function waitForWriters(
   sql: pg.Client,
-  audit: Pick<AuditRequest, 'tables' | 'former' | 'signal'>,
+  audit: Pick<AuditRequest, 'tables' | 'former' | 'signal'> & { readonly altering?: string },
   log: Logger,
 ): Promise<void> {
   const writers = async (): Promise<string[]> => {
     const { rows } = await sql.query<{ xid: string }>(
       `with recursive ${family(audit)}, locks as (select * from pg_locks)
        select distinct x.transactionid::text as xid from locks x join locks r using (virtualtransaction)
-       where x.locktype = 'transactionid' and x.granted and r.granted and r.mode = 'RowExclusiveLock'
+       where x.locktype = 'transactionid' and x.granted and r.granted
          and r.database = (select oid from pg_database where datname = current_database())
-         and r.relation in (select oid from family)`,
+         and (r.mode = 'RowExclusiveLock' and r.relation in (select oid from family)
+           or r.classid = 'pg_publication'::regclass and r.objid::text = $1)`,
+      [audit.altering ?? ''],
     );
     return rows.map(({ xid }) => xid);
   };

@@ -39,10 +39,11 @@ async function explain(
     const [renamed] = await describeTablesByOid(sql, [table.oid]);
     if (renamed !== undefined) return tableRenamed(table.name, renamed.name, position);
   }
+  const hasRemedy = outboxes !== null || cause.remedy.includes('alter publication');
   return new PostgresSourceError(
     'PG_PUBLICATION_CHANGED',
     `${problem} Rows inserted since this change are not in the stream.`,
-    `${outboxes === null ? 'Publish the inserts of the outbox again, and restart.' : `${cause.remedy} Then restart.`} The pipeline resumes if no row was missed, and otherwise reports how to recover.`,
+    `${hasRemedy ? `${cause.remedy} Then restart.` : 'Publish the inserts of the outbox again, and restart.'} The pipeline resumes if no row was missed, and otherwise reports how to recover.`,
     { position, cause },
   );
 }

@@ -1,9 +1,11 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Position } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
+import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
 import { READ_LATER, REPAIR, RESUME_AT_SLOT, snapshotRemedy } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
-import { formatLsn, minLsn, type Lsn } from '../position/lsn.js';
+import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
 import { auditLog, waitForWriters } from './audit.js';
 import type { SlotAccess, Checkpoint } from './checkpoint.js';
@@ -23,6 +25,8 @@ export interface Continuity {
   /** The LSN at which to resume: the checkpoint, or earlier if a failover discarded log that held no events. */
   readonly lsn: Lsn;
   readonly mark: ReadMark;
+  /** The exceptions that the proof covers. Null if the publication can have none. */
+  readonly exceptions: ExceptionCount | null;
 }
 
 /**
@@ -39,11 +43,42 @@ export async function checkContinuity(
   const history = await checkHistory(session, request, from, access);
   await checkCoverage(session, request, { ...from, lsn: history.lsn }, access);
   await checkOutboxes(session, request, { ...from, lsn: history.lsn }, access);
+  const exceptions = session.allowsExceptions ? await settledExceptions(session, request, access) : null;
+  if (exceptions !== null && exceptions.hidden > 0) {
+    // A removed exception is a change that the fingerprint lacks. The log before the fingerprint was taken has been
+    // checked, or an operator has placed the offset and so accepted its gaps.
+    const { timeline, exceptionsSince = '' } = from.identity;
+    const since = (timeline === session.identity.timeline ? parseLsn(exceptionsSince) : null) ?? 0n;
+    const altered = {
+      ...from,
+      identity: { ...from.identity, publicationVersion: '' },
+      lsn: maxLsn(history.lsn, since),
+    };
+    await checkCoverage(session, request, altered, access);
+    await checkOutboxes(session, request, altered, access);
+  }
   const tableSince = wasReplaced(from, session)
     ? formatLsn(session.server.walEnd)
     : from.identity['tableSince'];
   const identity = tableSince === undefined ? session.identity : { ...session.identity, tableSince };
-  return { ...history, session: { ...session, identity } };
+  return { ...history, exceptions, session: { ...session, identity } };
+}
+
+/**
+ * An exception that has not committed counts like one that was removed. If it were accepted, it could take effect and be
+ * removed after the audit without changing the count, so the count must be the same before and after a wait.
+ */
+async function settledExceptions(
+  { sql, identity }: CheckedSession,
+  { log }: SessionRequest,
+  { signal }: SlotAccess,
+): Promise<ExceptionCount> {
+  for (let before: ExceptionCount | null = null; ;) {
+    const now = await countExceptions(sql, identity.publication);
+    if (now.hidden === 0 || isDeepStrictEqual(now, before)) return now;
+    await waitForWriters(sql, { tables: [], former: null, altering: identity.publication, signal }, log);
+    before = now;
+  }
 }
 
 /** Checks that the log before the checkpoint is the one that was read. Throws `PG_TIMELINE` or `PG_RESTORED`. */
@@ -52,7 +87,7 @@ async function checkHistory(
   request: SessionRequest,
   from: Checkpoint,
   access: SlotAccess,
-): Promise<Omit<Continuity, 'session'>> {
+): Promise<Pick<Continuity, 'lsn' | 'mark'>> {
   const { server, slot, clock } = session;
   const lineage = await traceLineage(
     session,

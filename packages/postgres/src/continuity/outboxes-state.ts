@@ -1,9 +1,15 @@
 import type { SourceIdentity } from '@strandline/core';
 import { DryRunEnd, listTables, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
-import { findMatches, type MatchedTable } from '../catalog/outboxes.js';
+import { findMatches, findWritten, type MatchedTable } from '../catalog/outboxes.js';
 import { OutboxesCoverage } from '../catalog/outboxes-coverage.js';
-import { addTablesStatement, checkPublication, mayPublish, tryToPublish } from '../catalog/publication.js';
+import {
+  findUnpublished,
+  mayPublish,
+  publishRemedy,
+  tryToPublish,
+  type Publication,
+} from '../catalog/publication.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { checkColumns } from '../protocol/row-mapper.js';
 import type { SessionRequest } from './session-request.js';
@@ -12,6 +18,8 @@ import type { SessionRequest } from './session-request.js';
 export interface OutboxesState {
   readonly set: OutboxSet;
   readonly tables: readonly MatchedTable[];
+  /** The tables that the publication lacks. They were empty when they were read. */
+  readonly missing: readonly MatchedTable[];
   readonly coverage: OutboxesCoverage;
   /** Taken before the tables were read, so that a change in between shows at the next check. */
   readonly fingerprint: string;
@@ -24,31 +32,31 @@ export interface OutboxesState {
 export async function readOutboxes(
   sql: pg.Client,
   set: OutboxSet,
+  found: Publication,
   request: SessionRequest,
   version: number,
 ): Promise<OutboxesState> {
   const { config, publication, log } = request;
   const coverage = new OutboxesCoverage(set, publication, version);
-  const read = async (): Promise<OutboxesState & { missing: MatchedTable[]; written: string[] }> => {
+  const read = async (): Promise<OutboxesState & { written: string[] }> => {
     const fingerprint = await coverage.fingerprint(sql);
     const tables = await findMatches(sql, set);
-    const unpublished = await coverage.unpublished(sql);
-    const missing = tables.filter(({ table }) => unpublished.has(table.oid));
-    const written = missing.filter(({ table }) => unpublished.get(table.oid) === 'written');
-    return { set, tables, coverage, fingerprint, missing, written: written.map(({ table }) => table.name) };
+    const missing = await findUnpublished(sql, found, tables, config);
+    return { set, tables, coverage, fingerprint, missing, written: await findWritten(sql, missing) };
   };
   let state = await read();
-  const mayAlter = config.create && config.publication === null;
+  // An exception from all tables is an administrator's decision.
+  const mayAlter = config.create && config.publication === null && !found.allTables;
   if (request.dryRun === true) {
     // A dry run may not add the tables, so it cannot know what the check after that would find.
-    if (state.written.length > 0 && mayAlter && (await mayPublish(sql, publication, state.missing)))
+    if (state.written.length > 0 && mayAlter && (await mayPublish(sql, found, state.missing)))
       throw new DryRunEnd(`a start would publish ${listTables(state.written)}, and check for missed rows`);
   } else if (state.missing.length > 0 && mayAlter && (await tryToPublish(sql, publication, state.missing))) {
     log.info({ tables: state.missing.map(({ table }) => table.name) }, 'added tables to the publication');
     state = await read();
   }
-  const { tables, missing, written } = state;
-  const remedy = `Run as the owner of the publication and the tables: ${addTablesStatement(publication, missing)};`;
+  const { missing, written } = state;
+  const remedy = publishRemedy(found, missing);
   if (written.length > 0) {
     throw new PostgresSourceError(
       'PG_PUBLICATION_MISMATCH',
@@ -62,8 +70,6 @@ export async function readOutboxes(
       'new outbox tables are not in the publication; the pipeline stops if a row is inserted before they are added',
     );
   }
-  const published = tables.filter((table) => !missing.includes(table));
-  await checkPublication(sql, publication, published, { ...config, mayBeDropped: true });
   return state;
 }
 

@@ -18,7 +18,7 @@ import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import { hasSlot, slotMissing, type SlotFacts } from '../catalog/slot.js';
 import { checkColumns } from '../protocol/row-mapper.js';
 import { coverageStatement, readCoverage } from '../catalog/coverage.js';
-import { parseLsn } from '../position/lsn.js';
+import { formatLsn, parseLsn } from '../position/lsn.js';
 import { walFacts } from '../catalog/wal.js';
 import { findReadableSlot } from './copied-slot.js';
 import { refuseLostCommits, type Resumption } from './lost-commits.js';
@@ -33,6 +33,8 @@ export interface CheckedSession {
   /** The table of the `outbox` option. */
   readonly table: TableFacts | null;
   readonly outboxes: OutboxesState | null;
+  /** The publication is FOR ALL TABLES, on a server that allows exceptions from that. */
+  readonly allowsExceptions: boolean;
   /** As `findReadableSlot` has found it. */
   readonly slot: SlotFacts | null;
   readonly identity: PostgresIdentity;
@@ -113,18 +115,20 @@ async function identify(request: SessionRequest, { set, ...found }: CatalogFacts
     text: coverageStatement(publication, table, server.version),
   });
   const single = tablesOf({ table, outboxes: null }, config);
-  if (!(await checkPublication(sql, publication, single, config)))
-    throw publicationMissing(publication, single);
-  const outboxes = set && (await readOutboxes(sql, set, request, server.version));
+  const checked = await checkPublication(sql, publication, single, config);
+  if (checked === null) throw publicationMissing(publication, single);
+  const outboxes = set && (await readOutboxes(sql, set, checked, request, server.version));
+  const allowsExceptions = checked.allTables && server.version >= 190_000;
   const identity = {
     ...ownerOf(server, request),
     timeline: String(server.timeline),
     ...coverage,
     table: table?.name ?? '',
     tableOid: table === null ? '' : String(table.oid),
+    ...(allowsExceptions && { exceptionsSince: formatLsn(server.walEnd) }),
     ...(outboxes && { outboxes: outboxes.set.description, outboxesVersion: outboxes.fingerprint }),
   };
-  return { ...found, outboxes, identity, clock };
+  return { ...found, outboxes, allowsExceptions, identity, clock };
 }
 
 function refuseMovedTable({ identity }: OffsetSeed, table: TableFacts | null, set: OutboxSet | null): void {
@@ -171,7 +175,7 @@ async function ensurePublication(
 ): Promise<void> {
   const { config, publication: name } = request;
   const single = tablesOf({ table, outboxes: null }, config);
-  if (await checkPublication(sql, name, single, config)) return;
+  if ((await checkPublication(sql, name, single, config)) !== null) return;
   const tables = [...single, ...matches];
   if (slot !== null) {
     throw new PostgresSourceError(

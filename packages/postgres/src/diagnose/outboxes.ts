@@ -11,14 +11,13 @@ import {
 import { listTables } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql';
 import type pg from 'pg';
-import { findMatches, resolveOutboxes, type MatchedTable } from '../catalog/outboxes.js';
-import { OutboxesCoverage } from '../catalog/outboxes-coverage.js';
-import { asOwner } from '../catalog/owners.js';
+import { findMatches, findWritten, resolveOutboxes, type MatchedTable } from '../catalog/outboxes.js';
 import { readTablePrivileges } from '../catalog/privileges.js';
-import { addTablesStatement, checkPublication, createPublicationStatement } from '../catalog/publication.js';
+import { createPublicationStatement, findUnpublished } from '../catalog/publication.js';
 import { adviceFor } from '../config/advice.js';
 import { checkColumns } from '../protocol/row-mapper.js';
 import type { PostgresFacts } from './facts.js';
+import { publishTablesRemedy } from './statements.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 const CHECK = {
@@ -45,7 +44,7 @@ async function judge(
   { config, publication }: SessionRequest,
   facts: PostgresFacts,
 ): Promise<Verdict | null> {
-  const { version, isSuperuser } = facts.server;
+  const { isSuperuser } = facts.server;
   const single = facts.table !== null && 'answer' in facts.table ? facts.table.answer : 'missing';
   const set = await resolveOutboxes(sql, config.outboxes, single === 'missing' ? null : single);
   if (set === null) return null;
@@ -53,19 +52,17 @@ async function judge(
   for (const { table, outbox } of tables) checkColumns(outbox, table.name, table.columns);
   const found = 'answer' in facts.publication ? facts.publication.answer : null;
   if (found !== null) {
-    const unpublished = await new OutboxesCoverage(set, publication, version).unpublished(sql);
-    const missing = tables.filter(({ table }) => unpublished.has(table.oid));
+    const missing = await findUnpublished(sql, found, tables, config);
     // A start adds an empty table if it may, and otherwise continues until a row is inserted.
     if (missing.length > 0)
-      return (missing.some(({ table }) => unpublished.get(table.oid) === 'written') ? fail : warn)(
+      return ((await findWritten(sql, missing)).length > 0 ? fail : warn)(
         `${publication} does not contain ${namesOf(missing)}`,
-        asOwner(
-          `${addTablesStatement(publication, missing)};`,
-          found.owner,
-          ...(await privilegesOf(sql, missing)).map(({ owner }) => owner),
+        publishTablesRemedy(
+          found,
+          missing.map(({ table }) => table),
+          (await privilegesOf(sql, missing)).map(({ owner }) => owner),
         ),
       );
-    await checkPublication(sql, publication, tables, config);
   }
   const unmatched = set.unmatched(tables.map(({ qualified }) => qualified));
   if (unmatched.length > 0) {

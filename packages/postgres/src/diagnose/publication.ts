@@ -8,7 +8,7 @@ import {
 import { asOwner } from '../catalog/owners.js';
 import { tableFacts } from '../catalog/table.js';
 import type { PostgresFacts, PublicationState, TableState } from './facts.js';
-import { createPublicationRemedy } from './statements.js';
+import { createPublicationRemedy, publishTablesRemedy } from './statements.js';
 
 /** Skips the check if the publication does not exist. The table is null if there is none. */
 function ofPublication(
@@ -134,10 +134,7 @@ function tableInPublication(publication: PublicationState, table: TableState | n
         `${name} publishes the partitions of ${table.name} under their own names`,
         asOwner(`alter publication ${quoteName(name)} set (publish_via_partition_root = true);`, owner),
       )
-    : fail(
-        `${table.name} is not in ${name}`,
-        asOwner(`alter publication ${quoteName(name)} add table ${table.sqlName};`, owner, table.owner),
-      );
+    : fail(`${table.name} is not in ${name}`, publishTablesRemedy(publication, [table], [table.owner]));
 }
 
 /** Drops and adds the table, because SET TABLE would remove the other tables. */

@@ -2,6 +2,8 @@ import type { QualifiedTable } from '@strandline/source-kit';
 import { quoteName, quoteTable } from '@strandline/sql';
 import { asOwner, distinctOwners, lendCreate, type Owner } from '../catalog/owners.js';
 import type { TablePrivileges } from '../catalog/privileges.js';
+import { ALTER_OR_RENAME, publishStatement, type Publication } from '../catalog/publication.js';
+import type { TableFacts } from '../catalog/table.js';
 import type { DiagnosedServer } from './facts.js';
 
 // Remedies that may need several roles. Each line is one statement, and ends with the role that can run it.
@@ -35,4 +37,17 @@ export function createPublicationRemedy(
   if (owner.mayCreate) return create;
   const { grant, revoke } = lendCreate(database, owner);
   return [asOwner(`${grant};`, databaseOwner), create, asOwner(`${revoke};`, databaseOwner)].join('\n');
+}
+
+/** The statement that publishes the tables, with the role that can run it. */
+export function publishTablesRemedy(
+  publication: Publication,
+  tables: readonly Pick<TableFacts, 'name' | 'sqlName'>[],
+  owners: readonly Owner[],
+): string {
+  const statement = publishStatement(publication, tables);
+  if (statement === null) return ALTER_OR_RENAME;
+  return publication.allTables
+    ? `${statement} -- as a superuser`
+    : asOwner(statement, publication.owner, ...owners);
 }

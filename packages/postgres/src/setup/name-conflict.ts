@@ -44,7 +44,8 @@ export async function refuseTakenName(
       'If this is the same pipeline, give its role with --role.',
     );
   // Without publish_via_partition_root, the other tables may be the outbox's own partitions.
-  if (publication?.viaRoot !== true || tables.some(({ isPublished }) => isPublished)) return;
+  if (publication?.viaRoot !== true || publication.allTables || tables.some(({ isPublished }) => isPublished))
+    return;
   const others = [...(await readPublishedTables(sql, name)).keys()];
   if (others.length === 0) return;
   throw taken(

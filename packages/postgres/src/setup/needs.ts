@@ -29,7 +29,7 @@ export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadL
   readonly tables: readonly TableNeeds[];
   readonly publication: Pick<
     Publication,
-    'inserts' | 'viaRoot' | 'allTables' | 'hasGeneratedColumns' | 'owner'
+    'inserts' | 'viaRoot' | 'allTables' | 'allSequences' | 'exceptions' | 'hasGeneratedColumns' | 'owner'
   > | null;
   readonly hasSlot: boolean;
   /** The schema of the SQL store. */

@@ -1,6 +1,8 @@
 import { wildcardsOf, type Choice, type Step } from '@strandline/source-kit/setup';
 import { quoteName, quoteTable } from '@strandline/sql';
 import { distinctOwners, lendCreate, type Owner } from '../catalog/owners.js';
+import { publishStatement } from '../catalog/publication.js';
+import { logName } from '../catalog/table.js';
 import { serverNameOf } from '../config/config.js';
 import { deferred, namedRole, ownerOf, SESSION, step, superuser, type Executor } from './executors.js';
 import type { Needs } from './needs.js';
@@ -31,12 +33,15 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
       'The existing publication lacks these options.',
       ownerOf('publication', found.owner),
     );
-    const add = (executor: Executor): Step[] => [
-      step(`${alter} add table ${unpublished};`, 'The existing publication lacks the outbox.', executor),
-    ];
+    const names = tables.map((table) => ({ name: logName(table), sqlName: quoteTable(table) }));
+    const publish = tables.length === 0 ? null : publishStatement({ ...found, name }, names);
+    const add = (executor: Executor): Step[] =>
+      publish === null ? [] : [step(publish, 'The existing publication lacks the outbox.', executor)];
     return [
       ...(options === '' ? [] : [set]),
-      ...(unpublished === '' ? [] : asOwnerOfAll(server, [found.owner, ...owners], add)),
+      ...(found.allTables || publish === null
+        ? add(superuser(server))
+        : asOwnerOfAll(server, [found.owner, ...owners], add)),
     ];
   }
   const drop = step(

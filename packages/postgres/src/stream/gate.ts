@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Position, SourceBatch } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { visibilityDelay } from '@strandline/source-kit';
@@ -8,6 +9,8 @@ import {
   readCoverage,
   snapshotIfUnchanged,
 } from '../catalog/coverage.js';
+import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
+import { findWritten } from '../catalog/outboxes.js';
 import { afterCatalogChange } from '../continuity/catalog-change.js';
 import type { SlotAccess, Checkpoint } from '../continuity/checkpoint.js';
 import { checkContinuity, type Continuity } from '../continuity/continuity.js';
@@ -48,6 +51,7 @@ export class Gate implements DecoderSink {
   readonly #mark: ReadMark;
   readonly #outboxes = new OutboxesWatch();
   #session: CheckedSession;
+  #exceptions: ExceptionCount | null;
   /** The latest snapshot, and the latest in which the catalog was checked. */
   #visible: TransactionSnapshot | null = null;
   #checked: TransactionSnapshot | null = null;
@@ -65,9 +69,10 @@ export class Gate implements DecoderSink {
   /** Transactions that wait for a check of the catalog. Later ones wait too. */
   readonly #unchecked = new Set<TransactionContext>();
 
-  constructor({ session, mark }: Continuity, options: GateOptions) {
+  constructor({ session, mark, exceptions }: Continuity, options: GateOptions) {
     this.#options = options;
     this.#session = session;
+    this.#exceptions = exceptions;
     this.#mark = mark;
     this.#position = options.position;
     this.#lastEvent = mark.lastEvent;
@@ -177,7 +182,8 @@ export class Gate implements DecoderSink {
 
   /** No Relation message announces a change that a transaction makes after its last streamed row. */
   async #pollVisibility(): Promise<void> {
-    const snapshot = await snapshotIfUnchanged(this.#session.sql, this.#session.identity);
+    const { sql, identity, allowsExceptions } = this.#session;
+    const snapshot = allowsExceptions ? null : await snapshotIfUnchanged(sql, identity);
     if (snapshot === null) await this.#check();
     else this.#visible = new TransactionSnapshot(snapshot);
   }
@@ -191,7 +197,11 @@ export class Gate implements DecoderSink {
     const transaction = this.#transaction;
     const decoded = new Set(this.#unchecked);
     const { coverage, snapshot, clock, defective, changing } = await readCoverage(sql, this.#statement);
-    const isAlike = isPublishedAlike(identity, coverage) && identity.storage === coverage.storage;
+    const exceptions = this.#exceptions && (await countExceptions(sql, identity.publication));
+    const isAlike =
+      isPublishedAlike(identity, coverage) &&
+      identity.storage === coverage.storage &&
+      isDeepStrictEqual(exceptions, this.#exceptions);
     if (defective || !isAlike || (await this.#outboxes.hasChanged(this.#session))) {
       await this.#checkChange();
       return;
@@ -222,8 +232,9 @@ export class Gate implements DecoderSink {
     const { request, access } = this.#options;
     const { checkpoint } = this;
     const changed = await afterCatalogChange(this.#session, request, checkpoint.position, access.signal);
-    const { session } = await checkContinuity(changed, request, checkpoint, access);
+    const { session, exceptions } = await checkContinuity(changed, request, checkpoint, access);
     this.#session = session;
+    this.#exceptions = exceptions;
     // The table may have moved to another schema on the search path. A prepared statement cannot change its text.
     const text = coverageStatement(request.publication, session.table, session.server.version);
     if (text !== this.#statement.text)
@@ -250,8 +261,9 @@ class OutboxesWatch {
     if (outboxes === null) return false;
     const began = performance.now();
     const fingerprint = await outboxes.coverage.fingerprint(sql);
+    const written = await findWritten(sql, outboxes.missing);
     const ended = performance.now();
     this.#dueAt = ended + Math.min((ended - began) * PACE.rest, PACE.longest);
-    return fingerprint !== outboxes.fingerprint;
+    return fingerprint !== outboxes.fingerprint || written.length > 0;
   }
 }

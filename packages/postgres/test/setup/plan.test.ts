@@ -69,7 +69,15 @@ const ALL: Needs = {
   ...NOTHING,
   role: ROLE,
   tables: [TABLE],
-  publication: { inserts: true, viaRoot: true, allTables: false, hasGeneratedColumns: false, owner: SELF },
+  publication: {
+    inserts: true,
+    viaRoot: true,
+    allTables: false,
+    allSequences: false,
+    exceptions: [],
+    hasGeneratedColumns: false,
+    owner: SELF,
+  },
   store: { owner: SELF, mayCreate: true, usesTables: true, roles: [] },
 };
 
@@ -229,6 +237,8 @@ describe('the plan for Postgres', () => {
       inserts: false,
       viaRoot: false,
       allTables: false,
+      allSequences: false,
+      exceptions: [],
       hasGeneratedColumns: false,
       owner: SELF,
     };
