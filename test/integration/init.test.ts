@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { waitUntil } from '@strandline/test-kit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { configNames } from '../../packages/cli/src/config/find-config.js';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
 import { foreignTable, shop } from './foreign-outbox.js';
 import { BIN, runCommand, StrandlineCommand, type Answered } from './strandline-command.js';
@@ -170,6 +171,53 @@ describe('strandline init', () => {
     expect([kept.config.result, folder.read('strandline.config.ts')]).toEqual(['kept', '// mine']);
     const forced = JSON.parse((await strandline(...args, '--force')).stdout) as Report;
     expect(forced.config.result).toBe('overwritten');
+  });
+
+  test('run again, keeps the config under any name, writes no other, and still grants', async () => {
+    await using db = await shop('postgres');
+    using folder = new Folder();
+    await db.run(foreignTable('Rails', 'postgres').table);
+    const args = ['init', '--url', db.url, '--role', db.role, '--apply', '--json'];
+    const again = async (...flags: string[]): Promise<Report> => {
+      const answer = await strandline(...args, ...flags);
+      expect(answer).toMatchObject({ code: 0, stderr: '' });
+      return JSON.parse(answer.stdout) as Report;
+    };
+    await again('--out', 'strandline.config.mjs');
+    expect((await again()).config).toMatchObject({ file: 'strandline.config.mjs', result: 'same' });
+    rmSync('strandline.config.mjs');
+    const env = folder.read('.env.strandline');
+
+    for (const file of [...configNames, 'strandline.config.cjs', 'named.mjs']) {
+      if (file === 'named.mjs') vi.stubEnv('STRANDLINE_CONFIG', file);
+      writeFileSync(file, '// mine');
+      await db.run(`revoke select on all tables in schema public from ${db.role}`);
+      const { config, steps } = await again();
+      expect(config).toMatchObject({ file, result: 'kept' });
+      expect(steps).toMatchObject([{ text: expect.stringContaining('grant select') as string, done: true }]);
+      expect([folder.read(file), folder.read('.env.strandline')]).toEqual(['// mine', env]);
+      const result = /\.(ya?ml|cjs)$/.test(file) ? 'kept' : 'overwritten';
+      expect((await again('--force')).config).toMatchObject({ file, result });
+      rmSync(file);
+      expect(readdirSync('.').filter((name) => name.includes('config'))).toEqual([]);
+    }
+  });
+
+  test('warns if --out adds a second config, and so do the other commands', async () => {
+    await using db = await shop('postgres');
+    using folder = new Folder();
+    await db.run(foreignTable('Rails', 'postgres').table);
+    writeFileSync('strandline.yaml', '# mine');
+    const warning = 'use strandline.config.js and ignore strandline.yaml';
+    const second = await strandline('init', '--url', db.url, '--json', '--out', 'strandline.config.js');
+    expect(second.stderr).toContain(warning);
+    expect((JSON.parse(second.stdout) as Report).config.result).toBe('written');
+    expect(folder.read('strandline.yaml')).toBe('# mine');
+    writeFileSync('strandline.config.js', '');
+    expect((await strandline('status', '--json')).stderr).toContain(warning);
+    const run = new StrandlineCommand(process.cwd(), ['run'], {});
+    await run.exitCode();
+    expect(run.stderr).toMatch(new RegExp(`"level":40.*${warning}`));
   });
 
   test.each([

@@ -10,18 +10,25 @@ const PIPELINE = `{ name: 'orders', start() {}, stop() {}, status() {}, finished
 
 const names = (pipelines: readonly { name: string }[]): string[] => pipelines.map(({ name }) => name);
 
+const noWarning = (message: string): void => expect.fail(message);
+
 describe('finding the config', () => {
   test.each(configNames.map((name, index) => [name, configNames.slice(index)] as const))(
-    'prefers %s to later names in the list',
+    'prefers %s to later names in the list, and warns of those',
     (name, present) => {
       using temp = tempFolder(Object.fromEntries(present.map((file) => [file, ''])));
-      expect(findConfig(undefined, temp.folder)).toBe(temp.file(name));
+      const warnings: string[] = [];
+      expect(findConfig(undefined, temp.folder, (text) => warnings.push(text))).toBe(temp.file(name));
+      const ignored = present.slice(1).join(', ');
+      expect(warnings).toEqual(
+        ignored === '' ? [] : [expect.stringContaining(`use ${name} and ignore ${ignored}.`)],
+      );
     },
   );
 
   test('lists the searched names if there is no config', () => {
     using temp = tempFolder({ 'strandline.config.json': '{}', 'sub/strandline.config.ts': '' });
-    expect(() => findConfig(undefined, temp.folder)).toThrow(
+    expect(() => findConfig(undefined, temp.folder, noWarning)).toThrow(
       expect.objectContaining({
         code: 'CLI_CONFIG_MISSING',
         message: expect.stringMatching(
@@ -32,11 +39,11 @@ describe('finding the config', () => {
   });
 
   test('uses only the path in --config, relative to the working directory', () => {
-    using temp = tempFolder({ 'strandline.config.ts': '', 'sub/other.ts': '' });
-    expect(findConfig('sub/other.ts', temp.folder)).toBe(temp.file('sub/other.ts'));
-    expect(findConfig(temp.file('sub/other.ts'), '/')).toBe(temp.file('sub/other.ts'));
+    using temp = tempFolder({ 'strandline.config.ts': '', 'strandline.yaml': '', 'sub/other.ts': '' });
+    expect(findConfig('sub/other.ts', temp.folder, noWarning)).toBe(temp.file('sub/other.ts'));
+    expect(findConfig(temp.file('sub/other.ts'), '/', noWarning)).toBe(temp.file('sub/other.ts'));
     for (const missing of ['other.ts', 'sub']) {
-      expect(() => findConfig(missing, temp.folder)).toThrow(
+      expect(() => findConfig(missing, temp.folder, noWarning)).toThrow(
         expect.objectContaining({
           code: 'CLI_CONFIG_MISSING',
           message: expect.stringContaining(`${path.join(temp.folder, missing)} does not exist.`) as string,

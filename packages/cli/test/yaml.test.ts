@@ -28,16 +28,22 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
+const noWarning = (message: string): void => expect.fail(message);
+
 function write(text: string): string {
   writeFileSync(path.join(folder, 'strandline.yaml'), text);
-  return findConfig(undefined, folder);
+  return findConfig(undefined, folder, noWarning);
 }
 
 async function load(text: string): Promise<{ readonly names: readonly string[]; readonly error: string }> {
   let error = '';
-  const config = await readConfig(write(text), (thrown, where) => {
-    error = describeError(thrown, { where, verbose: true });
-  });
+  const config = await readConfig(
+    write(text),
+    (thrown, where) => {
+      error = describeError(thrown, { where, verbose: true });
+    },
+    noWarning,
+  );
   return { names: config?.pipelines.map(({ name }) => name) ?? [], error };
 }
 

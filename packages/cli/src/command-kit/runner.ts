@@ -63,7 +63,9 @@ export class CommandRunner {
       return;
     }
     if (spec.keepLogLevel !== true) setDefaultLevel('warn');
-    const config = await readConfig(options.config, report);
+    const config = await readConfig(options.config, report, (message) =>
+      streams.stderr.write(`strandline: ${message}\n`),
+    );
     if (config === null) return;
     let pipelines: Selection;
     let client: NonNullable<Pipeline[K]>;

@@ -18,6 +18,8 @@ With --apply it then runs the checks of doctor as the pipeline's role, and says 
 that this user may not run are manual steps: do them in the order printed. In the JSON a step has "text", "why", "by" (what a
 manual step requires, or null), "as" (a role that can run it), "optional" and "done".
 
+An existing config is kept unless you give --force, and no other is written beside it unless you give --out.
+
 For a second pipeline on the same database, give another --name and --role, and in the same folder also --out and --variables.
 
 Exit codes:

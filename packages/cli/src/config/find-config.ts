@@ -12,11 +12,13 @@ export const configNames = [
   'strandline.yml',
 ] as const;
 
+export type Warn = (message: string) => void;
+
 /**
  * The absolute path of the config file: the one named, the one in `STRANDLINE_CONFIG`, or the first found in the directory.
  * Throws `CLI_CONFIG_MISSING`.
  */
-export function findConfig(named: string | undefined, directory: string): string {
+export function findConfig(named: string | undefined, directory: string, warn: Warn): string {
   const variable = process.env['STRANDLINE_CONFIG'];
   const given = named ?? (variable === '' ? undefined : variable);
   if (given !== undefined) {
@@ -28,8 +30,8 @@ export function findConfig(named: string | undefined, directory: string): string
       'Correct the path after --config, or in STRANDLINE_CONFIG.',
     );
   }
-  const found = configNames.map((name) => path.join(directory, name)).find(isFile);
-  if (found !== undefined) return found;
+  const found = searchConfig(directory, warn);
+  if (found !== undefined) return path.join(directory, found);
   throw new CliError(
     'CLI_CONFIG_MISSING',
     `There is no config in ${directory}. Looked for ${configNames.join(', ')}.`,
@@ -37,6 +39,17 @@ export function findConfig(named: string | undefined, directory: string): string
   );
 }
 
-function isFile(file: string): boolean {
+/** The name of the first config in the directory. Warns if there are several: the wrong one would settle the events. */
+export function searchConfig(directory: string, warn: Warn): string | undefined {
+  const [used, ...ignored] = configNames.filter((name) => isFile(path.join(directory, name)));
+  if (ignored.length > 0)
+    warn(
+      `found several configs: commands use ${String(used)} and ignore ${ignored.join(', ')}. ` +
+        'Remove those that you do not need, or name one with --config or STRANDLINE_CONFIG.',
+    );
+  return used;
+}
+
+export function isFile(file: string): boolean {
   return statSync(file, { throwIfNoEntry: false })?.isFile() === true;
 }

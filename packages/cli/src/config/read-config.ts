@@ -1,6 +1,6 @@
 import type { Pipeline } from '@strandline/pipeline';
 import { CliError } from '../errors.js';
-import { findConfig } from './find-config.js';
+import { findConfig, type Warn } from './find-config.js';
 
 /** Prints an error, with the pipeline or file that it concerns. */
 export type Report = (error: unknown, where?: string) => void;
@@ -15,10 +15,14 @@ export interface ReadConfig {
  *
  * @param given as it was typed, relative to the working directory
  */
-export async function readConfig(given: string | undefined, report: Report): Promise<ReadConfig | null> {
+export async function readConfig(
+  given: string | undefined,
+  report: Report,
+  warn: Warn,
+): Promise<ReadConfig | null> {
   let file: string | undefined;
   try {
-    file = findConfig(given, process.cwd());
+    file = findConfig(given, process.cwd(), warn);
     // Imported lazily, because `health` and `init` read no config.
     const { loadConfig } = await import('./load-config.js');
     return { file, pipelines: await loadConfig(file) };

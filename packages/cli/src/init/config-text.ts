@@ -170,6 +170,7 @@ function handleLines(webhook: boolean): string {
   if (webhook)
     return `  // Sends each event in a signed request, and retries failed requests.
   handle: webhook({ url: env('WEBHOOK_URL'), secret: env('WEBHOOK_SECRET') }),`;
+  // The pipeline recognizes this function by its text, and warns while it runs: see `warnIfStub`.
   return `  // Your code goes here. If it throws, the event is retried and later events of its key wait.
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');

@@ -2,7 +2,6 @@ import path from 'node:path';
 import {
   hasPassword,
   obstacleStep,
-  SetupError,
   type ConnectionTarget,
   type Database,
   type Step,
@@ -10,11 +9,13 @@ import {
   type Survey,
   type TableFacts,
 } from '@strandline/source-kit/setup';
+import { searchConfig } from '../config/find-config.js';
 import { CliError } from '../errors.js';
 import type { Component } from '../inspect/examine.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
 import { askTarget } from './ask-target.js';
+import { chooseConfigFile, type ConfigFile } from './config-file.js';
 import { configText } from './config-text.js';
 import { parseTarget } from './connection-url.js';
 import { creationColumn } from './decide-prune.js';
@@ -53,7 +54,7 @@ export async function init(
   streams: Streams,
   asker: Asker | null = options.json === true ? null : terminalAsker(streams),
 ): Promise<void> {
-  refuseYaml(options.out);
+  const out = chooseConfigFile(options);
   const connection = await askTarget(options.url, asker);
   const database = await openDatabase(connection);
   const sample = (table: TableFacts): Promise<TableFacts> => database.sample(table);
@@ -68,7 +69,7 @@ export async function init(
   const print = (text: string): Promise<void> =>
     options.json === true ? Promise.resolve() : written(streams.stdout, text);
 
-  const planned = reportOf({ options, connection, survey, decision, store, steps: steps.map(undone) });
+  const planned = reportOf({ out, connection, survey, decision, store, steps: steps.map(undone) });
   await print(foundText(planned, colors));
   const runnable = steps.filter(({ by }) => by === null);
   if (options.apply !== true && runnable.length > 0) await print(stepsText(planned.steps, colors));
@@ -81,7 +82,8 @@ export async function init(
   const roleExists = !needsPassword && (await database.hasRole(decision.choice.role));
   const force = options.force === true;
   const variables = variablesOf({ connection, decision, user: survey.user, roleExists, file, force });
-  const files = writeFiles(options, planned.config.text, envName, variables);
+  const files = writeFiles(options, out, planned.config.text, envName, variables);
+  searchConfig(process.cwd(), (message) => streams.stderr.write(`strandline: ${message}\n`));
   const ignored = ignoredOffsets(decision, files);
 
   const done = new Set<Step>();
@@ -94,7 +96,8 @@ export async function init(
     const shown = runs ? report.steps.filter(({ by, done }) => by !== null || done) : report.steps;
     if (runs || runnable.length === 0) await print(stepsText(shown, colors));
     await print(
-      filesText(report, ignored, colors) + passwordText(report, variables.password !== null, envName),
+      filesText(report, out.isWritable, ignored, colors) +
+        passwordText(report, variables.password !== null, envName),
     );
   };
   try {
@@ -112,15 +115,6 @@ export async function init(
   await show(report);
   await print(checksText(report, colors) + nextText(report, colors));
   refuseFailures(report);
-}
-
-function refuseYaml(out: string): void {
-  if (!/\.ya?ml$/i.test(out)) return;
-  throw new SetupError(
-    'SETUP_CHOICE',
-    `init writes TypeScript or JavaScript, and ${out} would be read as YAML.`,
-    'Give --out a name that ends in .ts or .mjs.',
-  );
 }
 
 /** The variables as the config will read them. A DATABASE_URL of another user would prove nothing about the role. */
@@ -196,7 +190,8 @@ interface Files {
 }
 
 function writeFiles(
-  { out, force, dryRun }: InitOptions,
+  { force, dryRun }: InitOptions,
+  { name, isWritable }: ConfigFile,
   text: string,
   envName: string | null,
   { known, replaced }: Variables,
@@ -204,7 +199,7 @@ function writeFiles(
   if (dryRun === true) return { config: 'dry run', envFile: null };
   const envFile =
     envName === null ? null : { file: envName, result: writeEnvFile(path.resolve(envName), known, replaced) };
-  return { config: writeConfig(path.resolve(out), text, force === true), envFile };
+  return { config: isWritable ? writeConfig(path.resolve(name), text, force === true) : 'kept', envFile };
 }
 
 /** The directory that was listed in .gitignore, or null. A config that was kept may save its offsets elsewhere. */
@@ -214,7 +209,7 @@ function ignoredOffsets({ offsets }: Decision, { config }: Files): string | null
 }
 
 interface Planned {
-  readonly options: InitOptions;
+  readonly out: ConfigFile;
   readonly connection: ConnectionTarget;
   readonly survey: Survey;
   readonly decision: Decision;
@@ -222,7 +217,7 @@ interface Planned {
   readonly steps: readonly ReportedStep[];
 }
 
-function reportOf({ options, connection, survey, decision, store, steps }: Planned): InitReport {
+function reportOf({ out, connection, survey, decision, store, steps }: Planned): InitReport {
   const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
   const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
@@ -253,7 +248,7 @@ function reportOf({ options, connection, survey, decision, store, steps }: Plann
     history: choice.deadLetters ? { payloads: deletesRows } : null,
     prune: choice.prune ?? null,
     onGap: { action: onGap.action, explanation: onGap.explanation },
-    config: { file: options.out, result: 'dry run', text },
+    config: { file: out.name, result: 'dry run', text },
     steps,
     envFile: null,
     variables: [],
@@ -306,7 +301,7 @@ function finished({ planned, files, variables, options, steps, checks, relay }: 
         ? [applyCommand(options, variables.shown)]
         : [
             ...unsetCommands(text, variables),
-            ...nextCommands(options.out, files.envFile?.file ?? null, toSet),
+            ...nextCommands(planned.config.file, files.envFile?.file ?? null, toSet),
           ]),
     ],
   };

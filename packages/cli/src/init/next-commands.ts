@@ -60,7 +60,7 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[]): 
     'snapshot-where': options.snapshotWhere,
     'snapshot-order': options.snapshotOrder,
     role: unless(options.role, DEFAULT_ROLE),
-    out: unless(options.out, DEFAULT_CONFIG_FILE),
+    out: options.out,
     force: options.force,
     variables: options.variables,
     apply: true,

@@ -27,7 +27,7 @@ export interface InitOptions {
   readonly snapshotWhere?: string;
   readonly snapshotOrder?: readonly string[];
   readonly role: string;
-  readonly out: string;
+  readonly out?: string;
   readonly force?: true;
   readonly variables?: string;
   readonly apply?: true;
@@ -114,7 +114,10 @@ export function withInitOptions(command: Command): Command {
       'database user that the pipeline connects as; it may exist already',
       DEFAULT_ROLE,
     )
-    .option('--out <file>', 'config file to write, in TypeScript or JavaScript', DEFAULT_CONFIG_FILE)
+    .option(
+      '--out <file>',
+      `config file to write, in TypeScript or JavaScript (default: the config that run would use, or ${DEFAULT_CONFIG_FILE})`,
+    )
     .option('--force', 'overwrite an existing config, and update the URLs in the env file')
     .option(
       '--variables <file>',

@@ -146,16 +146,27 @@ function envResultText(result: InitReport['config']['result']): string {
     : 'holds the secrets. It has mode 0600 and is listed in .gitignore.';
 }
 
-/** @param offsets their directory, if .gitignore lists it */
-export function filesText({ config, envFile }: InitReport, offsets: string | null, colors: Ansis): string {
+/**
+ * @param isWritable whether `init` writes configs of this file's format
+ * @param offsets their directory, if .gitignore lists it
+ */
+export function filesText(
+  { config, envFile }: InitReport,
+  isWritable: boolean,
+  offsets: string | null,
+  colors: Ansis,
+): string {
   const dry = config.result === 'dry run' ? `\n${config.text}` : '';
+  const result = isWritable
+    ? `${RESULTS[config.result]}\n${dry}`
+    : 'is kept, because init does not write this format.\n';
   const env =
     envFile === null ? '' : `${colors.bold(printable(envFile.file))} ${envResultText(envFile.result)}\n`;
   const ignored =
     offsets === null
       ? ''
       : `${colors.bold(printable(offsets))} is for the offsets, and is listed in .gitignore.\n`;
-  return `\n${colors.bold(printable(config.file))} ${RESULTS[config.result]}\n${dry}${env}${ignored}`;
+  return `\n${colors.bold(printable(config.file))} ${result}${env}${ignored}`;
 }
 
 /**

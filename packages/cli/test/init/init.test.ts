@@ -53,7 +53,6 @@ const OPTIONS: InitOptions = {
   deadLetters: true,
   start: 'now',
   role: 'strandline',
-  out: 'strandline.config.ts',
 };
 
 /** Gives the answers in order, each a choice's label or a text, and records the questions. */

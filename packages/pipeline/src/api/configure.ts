@@ -3,6 +3,7 @@ import type { PipelineConfig } from '../config/config.js';
 import { PipelineFilter } from '../config/filter.js';
 import type { AnyPipelineOptions, Handler } from '../config/options.js';
 import { isPartitioned, parseOptions } from '../config/schema.js';
+import { warnIfStub } from '../config/stub-handler.js';
 import { AggregateLog } from '../delivery/partitions/aggregate-log.js';
 import { ThreadPool } from '../delivery/threads/pool.js';
 import { withOwnEvents } from '../support/own-events.js';
@@ -22,7 +23,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
   );
   const handle = callable(parsed.handle);
   // Bound, so that `this` works in it. A bound function has no properties, so the parts come from the originals.
-  const bound = handle.bind(options);
+  const bound = warnIfStub(handle).bind(options);
   // A thread decodes its own events.
   const isolated = parsed.handle instanceof URL ? bound : withOwnEvents(bound);
   const filter = parsed.filter && new PipelineFilter(parsed.filter);

@@ -35,7 +35,10 @@ export async function run(options: RunOptions): Promise<number> {
   };
   exitOnCrash();
 
-  const found = await readConfig(config, report);
+  const log = createLog(level);
+  const found = await readConfig(config, report, (message) => {
+    log.warn(message);
+  });
   if (found === null) return exitCodes.usage;
   let pipelines: readonly Pipeline[];
   let address: Address | undefined;
@@ -47,7 +50,6 @@ export async function run(options: RunOptions): Promise<number> {
     return exitCodes.usage;
   }
 
-  const log = createLog(level);
   try {
     const failures = await serve(pipelines, address, options, log);
     for (const { pipeline, error } of failures) report(error, `pipeline ${pipeline}`);

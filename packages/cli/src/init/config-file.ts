@@ -1,0 +1,32 @@
+import path from 'node:path';
+import { SetupError } from '@strandline/source-kit/setup';
+import { configNames, isFile } from '../config/find-config.js';
+import { valueIn } from './env-text.js';
+import { DEFAULT_CONFIG_FILE, DEFAULT_ENV_FILE, type InitOptions } from './options.js';
+import { textOf } from './variables.js';
+
+export interface ConfigFile {
+  readonly name: string;
+  /** False for an existing config in a format that `init` does not write. Even `--force` keeps it. */
+  readonly isWritable: boolean;
+}
+
+/**
+ * Without `--out`, this is the config that the other commands use. A new file beside it could take precedence, and its stub
+ * would settle the events in place of the user's handler.
+ */
+export function chooseConfigFile({ out, variables = DEFAULT_ENV_FILE }: InitOptions): ConfigFile {
+  if (out === undefined) {
+    const named = process.env['STRANDLINE_CONFIG'] ?? valueIn(textOf(variables), 'STRANDLINE_CONFIG') ?? '';
+    // Commands do not search for CommonJS configs, but --config can name one.
+    const candidates = [named, ...configNames, 'strandline.config.cjs', 'strandline.config.cts'];
+    const name = candidates.find((one) => isFile(path.resolve(one))) ?? DEFAULT_CONFIG_FILE;
+    return { name, isWritable: /\.m?[jt]s$/.test(name) };
+  }
+  if (!/\.ya?ml$/i.test(out)) return { name: out, isWritable: true };
+  throw new SetupError(
+    'SETUP_CHOICE',
+    `init writes TypeScript or JavaScript, and ${out} would be read as YAML.`,
+    'Give --out a name that ends in .ts or .mjs. To keep an existing YAML config, leave out --out.',
+  );
+}

@@ -1,0 +1,26 @@
+import type { Handler } from './options.js';
+
+/** The handler that `init` writes, without the whitespace and punctuation that formatters and compilers change. */
+const STUB = 'handle(event,ctx){ctx.log.info({id:event.id,type:event.type},handled)}';
+/** Milliseconds between warnings. */
+const INTERVAL = 60_000;
+
+/**
+ * Makes the stub of `init` warn that it settles events. It is recognized by its text, so that the configs of earlier
+ * releases warn too, and so that the warning ends with the first edit. Any other handler is returned as it is.
+ */
+export function warnIfStub(handler: Handler): Handler {
+  if (Function.prototype.toString.call(handler).replaceAll(/[\s'"`;]|,(?=\s*\})/g, '') !== STUB)
+    return handler;
+  let dueAt = 0;
+  return (event, ctx) => {
+    if (performance.now() >= dueAt) {
+      dueAt = performance.now() + INTERVAL;
+      ctx.log.warn(
+        {},
+        'the handler is still the stub that init wrote: it only logs events, and they are not delivered again. Put your code in handle',
+      );
+    }
+    return handler(event, ctx);
+  };
+}
