@@ -20,10 +20,10 @@ interface Line {
 async function initialize(folder: CommandFolder, outbox: TestOutbox, role: string): Promise<void> {
   writeFileSync(folder.file(CONFIG), '');
   const args = ['init', '--url', outbox.url, '--table', 'outbox', '--key', 'key', '--role', role, '--apply'];
-  const init = await folder.ask(args);
+  const init = await folder.ask([...args, '--out', CONFIG]);
   expect(init.code, init.stderr).toBe(0);
   expect(init.stdout).toContain('75 bytes an event');
-  const config = readFileSync(folder.file('strandline.config.ts'), 'utf8').replace(
+  const config = readFileSync(folder.file(CONFIG), 'utf8').replace(
     /ctx\.log\.info\(.*\);/,
     "appendFileSync('events', JSON.stringify({ ...event.toJSON(), replay: ctx.pipeline.endsWith('-replay') }) + '\\n');",
   );
