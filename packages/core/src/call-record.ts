@@ -26,6 +26,10 @@ export interface CallRecord {
   readonly hasProgress?: boolean;
   /** An event of this batch has failed at a rate limit that applies to the whole pipeline. */
   readonly hasHitRateLimit?: boolean;
+  /** `ctx.fail` has been called. */
+  readonly hasFailures?: boolean;
+  /** Whether an earlier event of its key has been given to `ctx.fail`, so that this one will be delivered again. */
+  isBehindFailure?(event: OutboxEvent): boolean;
 }
 
 /** Undefined for a context that was built by hand. */

@@ -1,5 +1,6 @@
 import {
   eventsIn,
+  keepingOrder,
   type BatchContext,
   type Finding,
   type HandlerContext,
@@ -54,11 +55,13 @@ export function inbox<Tx extends PoolClient | PoolConnection>(
   options: InboxOptions = {},
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
   const opened = open<Tx>(pool, effect, options);
-  const handle = (event: OutboxEvent, ctx: HandlerContext): Promise<void> =>
-    Array.isArray(event)
-      ? Promise.reject(givenBatchError())
-      : opened.run([event], ctx, (tx) => effect(tx, event, ctx));
-  return Object.assign(handle, lifecycleOf(opened, pool, options));
+  const handle = (event: OutboxEvent, ctx: HandlerContext & Partial<BatchContext>): Promise<void> => {
+    if (Array.isArray(event)) return Promise.reject(givenBatchError());
+    if (ctx.fail === undefined) return opened.run([event], ctx, (tx) => effect(tx, event, ctx));
+    // As a route in a batch, the effect can report its event. The record must not commit then, or the retry would skip it.
+    return runBatch(opened, [event], ctx, (tx, _, observed) => effect(tx, event, observed));
+  };
+  return Object.assign(keepingOrder(handle), lifecycleOf(opened, pool, options));
 }
 
 /**
@@ -84,7 +87,7 @@ export function batchInbox<Tx extends PoolClient | PoolConnection>(
   const opened = open<Tx>(pool, effect, options);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     runBatch(opened, eventsIn(events), ctx, effect);
-  return Object.assign(handle, lifecycleOf(opened, pool, options));
+  return Object.assign(keepingOrder(handle), lifecycleOf(opened, pool, options));
 }
 
 /** There is no `close`, because the pool belongs to the application. */

@@ -1,5 +1,6 @@
 import {
   eventsIn,
+  keepingOrder,
   type HandlerContext,
   type HandlerParts,
   type Logger,
@@ -37,10 +38,10 @@ export function webhook(options: WebhookOptions): WebhookHandler {
   const valid = validate(options);
   const sender = new Sender(valid);
   return Object.assign(
-    async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
+    keepingOrder(async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
       if (Array.isArray(event)) throw givenBatchError();
       await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
-    },
+    }),
     lifecycleOf(valid, sender),
   );
 }
@@ -53,8 +54,9 @@ export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler 
   const valid = validateBatch(options);
   const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
   return Object.assign(
-    (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
+    keepingOrder((events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
       new BatchDelivery(shared, ctx).send(eventsIn(events)),
+    ),
     lifecycleOf(valid, shared.sender),
   );
 }

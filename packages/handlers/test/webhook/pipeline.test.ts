@@ -1,5 +1,5 @@
-import { definePipeline, memoryOffsets } from 'strandline';
-import { memorySource, runPipeline, testContext } from 'strandline/testing';
+import { definePipeline, memoryOffsets, route } from 'strandline';
+import { memorySource, runPipeline, testContext, testEvent } from 'strandline/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { webhookBatch } from '../../src/webhook/index.js';
 import { TestReceiver } from './test-receiver.js';
@@ -60,4 +60,20 @@ it("one URL's Retry-After does not delay the keys of another", async () => {
   await pipeline.start();
   await vi.waitUntil(() => pipeline.status().halted > 0, { timeout: 20_000, interval: 5 });
   expect(receiver.received.map(({ path }) => path).toSorted()).toEqual(['/a', '/b', '/b', '/b']);
+});
+
+it('a report stops its key in a route, also with a context that a test has built', async () => {
+  await using receiver = await TestReceiver.listen();
+  const applied: string[] = [];
+  receiver.react = ({ body }, response) => {
+    const [{ id, idempotencyKey }] = JSON.parse(body) as [Envelope];
+    if (id !== 'a2') applied.push(id);
+    response.writeHead(200, { 'content-type': 'application/vnd.strandline.failures+json' });
+    response.end(JSON.stringify({ failed: id === 'a2' ? [{ idempotencyKey }] : [] }));
+  };
+  const handle = webhookBatch({ url: receiver.url(), secret: null });
+  onTestFinished(() => handle.close());
+  const events = ['a1', 'a2', 'a3', 'b1'].map((id) => testEvent({ id, key: id.charAt(0) }));
+  await route({}, { unknown: (event, ctx) => handle([event], ctx) })(events, testContext());
+  expect(applied).toEqual(['a1', 'b1']);
 });

@@ -20,17 +20,17 @@ interface Batch {
   readonly keyFailed: OnFailure;
 }
 
-/**
- * Publishes all keys of a batch at once, each in order. It never rejects, and resolves only when every key has ended.
- *
- * @param events a key's events are contiguous
- */
+/** Publishes all keys of a batch at once, each in order. It never rejects, and resolves only when every key has ended. */
 export function publishBatch(
   producer: Producer,
   options: ValidOptions,
   context: CallContext,
-  events: readonly OutboxEvent[],
+  given: readonly OutboxEvent[],
 ): Promise<readonly Failure[]> {
+  // The user's handler may have sorted the batch. Sent apart, a key's later event could pass one that is rejected.
+  const keys = new Map<string, OutboxEvent[]>();
+  for (const event of given) if (keys.get(event.key)?.push(event) === undefined) keys.set(event.key, [event]);
+  const events = keys.size === given.length ? given : [...keys.values()].flat();
   return new Promise((resolve) => {
     const failures: Failure[] = [];
     // One more than the keys, because a key can fail before the next one has started.

@@ -1,5 +1,7 @@
 import {
+  callRecordOf,
   isKnownOutage,
+  keepingOrder,
   originalOf,
   type BatchContext,
   type HandlerContext,
@@ -44,6 +46,8 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
    * Events that were published before their one-key batch threw. The retry includes them, but they are not sent again.
    */
   const written = new WeakSet<OutboxEvent>();
+  /** The calls that have passed a part of their one-key batch to this relay. */
+  const begun = new WeakSet<object>();
   let library: { readonly Producer: typeof Producer } | null = null;
 
   /**
@@ -76,11 +80,16 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
       for (const { event, error } of failures) ctx.fail(event, error);
       return;
     }
+    // A retry sends the earlier parts again, so it must not leave out any of a later one: the key would see 1, 2, 3, 1, 2, 4.
+    const call = callRecordOf(ctx) ?? {};
+    const isFirstPart = !begun.has(call);
+    begun.add(call);
     const left = batch.filter((event) => !written.has(originalOf(event)));
     const failures = await publishBatch(producer, valid, ctx, left);
     const [failure] = failures.toSorted((a, b) => left.indexOf(a.event) - left.indexOf(b.event));
     if (failure !== undefined) {
-      for (const event of left.slice(0, left.indexOf(failure.event))) written.add(originalOf(event));
+      if (isFirstPart)
+        for (const event of left.slice(0, left.indexOf(failure.event))) written.add(originalOf(event));
       throw failure.error;
     }
     for (const event of batch) written.delete(originalOf(event));
@@ -101,7 +110,7 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     });
   };
 
-  return Object.assign(handle, {
+  return Object.assign(keepingOrder(handle), {
     concurrency: DEFAULT_CONCURRENCY,
     // Loads the client library at start-up, so that the first events do not wait for it.
     open: load,

@@ -1,5 +1,6 @@
 import {
   DeferError,
+  keepingOrder,
   type BatchContext,
   type Finding,
   type HandlerContext,
@@ -66,20 +67,25 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
     }
   };
 
-  const publishKey = async (events: readonly OutboxEvent[], ctx: BatchContext): Promise<void> => {
+  const publishKey = async (
+    events: readonly OutboxEvent[],
+    ctx: HandlerContext & Partial<BatchContext>,
+  ): Promise<void> => {
     for (const event of events) {
       try {
         // A batch that has run out of time keeps its progress, and an event that was not sent spends no attempt.
         if (ctx.signal.aborted) throw new DeferError(0);
         await publish(event, ctx);
       } catch (error) {
+        // The user's handler can pass an array of one event in a pipeline without `batch`.
+        if (ctx.fail === undefined) throw error;
         ctx.fail(event, error);
         return;
       }
     }
   };
 
-  const publishBatch = async (batch: readonly OutboxEvent[], ctx: BatchContext): Promise<void> => {
+  const publishBatch = async (batch: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
     const keys = new Map<string, OutboxEvent[]>();
     for (const event of batch)
       if (keys.get(event.key)?.push(event) === undefined) keys.set(event.key, [event]);
@@ -87,9 +93,9 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   };
 
   const handle = (given: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-    'key' in given ? publish(given, ctx) : publishBatch(given, ctx as BatchContext);
+    'key' in given ? publish(given, ctx) : publishBatch(given, ctx);
 
-  return Object.assign(handle, {
+  return Object.assign(keepingOrder(handle), {
     concurrency: broker.concurrency,
     // A missing client fails the start. An unreachable broker does not: it opens the circuit breaker.
     open: () =>

@@ -29,6 +29,8 @@ export class BatchRouting {
    */
   readonly #record: CallRecord | undefined;
   readonly #dispatch: Dispatch;
+  /** The keys whose route has thrown or reported a failure. A context that a test has built has no record to ask. */
+  readonly #stoppedKeys = new Set<string>();
   /** The events that were given to their routes. */
   #started = 0;
   /** The arguments that the current route has passed to `ctx.retryAfter`. */
@@ -44,25 +46,20 @@ export class BatchRouting {
   /** A failure stops only its key. After an abort or a rate limit the rest is put back, so that the routed events settle. */
   async routeEach(): Promise<void> {
     const ctx = this.#ctx;
-    const stoppedKeys = new Set<string>();
-    const stopKey = (event: OutboxEvent, error: unknown): void => {
-      ctx.fail?.(event, error);
-      stoppedKeys.add(originalOf(event).key);
-    };
-    let isRateLimited = this.#record?.hasHitRateLimit === true;
+    let isRateLimited = false;
     for (const event of this.#events) {
-      if (stoppedKeys.has(originalOf(event).key)) continue;
+      if (this.#stoppedKeys.has(originalOf(event).key)) continue;
       // Without progress the call must fail, or it could be repeated for ever.
       if (ctx.fail === undefined || !this.#hasSpentTime(0)) ctx.signal.throwIfAborted();
-      if (isRateLimited || ctx.signal.aborted) {
-        stopKey(event, PUT_BACK);
+      if (isRateLimited || this.#record?.hasHitRateLimit === true || ctx.signal.aborted) {
+        this.#stopKey(event, PUT_BACK);
         continue;
       }
       try {
         await this.#route(event);
       } catch (error) {
         if (ctx.fail === undefined) throw error;
-        stopKey(event, this.#wasInterrupted(error) ? PUT_BACK : withoutEventText(error, [event]));
+        this.#stopKey(event, this.#wasInterrupted(error) ? PUT_BACK : withoutEventText(error, [event]));
         isRateLimited = this.#delay?.[1]?.rateLimited === 'pipeline';
       }
     }
@@ -72,6 +69,7 @@ export class BatchRouting {
   async routeAllOrNone(): Promise<void> {
     const ctx = this.#ctx;
     for (const event of this.#events) {
+      if (this.#stoppedKeys.has(originalOf(event).key)) continue;
       ctx.signal.throwIfAborted();
       try {
         await this.#route(event);
@@ -81,6 +79,11 @@ export class BatchRouting {
         throw error;
       }
     }
+  }
+
+  #stopKey(event: OutboxEvent, error: unknown): void {
+    this.#ctx.fail?.(event, error);
+    this.#stoppedKeys.add(originalOf(event).key);
   }
 
   #route(event: OutboxEvent): Promise<void> {
@@ -110,10 +113,16 @@ export class BatchRouting {
       else this.#record.retryEventAfter(event, ...delay);
       this.#delay = delay;
     };
+    const fail: Context['fail'] = (failed, error) => {
+      this.#ctx.fail?.(failed, error);
+      if (failed.id === event.id && failed.position === event.position)
+        this.#stoppedKeys.add(originalOf(event).key);
+    };
     return new Proxy(this.#ctx, {
       get(target, name): unknown {
         if (name === 'idempotencyKey') return target.idempotencyKeyOf(event);
         if (name === 'retryAfter') return retryAfter;
+        if (name === 'fail') return target.fail && fail;
         const value: unknown = Reflect.get(target, name);
         return typeof value === 'function' ? value.bind(target) : value;
       },

@@ -1,4 +1,4 @@
-import type { HandlerParts } from '@strandline/core';
+import { keepingOrder, type HandlerParts } from '@strandline/core';
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
 import { markAsRouter, RouteTable } from './route-table.js';
 import type { RouteOptions, Router, Routes } from './types.js';
@@ -12,8 +12,9 @@ import type { RouteOptions, Router, Routes } from './types.js';
 export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): Router {
   const table = new RouteTable('route', routes, options);
   const router: Router = async (input, ctx: Context) => {
-    const dispatch: Dispatch = (event, own) =>
-      table.dispatch(event, ctx, (handle, typed) => handle(typed, own));
+    const dispatch: Dispatch = keepingOrder((event, own) =>
+      table.dispatch(event, ctx, (handle, typed) => handle(typed, own)),
+    );
     if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeEach();
     else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };
@@ -32,8 +33,9 @@ export function routeEffect<Schemas, Tx>(
 ): Router<[tx: Tx]> {
   const table = new RouteTable('routeEffect', routes, options);
   const router: Router<[tx: Tx]> = async (tx, input, ctx: Context) => {
-    const dispatch: Dispatch = (event, own) =>
-      table.dispatch(event, ctx, (handle, typed) => handle(tx, typed, own));
+    const dispatch: Dispatch = keepingOrder((event, own) =>
+      table.dispatch(event, ctx, (handle, typed) => handle(tx, typed, own)),
+    );
     if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeAllOrNone();
     else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };

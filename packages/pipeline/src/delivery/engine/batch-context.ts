@@ -34,7 +34,9 @@ export class BatchCallContext extends CallContext implements BatchContext {
   /** The events as the handler passed them, which may be copies. */
   readonly #ignored: OutboxEvent[] = [];
   readonly #handled: OutboxEvent[] = [];
-  #members: ReadonlySet<OutboxEvent> | null = null;
+  /** By key: the index of its first reported event. */
+  readonly #firstFailures = new Map<string, number>();
+  #indexes: ReadonlyMap<OutboxEvent, number> | null = null;
   #membersByName: ReadonlyMap<string, OutboxEvent> | null = null;
   /** By the message of a SyntaxError: its replacement, or null if it quotes no event. */
   #replacements: Map<string, Error | null> | null = null;
@@ -80,12 +82,20 @@ export class BatchCallContext extends CallContext implements BatchContext {
         { key: member.key, position: member.position },
         'ctx.fail was called after the handler had ended, and has no effect. Await all work before returning',
       );
-    else if (!this.#errors.has(member)) this.#errors.set(member, this.#withoutOthersText(member, error));
+    else if (!this.#errors.has(member)) {
+      this.#errors.set(member, this.#withoutOthersText(member, error));
+      if (!this.isBehindFailure(member)) this.#firstFailures.set(member.key, this.#indexOf(member));
+    }
     if (this.#delayOf(member).rateLimited === 'pipeline') this.#hasHitRateLimit = true;
   };
 
   get hasFailures(): boolean {
     return this.#errors.size > 0;
+  }
+
+  isBehindFailure(event: OutboxEvent): boolean {
+    const member = this.#memberFor(event);
+    return member !== undefined && this.#indexOf(member) > (this.#firstFailures.get(member.key) ?? Infinity);
   }
 
   override get didWork(): boolean {
@@ -150,11 +160,13 @@ export class BatchCallContext extends CallContext implements BatchContext {
   /** The events that are settled if the handler returns: those before the first reported failure of their key. */
   succeededEvents(): readonly OutboxEvent[] {
     if (!this.hasFailures) return this.events;
-    const failedKeys = new Set<string>();
-    return this.events.filter((event) => {
-      if (this.#errors.has(event)) failedKeys.add(event.key);
-      return !failedKeys.has(event.key);
-    });
+    return this.events.filter(({ key }, index) => index < (this.#firstFailures.get(key) ?? Infinity));
+  }
+
+  /** -1 for any object that is not one of `events`. */
+  #indexOf(event: OutboxEvent): number {
+    this.#indexes ??= new Map(this.events.map((member, index) => [member, index]));
+    return this.#indexes.get(event) ?? -1;
   }
 
   #delayOf(event: OutboxEvent): RetryDelay {
@@ -175,9 +187,8 @@ export class BatchCallContext extends CallContext implements BatchContext {
 
   /** The handler has copies of the events, and a wrapper may have made further ones in its own way. */
   #memberFor(event: OutboxEvent | undefined): OutboxEvent | undefined {
-    this.#members ??= new Set(this.events);
     const original = event && originalOf(event);
-    if (original !== undefined && this.#members.has(original)) return original;
+    if (original !== undefined && this.#indexOf(original) >= 0) return original;
     this.#membersByName ??= new Map(this.events.map((member) => [nameOf(member), member]));
     return this.#membersByName.get(nameOf(event));
   }

@@ -1,4 +1,4 @@
-import type { BatchContext, HandlerContext, OutboxEvent } from '@strandline/core';
+import { DeferError, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { route, routeEffect } from '../../../src/api/routing/route.js';
 import { SessionHarness, type Options } from '../../helpers/session-harness.js';
@@ -180,4 +180,30 @@ describe('a transaction that is always longer than handlerTimeout', () => {
     expect(harness.isComplete).toBe(true);
     await harness.stop();
   });
+});
+
+test('a rate limit of the pipeline that a route reports puts back the other keys', async () => {
+  const harness = new RouterHarness();
+  harness.behave = (event, ctx) => {
+    ctx.retryAfter(5_000, { rateLimited: 'pipeline' });
+    (ctx as BatchContext).fail(event, new Error('429'));
+  };
+  await harness.run(route({}, { unknown: harness.target }), { batch: ACROSS_KEYS });
+  harness.put(keysOf('k', 10));
+  await pass(4_900);
+  expect(harness.calls).toHaveLength(1);
+  await harness.stop();
+});
+
+test('a second router gets the failed event, and none behind it', async () => {
+  const harness = new RouterHarness();
+  const handle: Handle = async (events, ctx) => {
+    if (events[1] !== undefined) ctx.fail(events[1], new DeferError(5_000));
+    await harness.router(events, ctx);
+  };
+  await harness.run(handle, { batch: PER_KEY });
+  harness.put(['k'], 4);
+  await pass(1_000);
+  expect(harness.calls).toHaveLength(2);
+  await harness.stop();
 });
