@@ -30,6 +30,7 @@ export const CI = {
     'integration/take-overs',
     'integration/parking',
     'integration/overflow',
+    'integration/handler-combinations',
     // Promise 8
     'integration/verify-answers',
     'integration/replay-sequence',
