@@ -42,6 +42,12 @@ const CASES: Readonly<Record<string, readonly Delivery[]>> = {
     [repaired('new'), 'a', 'skipped'],
   ],
   'a repair after the log': [FIRST, [repaired('old'), 'a', 'skipped'], [repaired('new'), 'a', 'applied']],
+  'a repair after json became jsonb': [
+    [logged('7', '{"zz":1,"a":[2]}'), 'a', 'applied'],
+    [repaired('{"a": [2], "zz": 1}'), 'a', 'skipped'],
+    [repaired('{"a": [1], "zz": 2}'), 'a', 'applied'],
+    [logged('8', '{"a": [2], "zz": 1}', LATER), 'a', 'applied'],
+  ],
   'the log after a repair': [
     [repaired('old'), 'a', 'applied'],
     [logged('7', 'old'), 'a', 'skipped'],

@@ -1,5 +1,6 @@
 import type { NewDeadLetter } from './dead-letters.js';
 import type { OutboxEvent } from './event.js';
+import { canonicalJson } from './json-spellings.js';
 import type { Position } from './position.js';
 
 /** The prefix of positions that precede the log, such as those of a start snapshot. */
@@ -26,7 +27,7 @@ export function isOtherRow(stored: Letter, letter: Letter): boolean {
   if (!b.position.startsWith(SNAPSHOT_PREFIX)) return false;
   if (stored.reason === 'undeliverable' || letter.reason === 'undeliverable')
     return a.type !== null && b.type !== null && a.type !== b.type;
-  return a.type !== b.type || a.payloadText !== b.payloadText;
+  return a.type !== b.type || canonicalJson(a.payloadText) !== canonicalJson(b.payloadText);
 }
 
 /** Whether a later row can get this id, as when a counter starts over after `TRUNCATE`. A UUID never comes back. */

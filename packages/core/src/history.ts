@@ -125,6 +125,8 @@ export interface HistoryRead {
 /** Names an event whose dead letter was discarded. The key tells it from most events that reuse its id. */
 export type DiscardedEvent = Pick<HistoryEntry, 'id' | 'key'>;
 
+export type IdChecksum = Pick<HistoryEntry, 'id' | 'checksum'>;
+
 /** What is known about an event id. */
 export interface RecordedId {
   /** Recorded, but not settled when the history was last written. */
@@ -202,6 +204,10 @@ export interface HistoryStore {
     pipeline: string,
     events: readonly Event[],
   ): Promise<readonly Event[]>;
+  /** Stores a checksum for each row that an operator has accepted as reformatted, from any process. It lasts as long as the id is known. */
+  accept?(pipeline: string, rows: readonly IdChecksum[]): Promise<void>;
+  /** The checksum that was last accepted for each of the ids that has one. */
+  accepted?(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, number | null>>;
   /** Deletes remembered ids, once their rows are gone. */
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;
   /** Converts a small part of what an earlier release stored, which changes no answer. False if nothing was left, or if fenced. */

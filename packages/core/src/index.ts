@@ -85,12 +85,14 @@ export type {
   HistoryState,
   HistoryStore,
   HistoryWrite,
+  IdChecksum,
   RecordedEntry,
   RecordedId,
 } from './history.js';
 export { UNDELIVERABLE_CHECKSUM } from './history.js';
 export { isPermanent, withoutEventText } from './invalid-json.js';
 export type { IdListStore } from './id-lists.js';
+export { canonicalJson, hasSpelling } from './json-spellings.js';
 export type { GapKind, KeptLog, LogRecovery, LogRelation, RepairLock } from './log-recovery.js';
 export type { Logger } from './logger.js';
 export { differingFields, type IdentityMismatch, type IdentityRequest } from './identity-check.js';

@@ -34,6 +34,7 @@ export class HistoryTable {
   remembered = new Map<string, number | null>();
   /** The keys of each discarded id. */
   discarded = new Map<string, readonly string[]>();
+  accepted = new Map<string, number>();
   holds = new Map<string, HistoryHold>();
   #spans = new Map<number, { readonly span: HistorySpan; readonly writtenAt: number }>();
   #lastSegment = 0;
@@ -43,6 +44,7 @@ export class HistoryTable {
     copy.pending = new Set(this.pending);
     copy.remembered = new Map(this.remembered);
     copy.discarded = new Map(this.discarded);
+    copy.accepted = new Map(this.accepted);
     copy.holds = new Map(this.holds);
     copy.#spans = new Map(this.#spans);
     copy.#lastSegment = this.#lastSegment;
@@ -120,6 +122,7 @@ export class HistoryTable {
 
   /** Unless a marked event with this id still has its entry. */
   unmark(id: string): void {
+    this.accepted.delete(id);
     const keys = this.discarded.get(id);
     if (keys === undefined) return;
     const isMarked = (entry: HistoryEntry): boolean => entry.id === id && keys.includes(entry.key);

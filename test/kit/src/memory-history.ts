@@ -129,6 +129,12 @@ export class MemoryHistory {
             table.discarded.set(id, [...(table.discarded.get(id) ?? []), key]);
           return 'stored';
         }),
+      accept: (pipeline, rows) =>
+        done(() => {
+          for (const { id, checksum } of rows) tableOf(pipeline)?.accepted.set(id, checksum);
+        }),
+      accepted: (pipeline, ids) =>
+        done(() => new Map([...(tableOf(pipeline)?.accepted ?? [])].filter(([id]) => ids.includes(id)))),
       discarded: (pipeline, events) =>
         done(() => events.filter(({ id, key }) => tableOf(pipeline)?.discarded.get(id)?.includes(key))),
     };

@@ -70,6 +70,21 @@ export function expiryCases(each: Each): void {
     assert.deepEqual(owner.log, []);
   });
 
+  each('an accepted checksum replaces the last one, and lasts as long as its id is known', async (owner) => {
+    const { store, fence, pipeline } = owner;
+    if (store.accept === undefined) return;
+    const accepted = async (): Promise<unknown> =>
+      Object.fromEntries((await store.accepted?.(pipeline, ['1', '2', '3'])) ?? []);
+    await owner.append(1, [entry(1), entry(2), entry(3)]);
+    await store.accept(pipeline, [entry(1), entry(2)]);
+    await store.accept(pipeline, [entry(1, { checksum: 2 ** 32 - 1 })]);
+    assert.deepEqual(await accepted(), { 1: 2 ** 32 - 1, 2: 2 });
+    await owner.expireAll((id) => id !== '2');
+    assert.deepEqual(await accepted(), { 1: 2 ** 32 - 1 });
+    await store.forget(fence, ['1']);
+    assert.deepEqual(await accepted(), {});
+  });
+
   each('a reused id is remembered with the checksum of its latest expired entry', async (owner) => {
     const { store, pipeline } = owner;
     for (const n of [1, 2, 3]) await owner.append(n, [entry(n, { id: 'x' })]);

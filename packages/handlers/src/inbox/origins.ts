@@ -1,6 +1,7 @@
 import {
   CLOCK_TOLERANCE,
   comparableKey,
+  hasSpelling,
   isRedelivery,
   isReusableId,
   SNAPSHOT_PREFIX,
@@ -57,12 +58,8 @@ export function withOrigins(
   return events.map((event, index) => {
     const id = ids[index] ?? '';
     if (server === null || !isReusableId(event.id)) return { id, origin: null };
-    const content = crc32(
-      event.payloadText ?? '',
-      crc32(`${comparableKey(event.key)}\0${event.type ?? ''}\0`),
-    );
     const log = isOfLog(event) ? hex(crc32(event.transaction.id)) + ofServer : UNKNOWN + UNKNOWN;
-    return { id, origin: prefixOf(id) + hex(content) + log };
+    return { id, origin: prefixOf(id) + contentOf(event, event.payloadText) + log };
   });
 }
 
@@ -117,8 +114,16 @@ function repeatsAny(
   { keep, onDoubt }: BareRecords,
 ): boolean {
   const committedAt = isOfLog(event) ? Date.parse(event.transaction.commitTime) : null;
-  const repeats = ({ digest, recordedAt }: StoredRecord, at: number | null): boolean =>
-    isRedelivery(originOf(digest), recordedAt, originOf(origin), at);
+  const repeats = ({ digest, recordedAt }: StoredRecord, at: number | null): boolean => {
+    const [earlier, own] = [originOf(digest), originOf(origin)];
+    const { content } = earlier;
+    // A change of the column's type may have reformatted the row between the two deliveries.
+    return (
+      isRedelivery(earlier, recordedAt, own, at) ||
+      (isRedelivery(earlier, recordedAt, { ...own, content }, at) &&
+        hasSpelling(event.payloadText, (text) => contentOf(event, text) === content))
+    );
+  };
   const origins = records.filter(({ digest }) => digest !== id);
   if (origins.some((one) => repeats(one, committedAt))) return true;
   const since = records.find(({ digest }) => digest === id)?.recordedAt;
@@ -132,6 +137,10 @@ function repeatsAny(
   if (hasOrigin || lead > (others.length > 0 ? CLOCK_TOLERANCE : keep)) return false;
   if (lead > CLOCK_TOLERANCE) onDoubt(event);
   return true;
+}
+
+function contentOf({ key, type }: OutboxEvent, payloadText: string | null): string {
+  return hex(crc32(payloadText ?? '', crc32(`${comparableKey(key)}\0${type ?? ''}\0`)));
 }
 
 function originOf(digest: string): EventOrigin {

@@ -117,7 +117,7 @@ export interface Pipeline extends AsyncDisposable {
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
   /**
-   * Finds the committed outbox rows that were never delivered and that the stream will not deliver. Without `accept` it changes
+   * Finds the committed outbox rows that were never delivered and that the stream will not deliver. Unless it accepts something, it changes
    * nothing. It works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.
    */
   verify(options?: VerifyOptions): Promise<VerifyReport>;

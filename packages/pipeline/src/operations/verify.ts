@@ -11,6 +11,7 @@ import {
   type PlannedRepair,
   type PlanRequest,
 } from '../recovery/verify/plan-repair.js';
+import { acceptReformatted } from '../recovery/verify/reformatted.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
 import { PipelineError } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
@@ -31,11 +32,16 @@ export class VerifyOperations {
     this.#config = { ...config, offsets: context.offsets };
   }
 
-  verify({ onMissing, accept = false, signal }: VerifyOptions): Promise<VerifyReport> {
+  verify({ onMissing, accept = false, signal, ...options }: VerifyOptions): Promise<VerifyReport> {
     return this.#with(signal, async (context) => {
+      if (options.acceptReformatted === true) await this.#context.identity.check();
+      const reformatted = options.acceptReformatted === true && {
+        reformatted: await acceptReformatted(context),
+      };
       const comparison = new Comparison(context);
       try {
-        const { report, gaps } = await comparison.run(onMissing);
+        const { report: found, gaps } = await comparison.run(onMissing);
+        const report = { ...found, ...reformatted };
         if (!accept || report.doubts.length === 0 || report.gap !== null) return report;
         await this.#context.identity.check();
         if (report.unknown > 0) await comparison.acceptUnknown();

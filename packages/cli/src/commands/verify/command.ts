@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { exitOnCrash } from '../../process/crashes.js';
 import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
@@ -18,13 +18,16 @@ newer events of its key.
 After a gap in the log of an outbox that deletes its rows, nobody can tell which events were lost. verify says so until
 you run it with --accept.
 
+After a change such as json to jsonb, rows differ from their recorded checksums. --accept-reformatted confirms that no
+payload was updated, so that rebuilds and repairs take the rows as they are. It refuses any row whose id may have been reused.
+
 Exit codes:
   0    nothing is missing, or the repair is complete
   1    failed, cannot verify, or not confirmed
   2    invalid arguments or config
   3    the repair is not finished; run the same command to resume
   4    rows are missing, or the log has a gap
-  5    cannot tell: no row is known to be missing, but events may have been lost
+  5    cannot tell: no row is known to be missing, but events may have been lost; or reformatted rows were refused
 `;
 
 export function addVerify(program: Command, runner: CommandRunner): void {
@@ -32,6 +35,12 @@ export function addVerify(program: Command, runner: CommandRunner): void {
     .description('list outbox rows that were never delivered, and deliver them')
     .option('--repair', 'deliver the missing rows, and continue after a gap in the log')
     .option('--accept', 'accept that events may have been lost, and stop reporting it')
+    .addOption(
+      new Option(
+        '--accept-reformatted',
+        "accept the rows that a change of the payload column's type has rewritten",
+      ).conflicts('repair'),
+    )
     .addHelpText('after', HELP)
     .action((options: VerifyCommandOptions) => {
       exitOnCrash();

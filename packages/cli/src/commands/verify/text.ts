@@ -12,7 +12,7 @@ export function rowText({ id, key, type, undeliverable }: MissingRow): string {
 }
 
 export function reportText(pipeline: string, report: VerifyReport): string {
-  const { gap, missing, undeliverable } = report;
+  const { gap, missing, undeliverable, reformatted } = report;
   const counts: readonly (readonly [number, string])[] = [
     [report.delivered, 'delivered'],
     [report.deadLetters, 'stored as dead letters'],
@@ -29,6 +29,12 @@ export function reportText(pipeline: string, report: VerifyReport): string {
   ];
   const notes = [
     'Rows that have been deleted from the table cannot be checked.',
+    ...(reformatted === undefined ? [] : [`Accepted ${amount(reformatted.accepted, 'reformatted row')}.`]),
+    ...(reformatted === undefined || reformatted.refused === 0
+      ? []
+      : [
+          `Refused ${amount(reformatted.refused, 'changed row')}: the id was reused, the log since has had a gap, the pipeline has not caught up, or the payload is not JSON.`,
+        ]),
     ...(gap === null
       ? []
       : [`The log has a gap after the saved offset (${gap.code}). ${printable(gap.problem)}`]),

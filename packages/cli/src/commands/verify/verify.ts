@@ -17,6 +17,7 @@ const PROGRESS_INTERVAL = 2_000;
 export interface VerifyCommandOptions extends PipelineOptions {
   readonly repair?: true;
   readonly accept?: true;
+  readonly acceptReformatted?: true;
   readonly yes?: true;
 }
 
@@ -30,9 +31,11 @@ export async function verify(
   const output = new VerifyOutput(pipeline.name, options.json === true, streams);
   try {
     if (options.repair === true) return await repair(pipeline, options, streams, output, signal);
-    const report = await pipeline.verify({ onMissing: output.rows, accept: options.accept, signal });
+    const { accept, acceptReformatted } = options;
+    const report = await pipeline.verify({ onMissing: output.rows, accept, acceptReformatted, signal });
     await output.end(report, null);
-    return EXIT_CODES[report.verdict];
+    const isRefused = report.verdict === 'complete' && (report.reformatted?.refused ?? 0) > 0;
+    return isRefused ? exitCodes.unknown : EXIT_CODES[report.verdict];
   } catch (error) {
     await output.abandon();
     throw error === signal.reason

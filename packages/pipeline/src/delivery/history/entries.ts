@@ -1,9 +1,11 @@
 import { crc32 } from 'node:zlib';
 import {
+  hasSpelling,
   isUndeliverable,
   UNDELIVERABLE_CHECKSUM,
   type EventContent,
   type HistoryEntry,
+  type HistoryStore,
   type OutboxEvent,
 } from '@strandline/core';
 
@@ -21,7 +23,7 @@ export function contentOf(event: OutboxEvent): EventContent {
   return { type, payloadText, payloadFormat, headersText, columns, bytes };
 }
 
-export function checksumOf({ payloadText, type }: OutboxEvent): number {
+export function checksumOf({ payloadText, type }: Pick<OutboxEvent, 'payloadText' | 'type'>): number {
   const ofPayload = crc32(payloadText ?? '');
   return type === null ? ofPayload : crc32(type, ofPayload);
 }
@@ -30,11 +32,39 @@ export function wasUndeliverable({ checksum }: Pick<HistoryEntry, 'checksum'>): 
   return checksum === UNDELIVERABLE_CHECKSUM;
 }
 
-/** Whether an entry with this checksum may be of this event. Earlier releases left the type out. */
+/** Whether an entry with this checksum may be of this event, in any spelling of its JSON. Earlier releases left the type out. */
 export function hasChecksum(event: OutboxEvent, checksum: number): boolean {
   return (
     checksum === UNDELIVERABLE_CHECKSUM ||
     checksumOf(event) === checksum ||
-    crc32(event.payloadText ?? '') === checksum
+    crc32(event.payloadText ?? '') === checksum ||
+    hasSpelling(
+      event.payloadText,
+      (payloadText) => checksumOf({ payloadText, type: event.type }) === checksum,
+    )
   );
+}
+
+/** What is stored for an accepted row. It fits neither another event with that id, nor a later content of the row. */
+export function pairOf(recorded: number, row: OutboxEvent): number {
+  return crc32(String(recorded), checksumOf(row));
+}
+
+/** The records, with the present checksums of those of their rows that `verify --accept-reformatted` has accepted. */
+export async function withAccepted<Record extends { readonly id: string; readonly checksum: number | null }>(
+  store: HistoryStore | undefined,
+  pipeline: string,
+  records: readonly Record[],
+  rows: readonly (OutboxEvent | null)[],
+): Promise<readonly Record[]> {
+  const ids = rows.flatMap((row, index) =>
+    row && checksumOf(row) !== records[index]?.checksum ? row.id : [],
+  );
+  const accepted = ids.length === 0 ? undefined : await store?.accepted?.(pipeline, ids);
+  if (accepted === undefined) return records;
+  return records.map((record, index) => {
+    const [{ id, checksum }, row] = [record, rows[index]];
+    const isAccepted = row && checksum !== null && accepted.get(id) === pairOf(checksum, row);
+    return isAccepted === true ? { ...record, checksum: checksumOf(row) } : record;
+  });
 }

@@ -1,7 +1,7 @@
 import type { HistoryEntry, HistorySegment, HistorySpan, OutboxReader } from '@strandline/core';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { parkable, UNKNOWN_KEY } from '../../support/undeliverable.js';
-import { hasChecksum } from './entries.js';
+import { hasChecksum, withAccepted } from './entries.js';
 import {
   digestOf,
   isCurrent,
@@ -132,13 +132,14 @@ export class ExpiredKeysWriter {
     notes: HistoryNotes,
   ): Promise<readonly (string | null)[]> {
     const outbox = records.length === 0 ? null : await this.#options.outbox();
+    const { store, pipeline } = this.#options;
     const isRemapped = notes.contentsChangedAt(undefined) !== '';
     const keys: (string | null)[] = [];
     for (let from = 0; from < records.length; from += ROWS_PER_QUERY) {
       const page = records.slice(from, from + ROWS_PER_QUERY);
       const ids = page.map(({ id }) => id);
       const rows = outbox === null ? [] : await rowsWithIds(outbox, ids);
-      for (const [index, { checksum }] of page.entries()) {
+      for (const [index, { checksum }] of (await withAccepted(store, pipeline, page, rows)).entries()) {
         const row = rows[index] ?? null;
         const isSame = row !== null && (checksum === null || isRemapped || hasChecksum(row, checksum));
         keys.push(isSame ? parkable(row).key : null);

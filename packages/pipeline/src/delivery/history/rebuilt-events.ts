@@ -1,5 +1,12 @@
 import { hash, randomUUID } from 'node:crypto';
-import { eventsIn, callRecordOf, type IdListStore, type OutboxEvent, type Position } from '@strandline/core';
+import {
+  canonicalJson,
+  eventsIn,
+  callRecordOf,
+  type IdListStore,
+  type OutboxEvent,
+  type Position,
+} from '@strandline/core';
 import { isLogPosition } from '../../support/position.js';
 import { callInParts } from '../engine/call-in-parts.js';
 import { CallContext } from '../engine/handler-context.js';
@@ -32,9 +39,20 @@ export const LEFT = '';
 /** By key. */
 export type Marks = ReadonlyMap<string, ReadonlySet<string>>;
 
-/** A position would not do: a dead letter can have another one than its event has in a replay, and a failover reuses them. */
-export function markOf(event: OutboxEvent): string {
-  return hash('sha256', `${String(checksumOf(event))} ${event.id}`, 'base64url').slice(0, 12);
+/**
+ * A position would not do: a dead letter can have another one than its event has in a replay, and a failover reuses them. Nor would
+ * the payload's text: dead letters and the log keep a spelling that a migration has rewritten in the table.
+ */
+export function markOf(
+  { id, type, payloadText: text }: OutboxEvent,
+  payloadText = canonicalJson(text),
+): string {
+  return hash('sha256', `${String(checksumOf({ type, payloadText }))} ${id}`, 'base64url').slice(0, 12);
+}
+
+/** The second is the one that version 0.4.0 writes and reads. */
+export function marksOf(event: OutboxEvent): string[] {
+  return [markOf(event), markOf(event, event.payloadText)];
 }
 
 /**
@@ -89,7 +107,8 @@ export class RebuiltEvents {
   has(event: OutboxEvent): boolean {
     for (const { until, committedBy, marks } of this.#lists.values())
       if (
-        marks.get(event.key)?.has(markOf(event)) === true &&
+        marks.has(event.key) &&
+        marksOf(event).some((mark) => marks.get(event.key)?.has(mark)) &&
         (!this.#isBefore(until, event.position) || event.transaction.commitTime <= committedBy)
       )
         return true;

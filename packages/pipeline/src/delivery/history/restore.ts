@@ -4,6 +4,7 @@ import {
   restoreEvent,
   type EventContent,
   type HistoryEntry,
+  type HistoryStore,
   type LogReaderRequest,
   type OutboxEvent,
   type OutboxReader,
@@ -12,10 +13,14 @@ import {
 import { currentRows } from '../../support/current-rows.js';
 import { PipelineError } from '../../support/errors.js';
 import { parkable, UNKNOWN_KEY, withError, withFields } from '../../support/undeliverable.js';
-import { contentOf, hasChecksum, wasUndeliverable } from './entries.js';
+import { contentOf, hasChecksum, wasUndeliverable, withAccepted } from './entries.js';
 
 /** Rows read per query. */
 export const ROWS_PER_QUERY = 500;
+
+/** The advice for a row that does not have its checksum. */
+export const REFORMATTED =
+  "If only the payload column's type has changed, as from json to jsonb, run strandline verify --accept-reformatted and try again.";
 
 const NO_CONTENT: EventContent = {
   type: null,
@@ -49,9 +54,9 @@ export function isRowOf(
   contentsChangedAt = '',
 ): boolean {
   return (
-    ((hasChecksum(row, entry.checksum) && hasType(row, entry)) ||
-      entry.transaction.commitTime < contentsChangedAt) &&
-    (row.key === entry.key || entry.key === UNKNOWN_KEY || entry.transaction.commitTime < keysChangedAt)
+    (row.key === entry.key || entry.key === UNKNOWN_KEY || entry.transaction.commitTime < keysChangedAt) &&
+    (entry.transaction.commitTime < contentsChangedAt ||
+      (hasChecksum(row, entry.checksum) && hasType(row, entry)))
   );
 }
 
@@ -61,17 +66,25 @@ function hasType(row: OutboxEvent, entry: HistoryEntry): boolean {
   return type === null || type === row.type || (row.type === null && isUndeliverable(row));
 }
 
+interface RecordedBy {
+  readonly store: HistoryStore | undefined;
+  readonly pipeline: string;
+}
+
 /** Turns entries into the events that were recorded, with the content that was kept or else that of their outbox rows. */
 export class Restorer {
   readonly #open: () => Promise<OutboxReader | null>;
   readonly #keysChangedAt: string;
+  readonly #history: RecordedBy | undefined;
   #outbox: Promise<OutboxReader | null> | undefined;
 
   constructor(
     source: Pick<Source, 'outbox'>,
     request: Omit<LogReaderRequest, 'from'>,
     keysChangedAt: string,
+    history?: RecordedBy,
   ) {
+    this.#history = history;
     this.#open = async () => (await source.outbox?.(request)) ?? null;
     this.#keysChangedAt = keysChangedAt;
   }
@@ -107,6 +120,8 @@ export class Restorer {
     const partial = entries.filter(wasUndeliverable).map(partialEventOf);
     const outbox = bare.length + partial.length === 0 ? null : await (this.#outbox ??= this.#open());
     const rows = [...((await outbox?.read(bare)) ?? [])];
+    const { store, pipeline = '' } = this.#history ?? {};
+    const checked = [...(await withAccepted(store, pipeline, bare, rows))];
     const current = outbox === null || partial.length === 0 ? [] : await currentRows(outbox, partial);
     const events: OutboxEvent[] = [];
     const failed: Unrestorable[] = [];
@@ -115,9 +130,9 @@ export class Restorer {
         events.push(retriedEventOf(entry, current.shift() ?? null));
         continue;
       }
-      const row = entry.content === null ? (rows.shift() ?? null) : null;
+      const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
       const content =
-        row !== null && hasContent(row) && isRowOf(entry, row, this.#keysChangedAt)
+        row !== null && hasContent(row) && isRowOf(recorded, row, this.#keysChangedAt)
           ? contentOf(row)
           : entry.content;
       if (content !== null) events.push(restoreEvent({ ...entry, ...content }));

@@ -8,7 +8,7 @@ import type {
   RecordedId,
 } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
-import { hasChecksum } from '../../delivery/history/entries.js';
+import { hasChecksum, withAccepted } from '../../delivery/history/entries.js';
 import { isVoid } from '../../delivery/history/generations.js';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { isCut } from '../../delivery/history/spans.js';
@@ -118,8 +118,10 @@ export class EventStates {
         const page = events.slice(from, from + ROWS_PER_QUERY);
         const ids = page.map(({ id }) => id);
         const found = await rowsWithIds(outbox, ids);
+        const records = ids.map((id) => ({ id, checksum: known.get(id)?.expiredChecksum ?? null }));
+        const checked = await withAccepted(this.#store, pipeline, records, found);
         for (const [index, event] of page.entries()) {
-          const [row, checksum = null] = [found[index], known.get(event.id)?.expiredChecksum];
+          const [row, checksum = null] = [found[index], checked[index]?.checksum];
           if (row?.key === event.key && (checksum === null || hasChecksum(row, checksum)))
             rows.set(event, row);
         }

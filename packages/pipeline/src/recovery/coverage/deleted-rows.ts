@@ -1,5 +1,5 @@
 import type { HistoryEntry, OutboxReader, Position } from '@strandline/core';
-import { hasChecksum } from '../../delivery/history/entries.js';
+import { hasChecksum, withAccepted } from '../../delivery/history/entries.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { entriesOf } from '../../delivery/history/stretches.js';
@@ -38,10 +38,12 @@ export async function stateOfOlderRows(
         outbox,
         records.map(({ id }) => id),
       );
-      for (const [index, { checksum }] of records.entries()) {
+      const checked = await withAccepted(request.history.store, request.name, records, rows);
+      for (const [index, { checksum }] of checked.entries()) {
         const row = rows[index] ?? null;
         if (row === null) return 'deleted';
-        if (hasSameMapping && checksum !== null && !hasChecksum(row, checksum)) state = 'changed';
+        if (hasSameMapping && state !== 'changed' && checksum !== null && !hasChecksum(row, checksum))
+          state = 'changed';
         else if (state === 'unseen') state = 'kept';
       }
     }

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import type { IdListStore, Logger, Offset, OutboxReader } from '@strandline/core';
+import type { HistoryStore, IdListStore, Logger, Offset, OutboxReader } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { checksumOf } from '../../delivery/history/entries.js';
+import { checksumOf, hasChecksum, withAccepted } from '../../delivery/history/entries.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
@@ -82,10 +82,14 @@ export async function acceptRows(
 }
 
 /** Whether new rows have taken the ids of a list's first rows. */
-export async function hasReusedIds(outbox: OutboxReader, { sample = {} }: BaselineList): Promise<boolean> {
-  const ids = Object.keys(sample);
-  const now = ids.length === 0 ? {} : await fingerprints(outbox, ids);
-  return Object.entries(now).some(([id, fingerprint]) => sample[id] !== fingerprint);
+export async function hasReusedIds(
+  { outbox, history, pipeline }: { outbox: OutboxReader; history: HistoryStore; pipeline: string },
+  { sample = {} }: BaselineList,
+): Promise<boolean> {
+  const records = Object.entries(sample).map(([id, checksum]) => ({ id, checksum }));
+  const rows = records.length === 0 ? [] : await rowsWithIds(outbox, Object.keys(sample));
+  const checked = await withAccepted(history, pipeline, records, rows);
+  return checked.some(({ checksum }, index) => rows[index] && !hasChecksum(rows[index], checksum));
 }
 
 async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Record<string, number>> {

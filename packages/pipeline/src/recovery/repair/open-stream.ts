@@ -56,7 +56,17 @@ export async function openStream(
     const reused = new ReusedIds(plan, (position) =>
       config.source.reader({ pipeline, signal, log, from: { after: position, identity: stream.identity } }),
     );
-    const rows = { plan, size, reused, outbox, after, log, parks, allowsIncomplete };
+    const rows = {
+      plan,
+      size,
+      reused,
+      outbox,
+      history: config.history?.store,
+      after,
+      log,
+      parks,
+      allowsIncomplete,
+    };
     return new RepairStream({
       ...rows,
       stream,

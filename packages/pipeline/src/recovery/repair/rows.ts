@@ -1,4 +1,10 @@
-import { isUndeliverable, type Logger, type OutboxEvent, type OutboxReader } from '@strandline/core';
+import {
+  isUndeliverable,
+  type HistoryStore,
+  type Logger,
+  type OutboxEvent,
+  type OutboxReader,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
@@ -17,6 +23,7 @@ export interface RepairRows {
   readonly reused: ReusedIds;
   /** Null only for a start from a history that has the payloads. */
   readonly outbox: OutboxReader | null;
+  readonly history: HistoryStore | undefined;
   /** The last row that is settled. */
   readonly after: RepairPosition;
   /** Whether the pipeline parks undeliverable rows. Otherwise they are left out. */

@@ -1,5 +1,5 @@
-import type { HistoryEntry, Logger, OutboxEvent, OutboxReader } from '@strandline/core';
-import { Restorer } from '../../delivery/history/restore.js';
+import type { HistoryEntry, HistoryStore, Logger, OutboxEvent, OutboxReader } from '@strandline/core';
+import { REFORMATTED, Restorer } from '../../delivery/history/restore.js';
 import { PipelineError } from '../../support/errors.js';
 import { repairPosition, type RepairPosition } from '../../support/position.js';
 import { planLost } from './plan.js';
@@ -10,6 +10,7 @@ const ROWS_GONE = 'Outbox rows were deleted or changed before they were delivere
 interface StartRows {
   readonly plan: { readonly pipeline: string };
   readonly outbox: OutboxReader | null;
+  readonly history: HistoryStore | undefined;
   readonly allowsIncomplete: boolean;
   readonly signal: AbortSignal;
   readonly log: Logger;
@@ -19,7 +20,7 @@ interface StartRows {
 export async function readStartPage(
   start: StartPlan,
   at: RepairPosition,
-  { plan, outbox, allowsIncomplete, signal, log }: StartRows,
+  { plan, outbox, history, allowsIncomplete, signal, log }: StartRows,
 ): Promise<{ readonly events: readonly OutboxEvent[]; readonly rows: number }> {
   const stored = await start.after(at.row);
   if (stored === null) throw planLost(at);
@@ -28,18 +29,18 @@ export async function readStartPage(
     position: repairPosition({ ...at, row: at.row + index + 1 }),
   }));
   const source = { outbox: () => Promise.resolve(outbox) };
-  const { events, failed } = await new Restorer(
-    source,
-    { pipeline: plan.pipeline, signal, log },
-    '',
-  ).restorePage(entries);
+  const { events, failed } = await new Restorer(source, { pipeline: plan.pipeline, signal, log }, '', {
+    store: history,
+    pipeline: start.note.pipeline,
+  }).restorePage(entries);
   for (const { entry, why } of failed) {
     const { id, key } = entry;
     if (!allowsIncomplete)
       throw new PipelineError(
         'PIPELINE_START_FROM',
         `The outbox row ${id} was ${why === 'changed' ? 'changed' : 'deleted'} before this pipeline could deliver it.`,
-        'Restore the row. To continue without such events, set startFrom.allowIncomplete: true.',
+        (why === 'changed' ? `${REFORMATTED} Run it for the pipeline ${start.note.pipeline}. ` : '') +
+          'Restore the row. To continue without such events, set startFrom.allowIncomplete: true.',
         { key },
       );
     log.error({ id, key }, 'a row was deleted or changed before this pipeline could deliver it');

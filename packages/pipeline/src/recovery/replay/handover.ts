@@ -5,7 +5,7 @@ import { callInParts } from '../../delivery/engine/call-in-parts.js';
 import { CallContext } from '../../delivery/engine/handler-context.js';
 import { handleOnly, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { listsOf } from '../../delivery/history/notes.js';
-import { LEFT, markOf, RebuiltEvents } from '../../delivery/history/rebuilt-events.js';
+import { LEFT, marksOf, RebuiltEvents } from '../../delivery/history/rebuilt-events.js';
 import { errorFields } from '../../support/error-fields.js';
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from './live-hold.js';
@@ -174,7 +174,8 @@ export class Handover {
 
   #mark(event: OutboxEvent): void {
     const { key, transaction } = event;
-    this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(markOf(event)));
+    for (const mark of marksOf(event))
+      this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(mark));
     if (transaction.commitTime > this.#committedBy) this.#committedBy = transaction.commitTime;
   }
 

@@ -1,15 +1,14 @@
-import type { Unrestorable } from '../../delivery/history/restore.js';
+import { REFORMATTED, type Unrestorable } from '../../delivery/history/restore.js';
 import { type Stretch } from '../../delivery/history/stretches.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
 import { recordedPosition } from '../../support/position.js';
 import { isDoubt, type Omission } from '../coverage/coverage.js';
 import type { ReplayRequest } from './options.js';
 
-const ANYWAY = 'To replay what there is, add --allow-incomplete.';
-/** A strict replay may have been started as a rebuild, which has none of the flags. The advice also says what it costs. */
+/** The hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs. */
+const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to replay what there is.';
 export const LAST_RESORT =
-  'If nothing else helps, strandline replay --from earliest --from-table --allow-incomplete, with the same keys and handler, ' +
-  'clears the projection and rebuilds it from what there is. The effects of the other events are then lost.';
+  'Without all their events, keys keep their effects only if they are not cleared: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.';
 
 /** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
 export class Omissions {
@@ -42,8 +41,7 @@ const OLDER_EVENTS = {
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
   'rows left out': 'The key has events that are older than the history.',
   'rows deleted': 'Outbox rows that are older than the history have been deleted.',
-  'rows unknown':
-    'Outbox rows may have been deleted before the history was turned on, or replaced by others with their ids.',
+  'rows unknown': `Outbox rows may have been deleted before the history was turned on, or have changed, or were replaced by others with their ids. ${REFORMATTED}`,
   'rows untracked':
     'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
 } as const;
@@ -64,7 +62,9 @@ export function sentenceOf(omission: Omission): string {
 }
 
 export function gapError({ after, through }: Stretch, isStrict = false): PipelineError {
-  const otherwise = isStrict ? LAST_RESORT : `Use --to '${after}' or --from '${through}'. ${ANYWAY}`;
+  const otherwise = isStrict
+    ? LAST_RESORT
+    : `If the config has no onReplayStart, use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
@@ -78,7 +78,7 @@ export function rowError(id: string, isStrict: boolean): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,
-    `Correct the row. ${isStrict ? LAST_RESORT : 'To replay the other rows, add --allow-incomplete.'}`,
+    `Correct the row. ${isStrict ? LAST_RESORT : ANYWAY}`,
   );
 }
 
@@ -113,13 +113,13 @@ export function adviseRestart(error: unknown, isStrict = false): never {
 /** The error for a range that has no gap, but may not begin with the pipeline's first event. */
 export function partialRebuildError(
   omissions: readonly string[],
-  { isStrict, fromTable }: Pick<ReplayRequest, 'isStrict' | 'fromTable'>,
+  { fromTable }: Pick<ReplayRequest, 'fromTable'>,
 ): PipelineError {
   const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table. ';
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `${omissions.join(' ')} onReplayStart did not run, because the replay could not restore all that it clears.`,
-    table + (isStrict ? LAST_RESORT : ANYWAY),
+    table + LAST_RESORT,
   );
 }
 
@@ -139,10 +139,10 @@ export function unrestorableError(
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
-      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`),
-    isStrict
-      ? `Restore the row if you can. ${future} ${LAST_RESORT}`
-      : `Choose a range without it. ${future} ${ANYWAY}`,
+      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`) +
+      // A replay of several keys shows only the problem.
+      (why === 'changed' ? ` ${REFORMATTED}` : ''),
+    `Restore the row if you can. ${future} ${isStrict ? LAST_RESORT : ANYWAY}`,
     { key, position },
   );
 }

@@ -138,7 +138,7 @@ async function openRange(
     prefersLog,
   }: { readonly pin: Pin; readonly kept: LogReader | null; readonly prefersLog: boolean },
 ): Promise<OpenedRange> {
-  const { source, opening } = timeline.request;
+  const { source, opening, history, name } = timeline.request;
   const { from, until, before, allowIncomplete, filter, group, isStrict = false } = range;
   const wanted = group?.keys ?? (filter.key === undefined ? undefined : [filter.key]);
   // An event that was recorded without a key may have got one of these since.
@@ -162,7 +162,8 @@ async function openRange(
           isPartialRebuild: false,
           tableOrder: null,
         };
-  const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
+  const recordedBy = { store: history.store, pipeline: name };
+  const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
   const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
   try {
     const { identity } = timeline.state;

@@ -350,7 +350,7 @@ export class Comparison {
 
   async #isUnsure(baseline: readonly BaselineList[]): Promise<boolean> {
     for (const list of baseline)
-      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context.outbox, list))) return true;
+      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context, list))) return true;
     return false;
   }
 

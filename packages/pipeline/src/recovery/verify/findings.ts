@@ -97,7 +97,7 @@ export function risksOf(
     hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,
     late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
     reused !== null &&
-      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated. A receiver that deduplicates will drop these events.`,
+      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated or reformatted. It delivers them as new events: a receiver that deduplicates will drop them, and an inbox will apply them. If the payload column's type has changed, first see docs/runbooks/schema-change.md#changing-the-payloads-type.`,
     isRetyped &&
       missing > 0 &&
       'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',

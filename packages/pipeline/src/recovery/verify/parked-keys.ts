@@ -1,6 +1,6 @@
 import type { DeadLetter, OutboxEvent, Position, PositionRange } from '@strandline/core';
 import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
-import { checksumOf, hasChecksum } from '../../delivery/history/entries.js';
+import { checksumOf, hasChecksum, withAccepted } from '../../delivery/history/entries.js';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { isLogPosition, repairPosition, type RepairPosition } from '../../support/position.js';
 import type { VerifyContext } from './context.js';
@@ -194,7 +194,7 @@ async function firstOfEachRow(
 
 /** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */
 async function inTable(
-  { outbox }: VerifyContext,
+  { outbox, history, pipeline }: VerifyContext,
   letters: readonly WaitingLetter[],
 ): Promise<readonly WaitingLetter[]> {
   if (letters.length === 0) return [];
@@ -202,7 +202,9 @@ async function inTable(
     outbox,
     letters.map(({ event }) => event.id),
   );
-  return letters.filter((letter, index) => hasRow(letter, rows[index] ?? null));
+  const records = letters.map((letter) => ({ ...letter, id: letter.event.id }));
+  const checked = await withAccepted(history, pipeline, records, rows);
+  return letters.filter((letter, index) => hasRow(checked[index] ?? letter, rows[index] ?? null));
 }
 
 function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent | null): boolean {

@@ -49,6 +49,14 @@ export interface VerifyReport {
   readonly gap: LogGap | null;
   /** Sentences that say why a repair needs confirmation. Empty if it does not. */
   readonly risks: readonly string[];
+  /** Only with `acceptReformatted`. */
+  readonly reformatted?: Reformatted;
+}
+
+/** The records whose rows differ from them. A refused one may have a reused id, or its payload is no longer JSON. */
+export interface Reformatted {
+  readonly accepted: number;
+  readonly refused: number;
 }
 
 export interface VerifyOptions {
@@ -56,11 +64,16 @@ export interface VerifyOptions {
   readonly onMissing?: ((rows: readonly MissingRow[]) => unknown) | undefined;
   /** Accepts the doubts that are found: later comparisons no longer report them. A gap must be repaired first. */
   readonly accept?: boolean | undefined;
+  /**
+   * Confirms that rows which differ from their records were only reformatted, as by a change from `json` to `jsonb`. Replays and
+   * repairs then take them as they are, if the log shows that their ids were not reused.
+   */
+  readonly acceptReformatted?: boolean | undefined;
   /** Cancels the comparison when it aborts. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface RepairOptions extends VerifyOptions {
+export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted'> {
   /** Called before anything is changed; throw to cancel. Without it, a repair with `risks` is refused. */
   readonly review?: ((report: VerifyReport) => unknown) | undefined;
   /** Called when more rows are settled and saved. */

@@ -6,7 +6,7 @@ import {
   type OutboxEvent,
   type RecordedId,
 } from '@strandline/core';
-import { hasChecksum, wasUndeliverable } from '../../delivery/history/entries.js';
+import { hasChecksum, wasUndeliverable, withAccepted } from '../../delivery/history/entries.js';
 import { isRowOf, ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import type { Step } from '../../delivery/history/sequence.js';
 import { isSameLog } from '../../delivery/history/spans.js';
@@ -134,7 +134,7 @@ export class RowCheck {
             outbox,
             marks.map(({ id }) => id),
           );
-          return marks.filter(({ id, checksum }, index) =>
+          return (await withAccepted(history, pipeline, marks, rows)).filter(({ id, checksum }, index) =>
             this.#judge(
               { id, checksum },
               rows[index] ?? null,
@@ -205,7 +205,7 @@ export class RowCheck {
     entries: readonly HistoryEntry[],
     owed: ReadonlySet<HistoryEntry>,
   ): Promise<readonly HistoryEntry[]> {
-    const { outbox, config } = this.#context;
+    const { outbox, config, history, pipeline } = this.#context;
     const { retention, payloads } = config.history;
     const rows = await outbox.read(entries);
     // Pruning deletes a row once no replay needs it.
@@ -215,9 +215,10 @@ export class RowCheck {
         rows[index] === null && (owed.has(entry) || Date.parse(entry.transaction.commitTime) > prunedBefore),
     ).length;
     const { keysChangedAt } = this.#timeline.notes;
+    const checked = await withAccepted(history, pipeline, entries, rows);
     return entries.filter((entry, index) =>
       this.#judge(entry, rows[index] ?? null, (row) =>
-        isRowOf(entry, row, keysChangedAt, this.#contentsChangedAt),
+        isRowOf(checked[index] ?? entry, row, keysChangedAt, this.#contentsChangedAt),
       ),
     );
   }

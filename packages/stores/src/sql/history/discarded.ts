@@ -22,8 +22,10 @@ export async function discardedAmong<Event extends DiscardedEvent>(
   return events.filter(({ id, key }) => keys.get(id)?.includes(crc32(key)));
 }
 
-/** Keeps the mark of an event that has reused one of the ids, and still has its entry. */
-export async function unmarkDiscarded(scope: Scope, ids: readonly string[]): Promise<void> {
+/** For ids whose rows are gone. Keeps the discarded mark of an event that has reused one of them, and still has its entry. */
+export async function unmark(scope: Scope, ids: readonly string[]): Promise<void> {
+  const accepted = new IdMarks(scope, 'accepted');
+  await accepted.remove(idsOf(await accepted.among(ids)));
   const marks = new IdMarks(scope, 'discarded');
   const keys = await marks.checksums(ids);
   if (keys.size === 0) return;

@@ -1,7 +1,7 @@
 import type { HistorySegment, HistoryStore } from '@strandline/core';
 import { toStored } from '../database/text.js';
 import { justAfter } from './commit-time.js';
-import { unmarkDiscarded } from './discarded.js';
+import { unmark } from './discarded.js';
 import { cutoffOf } from './holds.js';
 import { idsOf } from './id-marks.js';
 import { RememberedIds } from './remembered-ids.js';
@@ -36,7 +36,7 @@ export async function expire(
   await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   // A row that still exists can be replayed from the table, so it keeps its mark until its id is forgotten.
   const kept = new Set(remember);
-  await unmarkDiscarded(
+  await unmark(
     scope,
     idsOf(entries).filter((id) => !kept.has(id)),
   );

@@ -20,9 +20,9 @@ type Stored = [id: string, checksums: number[]];
 export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
 /** The values of the column `pending`. Version 0.2.0 reads only the first two. A page has many ids: see `RememberedIds`. */
-export const KINDS = { remembered: 0, pending: 1, discarded: 2, page: 3 } as const;
+export const KINDS = { remembered: 0, pending: 1, discarded: 2, page: 3, accepted: 4 } as const;
 
-/** A set of one pipeline's event ids, with a row for each: pending, discarded by an operator, or remembered by an earlier release. */
+/** A set of one pipeline's event ids, with a row for each: pending, discarded or accepted by an operator, or remembered by an earlier release. */
 export class IdMarks {
   readonly #scope: Scope;
   /** The values of `pipeline` and `pending`. */

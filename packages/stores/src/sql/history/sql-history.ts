@@ -9,6 +9,7 @@ import type {
   HistoryState,
   HistoryStore,
   HistoryWrite,
+  IdChecksum,
   RecordedId,
 } from '@strandline/core';
 import type { SqlSession } from '../database/dialect.js';
@@ -17,7 +18,7 @@ import type { GroupAccess } from '../database/group-access.js';
 import { hashOf, toStored } from '../database/text.js';
 import { append } from './append.js';
 import { convertSegment } from './convert.js';
-import { discardedAmong, markDiscarded, unmarkDiscarded } from './discarded.js';
+import { discardedAmong, markDiscarded, unmark } from './discarded.js';
 import { expire, expiredSegment } from './expiry.js';
 import { saveHold } from './holds.js';
 import { IdMarks, idsOf, type IdMark } from './id-marks.js';
@@ -174,7 +175,7 @@ export class SqlHistory implements HistoryStore {
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'> {
     return this.#change(fence, async (scope) => {
       await new RememberedIds(scope).remove(ids);
-      await unmarkDiscarded(scope, ids);
+      await unmark(scope, ids);
     });
   }
 
@@ -200,6 +201,24 @@ export class SqlHistory implements HistoryStore {
   ): Promise<readonly Event[]> {
     const scope = await this.#scope(pipeline);
     return scope === null ? [] : discardedAmong(scope, events);
+  }
+
+  async accept(pipeline: string, rows: readonly IdChecksum[]): Promise<void> {
+    const checksums = new Map(rows.map(({ id, checksum }) => [id, [checksum]]));
+    // Not fenced, because a proof holds under any owner. Earlier releases ignore these rows, so the version stays.
+    await this.#reader.run(async (session) => {
+      const scope = await Scope.of(session, this.#reader.namespace, pipeline, true);
+      if (scope === null) return;
+      const marks = new IdMarks(scope, 'accepted');
+      await marks.remove([...checksums.keys()]);
+      await marks.add([...checksums.keys()], checksums);
+    });
+  }
+
+  async accepted(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, number | null>> {
+    const scope = await this.#scope(pipeline);
+    const marks = scope === null ? [] : await new IdMarks(scope, 'accepted').among(ids);
+    return new Map(marks.map(({ id, checksum }) => [id, checksum]));
   }
 
   #change(fence: HistoryFence, work: (scope: Scope) => Promise<void>): Promise<'stored' | 'fenced'> {
