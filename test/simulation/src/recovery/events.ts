@@ -19,15 +19,17 @@ export function isDamaged({ fate }: Row): boolean {
  * The type names the row, because ids and positions can be reused.
  *
  * @param isCorrected whether a damaged row can be mapped
+ * @param isReformatted gives the value a text from which the earlier one cannot be guessed
  */
 export function eventOf(
   row: Row,
   { samePayloads }: Setup,
   isCorrected: boolean,
   reference: RowReference = inLog(row),
+  isReformatted = false,
 ): OutboxEvent {
   const isUndeliverable = isDamaged(row) && !isCorrected;
-  const payloadText = samePayloads ? '{}' : `{"n":${String(row.n)}}`;
+  const payloadText = samePayloads ? '{}' : `{"n":${String(row.n)}${isReformatted ? '.0' : ''}}`;
   const event = restoreEvent({
     ...reference,
     key: isUndeliverable && row.fate === 'keyless' ? `unordered:${reference.position}` : row.key,

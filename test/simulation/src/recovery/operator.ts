@@ -7,7 +7,7 @@ import { pointOf, positionOf } from './positions.js';
 import { middleRow, replay } from './replaying.js';
 import { KEYS, type Command } from './scenario.js';
 import { COMMAND_TIMEOUT } from './process.js';
-import { repair, verify } from './verifying.js';
+import { reformat, repair, verify } from './verifying.js';
 import type { Outcome, World } from './world.js';
 
 /** A restore can bring back the status report of a process, and commands are refused until it has expired. */
@@ -114,6 +114,8 @@ export class Operator {
     switch (command.kind) {
       case 'verify':
         return verify(world);
+      case 'reformat':
+        return reformat(world);
       case 'repair':
         return this.#whileStopped(() => repair(world, command.killAfter));
       case 'replay':

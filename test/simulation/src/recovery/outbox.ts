@@ -18,7 +18,13 @@ export function outboxReader(world: World): OutboxReader {
           const row = database.contents.table.get(id);
           return row === undefined
             ? null
-            : eventOf(row, scenario.setup, row.n < world.healedBelow, { id, position, transaction });
+            : eventOf(
+                row,
+                scenario.setup,
+                row.n < world.healedBelow,
+                { id, position, transaction },
+                row.n < world.reformattedBelow,
+              );
         }),
       ),
     remap: (events) =>

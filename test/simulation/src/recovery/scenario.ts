@@ -36,6 +36,7 @@ export type Command =
       readonly kind:
         | 'verify'
         | 'prune'
+        | 'reformat'
         | 'retry'
         | 'skip'
         | 'switch history'
@@ -160,6 +161,13 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     at: random.between(0, SPAN),
     ...drawCommand(random),
   }));
+  const migration = new Random(seed ^ 0x150b);
+  if (migration.chance(0.1)) {
+    const at = migration.between(SPAN / 4, SPAN);
+    // A store that goes back in time loses the acceptance, so the operator repeats it.
+    const again = faults.filter((fault) => 'lag' in fault && fault.at >= at).map((fault) => fault.at + 100);
+    commands.push(...[at, ...again].map((time) => ({ at: time, kind: 'reformat' }) as const));
+  }
   const failing = random.pick([0, 0.1, 0.3]);
   const damage = new Random(seed ^ 0x0bad);
   const undeliverable = damage.pick([0, 0, 0, 0, 0.3]);
@@ -310,7 +318,7 @@ function drawLostLogs(random: Random, faults: readonly Scheduled<Fault>[]): Sche
 }
 
 function drawCommand(random: Random): Command {
-  const kind = random.weighted<Command['kind']>({
+  const kind = random.weighted<Exclude<Command['kind'], 'reformat'>>({
     verify: 3,
     repair: 1,
     replay: 3,

@@ -72,6 +72,8 @@ export class World implements Facts {
   storeRestores = 0;
   /** Counts the failovers that have lost the end of the log, with or without events. */
   lostEnds = 0;
+  /** A migration has rewritten the payloads of the rows below this number. */
+  reformattedBelow = 0;
   /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
   healedBelow = 0;
   reviewedBelow = 0;

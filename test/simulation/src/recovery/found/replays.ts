@@ -3,6 +3,33 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'reformatted rows are accepted, and a repair does not repeat them',
+    scenario: scenario(
+      1,
+      { log: 'slot', onGap: 'repair' },
+      {
+        commits: [commit(100, 'aba'), commit(2450, 'b')],
+        faults: [{ at: 2500, kind: 'lose log', down: 100 }],
+        commands: [{ at: 1500, kind: 'reformat' }],
+      },
+    ),
+  },
+  {
+    name: 'a row that has taken an id is not accepted as reformatted',
+    scenario: scenario(
+      1,
+      { log: 'slot', samePayloads: true },
+      {
+        commits: [commit(100, 'aa'), commit(1200, 'aa')],
+        faults: [{ at: 1000, kind: 'reuse ids', down: 0 }],
+        commands: [
+          { at: 2500, kind: 'reformat' },
+          { at: 3500, kind: 'replay', from: 'earliest', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a replay lacked an event that was parked just before a crash and a gap',
     scenario: scenario(
       290,
