@@ -191,6 +191,8 @@ export interface HistoryStore {
   ): Promise<'stored' | 'fenced'>;
   /** Creates, renews or releases a hold, from any process. */
   hold(pipeline: string, hold: HistoryHold): Promise<void>;
+  /** The holders of the holds that have not lapsed. Without it, pruning can delete rows that a rebuild takes from the table. */
+  holders?(pipeline: string): Promise<readonly string[]>;
   /** Remembered ids, in a stable order. `after` is the last id of the previous page. */
   remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]>;
   /** All remembered ids in pages, each with the checksum of its latest expired entry. Null if an earlier release expired it. */

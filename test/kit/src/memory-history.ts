@@ -30,6 +30,13 @@ export class MemoryHistory {
     return this.#tables.get(pipeline)?.state().spans ?? [];
   }
 
+  /** Brings the end of each pin nearer, as if this many milliseconds had passed. */
+  agePins(pipeline: string, by: number): void {
+    const holds = this.#tables.get(pipeline)?.holds;
+    for (const [holder, hold] of holds ?? [])
+      if (hold.cutoff === 0) holds?.set(holder, { ...hold, lapsesAt: hold.lapsesAt - by });
+  }
+
   store(): HistoryStore {
     const tableOf = (pipeline: string): HistoryTable | undefined => this.#tables.get(pipeline);
     return {
@@ -106,6 +113,12 @@ export class MemoryHistory {
           return 'stored';
         }),
       hold: (pipeline, hold) => done(() => void tableOf(pipeline)?.holds.set(hold.holder, hold)),
+      holders: (pipeline) =>
+        done(() =>
+          [...(tableOf(pipeline)?.holds.values() ?? [])].flatMap(({ holder, lapsesAt }) =>
+            lapsesAt >= this.#now() ? holder : [],
+          ),
+        ),
       remembered: (pipeline, after, limit) =>
         done(() => {
           const ids = [...(tableOf(pipeline)?.remembered.keys() ?? [])].sort();

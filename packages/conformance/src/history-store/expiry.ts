@@ -63,6 +63,7 @@ export function expiryCases(each: Each): void {
     assert.deepEqual([await owner.expire(), await owner.read(1)], [null, [entry(1)]]);
     assert.deepEqual(await needingRows(), ['1', '2', '4']);
     await other.hold(pipeline, { ...first, lapsesAt: 0 });
+    if (store.holders !== undefined) assert.deepEqual(await store.holders(pipeline), ['second']);
     await owner.expireAll();
     assert.deepEqual([owner.log.length, await needingRows()], [3, ['2', '4']]);
     await other.hold(pipeline, { holder: 'second', cutoff, lapsesAt: Date.now() + 1 });

@@ -129,7 +129,7 @@ class PipelineFacade implements Pipeline {
     this.#waiters = new Waiters(context, states ?? null, handled);
     this.offset = new OffsetOperations(context, config);
     this.bookmarks = new BookmarkOperations(context, config);
-    this.control = new ControlOperations(context);
+    this.control = new ControlOperations(context, config);
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#verifying = new VerifyOperations(context, config);
     this.#retryAll = new RetryAll(context, this.deadLetters);

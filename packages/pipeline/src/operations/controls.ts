@@ -1,7 +1,9 @@
 import { StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { unpin } from '../delivery/history/pin.js';
 import type { Intervention, InterventionOptions } from '../delivery/session/interventions.js';
 import { editControls, type Edit } from '../delivery/state/change-controls.js';
-import { entryKey, replayHolds } from '../delivery/state/replay-holds.js';
+import { entryKey, NAMED_HANDLERS, replayHolds } from '../delivery/state/replay-holds.js';
 import { errorFields } from '../support/error-fields.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
@@ -40,7 +42,10 @@ export interface ControlClient {
    * to free them.
    */
   hold(key: string, options?: CommandOptions): Promise<CommandResult & { readonly held: HeldKey }>;
-  /** Resumes a held key, or with `replay:<name>` all keys that a replay holds. `was` is the hold that ended, or null. */
+  /**
+   * Resumes a held key. With `replay:<name>` it abandons that replay: its keys resume, and it no longer keeps rows from being pruned.
+   * `was` is the hold that ended, or null.
+   */
   release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }>;
   /**
    * Retries the first event of a key immediately. A halted key gets all its attempts again. Throws
@@ -62,9 +67,11 @@ export interface ControlClient {
 
 export class ControlOperations implements ControlClient {
   readonly #context: OperationsContext;
+  readonly #config: PipelineConfig;
 
-  constructor(context: OperationsContext) {
+  constructor(context: OperationsContext, config: PipelineConfig) {
     this.#context = context;
+    this.#config = config;
   }
 
   async controls(): Promise<Controls> {
@@ -125,15 +132,22 @@ export class ControlOperations implements ControlClient {
   async release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }> {
     await this.#context.identity.check();
     let was: HeldKey | null = null;
-    const { changed, here } = await this.#change((read) => {
+    const edit: Edit = (read) => {
       was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
       if (was !== null) return withoutHeld(read, was.key);
       const ofReplay = replayHolds(read).filter(({ replay }) => entryKey(replay, undefined) === key);
       const entries = new Set(ofReplay.map(({ entry }) => entry));
       was = ofReplay[0]?.entry ?? null;
       return was && { paused: read.paused, held: read.held.filter((entry) => !entries.has(entry)) };
-    });
-    return { was, changed, here };
+    };
+    const result = await this.#change(edit);
+    const [, replay] = /^replay:([^:]+)/.exec(key) ?? [];
+    if (replay === undefined) return { ...result, was };
+    const { name, offsets } = this.#context;
+    if (!result.changed) await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);
+    // Any keys that it still holds keep a pin of their own.
+    const wasPinned = await unpin(this.#config, replay);
+    return { ...result, was, changed: wasPinned || (was as HeldKey | null) !== null };
   }
 
   async retry(key: string, options: Pick<InterventionOptions, 'position'> = {}): Promise<Intervention> {

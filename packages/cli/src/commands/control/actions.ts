@@ -63,6 +63,13 @@ export async function release(
   options: PipelineOptions,
 ): Promise<void> {
   const { was, changed } = await client.release(key);
+  if (was === null && changed)
+    return answer(
+      streams,
+      options,
+      { pipeline, was, changed },
+      `${printable(key)} held no keys, and no longer keeps rows from being pruned.`,
+    );
   if (was === null)
     throw new CliError(
       'CLI_NOTHING_FOUND',

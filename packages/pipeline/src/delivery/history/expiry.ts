@@ -6,6 +6,7 @@ import { isUnexpired } from './expired-keys.js';
 import { ExpiredKeysWriter } from './expired-keys-writer.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
+import { pinHeldKeys } from './pin.js';
 import { furthestSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
@@ -70,6 +71,8 @@ export class Expiry {
     const interval = Math.min(INTERVAL, (config.history?.retention ?? Infinity) / 4);
     while (!this.#isStopped()) {
       try {
+        // A failover may have lost that pin, and earlier releases did not take it.
+        await pinHeldKeys(config);
         // Sweeping twice as many ids as were added keeps those of deleted rows from piling up.
         await this.#sweep(2 * (await this.#expire()));
         await this.#compact(performance.now() + interval);

@@ -41,6 +41,11 @@ export async function relationTo(
   );
 }
 
+/** False after a failover. It saves asking the source in the usual case. */
+export function isSameServer(a: SourceIdentity, b: SourceIdentity): boolean {
+  return isSameLog(a, b, 'same') && a['timeline'] === b['timeline'];
+}
+
 /** Whether the log no longer has a position: it is another log, or has forked before it, so that new events take its place. */
 export async function isDiscarded(
   source: Source,

@@ -20,6 +20,9 @@ export const REPLAY_PROCESS = 'replay process ';
 /** The `by` of a hold whose replay has ended unfinished. */
 export const ENDED_REPLAY = 'replay process (ended)';
 
+/** The suffix of the pipeline's name under which rebuilds through a named handler keep their holds. */
+export const NAMED_HANDLERS = '#replay';
+
 export function entryKey(replay: string, key: string | undefined): string {
   return key === undefined ? `replay:${replay}` : `replay:${replay}:${key}`;
 }

@@ -154,7 +154,7 @@ export class KeyUnits implements Units {
       throw taken(request.name);
     const offset = await config.offsets.claim(request.name, seed);
     this.#epoch = offset.epoch;
-    await pinWhileUnfinished(config, request.name, true);
+    await pinWhileUnfinished(config, request.name);
     return { offset, range };
   };
 

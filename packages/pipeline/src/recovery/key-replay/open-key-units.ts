@@ -37,10 +37,10 @@ export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnit
   const inherits =
     holdsLiveEvents || (request.isStrict && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
   const inherited = inherits ? await inheritedKeys(replay) : new Set<string>();
-  const pin = new Pin(history, config.name, log);
+  const pin = new Pin(history, config.name, request.name, log);
   const release = (): Promise<void> => pin.release();
-  await pin.take();
   try {
+    await pin.take(signal);
     const opening = { pipeline: config.name, signal, log };
     const timeline = await Timeline.read(
       { ...config, history, opening },

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type {
+  ControlStore,
   HeldBack,
   HistoryState,
   HistoryStore,
@@ -11,6 +12,7 @@ import type {
   RowScan,
   SourceIdentity,
 } from '@strandline/core';
+import { isPinned, whileDeleting } from '../../delivery/history/pin.js';
 import { isLogSpan, isSameLog } from '../../delivery/history/spans.js';
 import { decodeProgress, recordsOf } from '../../support/progress.js';
 import type { PipelineRegistry } from './registry.js';
@@ -23,6 +25,7 @@ export interface HistoryGuardOptions {
   /** The pruning pipeline, and whether it is configured to record a history. */
   readonly pipeline: string;
   readonly isRecording: boolean;
+  readonly controls: ControlStore;
 }
 
 interface Recording {
@@ -35,7 +38,7 @@ interface Recording {
 
 type Verdict = 'free' | 'needed' | 'unrecorded';
 
-/** Keeps the rows that a history has not recorded as read, and those that a replay within its retention needs. */
+/** Keeps the rows that a history has not recorded as read, those that a replay within its retention needs, and all under a pin. */
 export class HistoryGuard {
   /** Old rows seen since `refresh` that were not recorded. */
   unrecorded = 0;
@@ -46,6 +49,9 @@ export class HistoryGuard {
   #recordings: readonly Recording[] = [];
   /** Pipelines that record a history that cannot be consulted from here. They keep every row. */
   #unreadable: readonly string[] = [];
+  /** Pipelines whose history has a pin, and whether that has kept an old row since `refresh`. */
+  #pinned: readonly string[] = [];
+  #hasKeptRows = false;
 
   constructor(options: HistoryGuardOptions) {
     this.#options = options;
@@ -78,6 +84,19 @@ export class HistoryGuard {
     this.#unreadable = unreadable;
     this.unrecorded = 0;
     this.#freed.clear();
+    this.#hasKeptRows = false;
+    await this.#findPins();
+  }
+
+  /** Runs a deletion, unless a replay has begun since the rows were found free. */
+  async unlessPinned<T>(remove: () => Promise<T>): Promise<T | 'pinned'> {
+    const { store } = this.#options;
+    const names = this.#recordings.map(({ pipeline }) => pipeline);
+    if (store === undefined) return remove();
+    return whileDeleting(store, names, async () => {
+      await this.#findPins();
+      return this.#keepsAll() ? 'pinned' : remove();
+    });
   }
 
   /** The pruner's `look`, without the rows that must stay. */
@@ -128,8 +147,14 @@ export class HistoryGuard {
     return count;
   }
 
-  /** Rows that a replay needs are not reported: they become free by themselves. */
+  /** Rows within the retention are not reported: they become free by themselves. */
   heldBack(): readonly HeldBack[] {
+    if (this.#hasKeptRows)
+      return this.#pinned.map((pipeline) => ({
+        who: `a replay of ${pipeline}`,
+        at: null,
+        why: whyPinned(pipeline),
+      }));
     const elsewhere = this.#unreadable.map((pipeline) => ({
       who: `pipeline ${pipeline}`,
       at: null,
@@ -142,8 +167,23 @@ export class HistoryGuard {
     return [...elsewhere, { who, at: null, why }];
   }
 
+  async #findPins(): Promise<void> {
+    const { store, controls, pipeline: own } = this.#options;
+    const pinned: string[] = [];
+    for (const { pipeline } of this.#recordings)
+      if (store && (await isPinned(store, pipeline, pipeline === own ? controls : undefined)))
+        pinned.push(pipeline);
+    this.#pinned = pinned;
+  }
+
+  /** To be asked only about rows that are due. */
+  #keepsAll(): boolean {
+    return (this.#hasKeptRows = this.#pinned.length > 0);
+  }
+
   /** An id is undefined if the pruner cannot name it. */
   async #classify(ids: readonly (string | undefined)[]): Promise<Verdict[]> {
+    if (ids.length > 0 && this.#keepsAll()) return ids.map(() => 'needed');
     const named = ids.filter((id) => id !== undefined);
     const histories: (Recording & { readonly known: ReadonlyMap<string, RecordedId> | undefined })[] = [];
     for (const recording of this.#recordings)
@@ -161,6 +201,11 @@ export class HistoryGuard {
       return records.some((record) => record?.needsRow === true) ? 'needed' : 'free';
     });
   }
+}
+
+function whyPinned(pipeline: string): string {
+  const release = `strandline keys release replay:<name>, where the name is ${pipeline}-replay unless it was given one`;
+  return `a rebuild, replay or startFrom is running or unfinished, and may need the rows. Finish it, or abandon it with ${release}`;
 }
 
 /** The start of an event id from a table of `outboxes`: `schema.table:`. */

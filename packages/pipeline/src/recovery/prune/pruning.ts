@@ -189,8 +189,8 @@ export class Pruning {
   }
 
   #guard(pruner: OutboxPruner): HistoryGuard {
-    const { pipeline, history } = this.#options;
-    const options = { pruner, registry: this.#registry, store: this.#history };
+    const { pipeline, history, offsets } = this.#options;
+    const options = { pruner, registry: this.#registry, store: this.#history, controls: offsets.controls };
     return new HistoryGuard({ ...options, pipeline, isRecording: history !== undefined });
   }
 

@@ -27,7 +27,8 @@ export interface RoundOptions {
 /**
  * Deletes the old rows over one connection. Its safety depends on this order: find rows, *then* read the end of the
  * log, wait until every reader has settled up to there, and delete exactly those rows. Each row that was found had
- * committed before that end. A row that commits later is not among them, however small its id and timestamp.
+ * committed before that end. A row that commits later is not among them, however small its id and timestamp. A replay can begin at
+ * any moment, so each single deletion looks for its pin again.
  */
 export class PruneRound {
   readonly #options: RoundOptions;
@@ -102,7 +103,8 @@ export class PruneRound {
       for (const partition of attached) {
         if (!(await history.frees(partition))) continue;
         if (!(await this.#waitUntilReady(end, true))) return false;
-        if ((await pruner.setAside(partition)) === 'locked') return this.#skipPartitions();
+        const result = await history.unlessPinned(() => pruner.setAside(partition));
+        if (result === 'locked') return this.#skipPartitions();
       }
     }
     const detached = (await pruner.partitions()).filter(({ setAside }) => setAside);
@@ -136,7 +138,7 @@ export class PruneRound {
 
   /** Deletes rows that are settled, chunk by chunk. */
   async #remove(keys: readonly RowKey[], end: Position): Promise<Removed> {
-    const { pruner, config, tracker, signal } = this.#options;
+    const { pruner, history, config, tracker, signal } = this.#options;
     let removed = 0;
     let inUse = 0;
     for (let at = 0; at < keys.length;) {
@@ -146,9 +148,12 @@ export class PruneRound {
       }
       tracker.setState('deleting');
       const chunk = keys.slice(at, at + this.#chunk);
-      const began = performance.now();
-      const result = await pruner.remove(chunk);
-      const elapsed = performance.now() - began;
+      let elapsed = 0;
+      const result = await history.unlessPinned(() => {
+        const began = performance.now();
+        return pruner.remove(chunk).finally(() => (elapsed = performance.now() - began));
+      });
+      if (result === 'pinned') break;
       if (result === 'locked') {
         this.#locked();
         if (chunk.length === 1) {

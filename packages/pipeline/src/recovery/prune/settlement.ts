@@ -8,7 +8,7 @@ import type { KnownPipeline, PipelineRegistry } from './registry.js';
 const MIN_POLL_INTERVAL = 100;
 const MAX_POLL_INTERVAL = 5_000;
 /** Milliseconds for which a listing of the pipelines counts as complete. */
-const LISTING_TTL = 10_000;
+export const LISTING_TTL = 10_000;
 
 interface SettlementOptions {
   readonly pruner: OutboxPruner;

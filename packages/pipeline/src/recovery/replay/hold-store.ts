@@ -2,7 +2,7 @@ import type { Controls, HeldKey, InstanceReport, OffsetStore } from '@strandline
 import { z } from 'zod';
 import { editControls } from '../../delivery/state/change-controls.js';
 import type { Session } from '../../delivery/session/session.js';
-import { replayHolds, type ReplayHold } from '../../delivery/state/replay-holds.js';
+import { NAMED_HANDLERS, replayHolds, type ReplayHold } from '../../delivery/state/replay-holds.js';
 import { PipelineError } from '../../support/errors.js';
 import { endSchema, startSchema, type ReplayRequest } from './options.js';
 
@@ -69,8 +69,6 @@ export async function editHolds(
   });
 }
 
-const SUFFIX = '#replay';
-
 const heartbeatSchema = z.object({ replay: z.string(), by: z.string() });
 
 /** A process that runs a replay through the live handler. `by` is the same as in its hold. */
@@ -78,7 +76,7 @@ export type Heartbeat = z.infer<typeof heartbeatSchema> & Pick<InstanceReport, '
 
 /** Replays report under a name of their own, because they are not processes of the pipeline. */
 export function heartbeatName({ name }: LivePipeline): string {
-  return name.endsWith(SUFFIX) ? name : name + SUFFIX;
+  return name.endsWith(NAMED_HANDLERS) ? name : name + NAMED_HANDLERS;
 }
 
 /** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */

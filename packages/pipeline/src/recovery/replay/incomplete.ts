@@ -10,6 +10,9 @@ const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to re
 export const LAST_RESORT =
   'Without all their events, keys keep their effects only if they are not cleared: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.';
 
+const REPAIR_FIRST =
+  'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair, and then this command again.';
+
 /** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
 export class Omissions {
   readonly sentences: string[] = [];
@@ -52,7 +55,7 @@ export function omissionError(omission: Omission, isStrict = false): PipelineErr
 }
 
 export function sentenceOf(omission: Omission): string {
-  if (omission.cause === 'gap') return problemOf(gapError(omission.stretch));
+  if (omission.cause === 'gap') return `${problemOf(gapError(omission.stretch))} ${REPAIR_FIRST}`;
   if (omission.cause === 'doubtful repair') return `A repair in the range is incomplete. ${omission.problem}`;
   if (omission.cause === 'row missed')
     return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. strandline verify lists such rows (docs/guides/verify.md#rows-that-were-passed-over).`;
@@ -68,8 +71,7 @@ export function gapError({ after, through }: Stretch, isStrict = false): Pipelin
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
-    'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair. A range is also missing if it is ' +
-      `past history.retention, history was off, or its rows were deleted. ${otherwise}`,
+    `${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${otherwise}`,
     { position: after },
   );
 }
@@ -95,8 +97,13 @@ export function inSnapshotError(): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
-    'Let it finish, and replay then.',
+    'Let it finish, and replay then. Start the pipeline if it is stopped. A start snapshot also waits for the holds in strandline keys list.',
   );
+}
+
+export function rangeChangedError(problem: string): PipelineError {
+  const remedy = 'Once the pipeline runs, start the replay from the beginning with restart (--restart).';
+  return new PipelineError('REPLAY_INCOMPLETE', problem, remedy);
 }
 
 /** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */

@@ -10,7 +10,7 @@ import {
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { checkpointsOf, loadProgress } from '../../delivery/checkpoint/progress.js';
 import type { SharedLimits } from '../../delivery/engine/session-context.js';
-import { pinWhileUnfinished } from '../../delivery/history/pin.js';
+import { pinWhileUnfinished, unpin } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { keyDigest } from '../../delivery/state/redact.js';
 import { errorFields } from '../../support/error-fields.js';
@@ -20,7 +20,7 @@ import { decodeProgress } from '../../support/progress.js';
 import { withCorrections } from './corrected-log.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from './incomplete.js';
-import type { ReplayRequest } from './options.js';
+import { isRebuild, type ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
 import { RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
@@ -65,11 +65,15 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const server = request.dryRun ? undefined : await checkpointsOf(config)?.server?.();
   // An attempt that never began has held no keys since, so its end may lie before events that were handled live.
   if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
-    if ((resumed.server ?? server) === server) return resume(replay, saved, resumed);
-    log.warn(
-      {},
-      'The SQL store has failed over or restarted, and may lack effects of this replay; starting it over.',
-    );
+    const isSameServer = (resumed.server ?? server) === server;
+    const opened = isSameServer
+      ? await resume(replay, saved, resumed).catch(unlessStartsOver(request))
+      : null;
+    if (opened !== null) return opened;
+    const why = isSameServer
+      ? 'The range of this replay is no longer whole'
+      : 'The SQL store has failed over or restarted, and may lack effects of this replay';
+    log.warn({}, `${why}; starting it over.`);
     asked = withSameInstants(asked, resumed, saved);
   }
   const state = await config.source.inspect(opening);
@@ -109,6 +113,18 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       throw taken(request.name);
     return claimOffset(replay, opened, range, false);
   });
+}
+
+/**
+ * The end of a rebuild can lie in a log that was lost since, and only a longer range has the repair. An owner that finishes the rebuild
+ * has nobody to advise a restart to.
+ */
+function unlessStartsOver(request: ReplayRequest): (error: unknown) => null {
+  return (error) => {
+    const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
+    if (isIncomplete && request.isStrict && isRebuild(request)) return null;
+    throw error;
+  };
 }
 
 async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRange): Promise<OpenedReplay> {
@@ -185,7 +201,7 @@ export async function forgetOffset(
   try {
     const saved = await config.offsets.load(name);
     if (saved?.epoch !== epoch) return;
-    await pinWhileUnfinished(config, request.name, false);
+    await unpin(config, request.name);
     await config.offsets.replace(name, saved, null);
     await alsoRemove?.();
   } catch (error) {
@@ -222,7 +238,7 @@ async function claimOffset(
   const seed = { identity: withRange(reader.identity, range), watermark: range.after };
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
-  await pinWhileUnfinished(replay.config, replay.request.name, true);
+  await pinWhileUnfinished(replay.config, replay.request.name);
   // Another process has begun or finished it since its offset was loaded, so the reader is at the wrong position.
   if (isResuming === isNew) throw taken(replay.request.name);
   // Rows of the table and events of an earlier log have no order, so those that were settled above the watermark are

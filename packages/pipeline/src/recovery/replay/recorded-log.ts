@@ -1,5 +1,6 @@
 import type { LogReader, LogReaderRequest, LogStart, LogState, Position } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
+import { isDiscarded, isSameServer } from '../../delivery/history/generations.js';
 import { Pin } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { hasFinished } from '../../delivery/history/spans.js';
@@ -10,7 +11,13 @@ import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { decodePosition, olderRowPosition, repairOf } from '../../support/position.js';
 import { coverage, isDoubt } from '../coverage/coverage.js';
 import { stretchesOf } from '../coverage/divide.js';
-import { inSnapshotError, omissionError, Omissions, unrestorableError } from './incomplete.js';
+import {
+  inSnapshotError,
+  omissionError,
+  Omissions,
+  rangeChangedError,
+  unrestorableError,
+} from './incomplete.js';
 import type { ReplayRequest } from './options.js';
 import { isReleased, keepLog, skippingTo } from './released-log.js';
 import { earliestOf, positionAt, timelinePosition } from './replay-start.js';
@@ -33,7 +40,10 @@ const ATTEMPTS = 3;
 /** The events of a group of keys that are kept from the planning. Its keys are held while the history is read. */
 const KEPT_BYTES = 32 * 1_024 * 1_024;
 
-export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
+export interface RangeRequest extends Pick<
+  ReplayRequest,
+  'name' | 'filter' | 'allowIncomplete' | 'fromTable'
+> {
   /** Default false. */
   readonly isStrict?: boolean;
   readonly from: LogStart;
@@ -108,12 +118,12 @@ export async function openPinned(
   inspected: LogState,
   range: RangeRequest,
 ): Promise<OpenedRange> {
-  const pin = new Pin(request.history, storedAs(request), request.opening.log);
-  await pin.take();
+  const pin = new Pin(request.history, storedAs(request), range.name, request.opening.log);
   for (let attempt = 1; ; attempt += 1) {
     let kept: LogReader | null = null;
     try {
-      if (attempt > 1) kept = await keepLog(request);
+      if (attempt === 1) await pin.take(request.opening.signal);
+      else kept = await keepLog(request);
       const state = attempt === 1 ? inspected : await request.source.inspect(request.opening);
       return await openRange(await Timeline.read(request, state), range, {
         pin,
@@ -167,8 +177,16 @@ async function openRange(
   const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
   try {
     const { identity } = timeline.state;
-    const openLog = (position: Position): Promise<LogReader> =>
-      source.reader({ ...opening, from: { after: position, identity } });
+    const openLog = async (position: Position): Promise<LogReader> => {
+      const log = await source.reader({ ...opening, from: { after: position, identity } });
+      // After a failover that has lost the end of the range, the reader would wait for it.
+      const isLost =
+        !isSameServer(log.identity, identity) &&
+        (await isDiscarded(source, opening, { identity, watermark: until }).catch(() => true));
+      if (!isLost) return log;
+      await log.close();
+      throw rangeChangedError('A failover has discarded the end of the range.');
+    };
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
     const route = { timeline, restorer, openLog, keys, isStrict };
     const covered = await coverage(timeline, { after, until, since, before });
@@ -229,11 +247,14 @@ export async function startIn(
   return { position, isOrigin: true };
 }
 
-/** The table serves everything before the last gap of the history, so that its rows need not be sorted in between. */
+/**
+ * The table serves everything before the last gap of the history, so that its rows need not be sorted in between. Entries count also
+ * past the retention: the pin of an unfinished rebuild has kept them, and those with payloads may have no row.
+ */
 export async function tableStart(
   timeline: Timeline,
 ): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
-  const oldest = await timeline.oldest(Date.now() - timeline.request.history.retention);
+  const oldest = await timeline.oldest(0);
   const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
   const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
   const history = stretches[gap]?.through ?? oldest.position;

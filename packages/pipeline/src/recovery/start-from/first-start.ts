@@ -17,6 +17,7 @@ import { entryOf } from '../../delivery/history/entries.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { isRowOf, ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { PipelineError } from '../../support/errors.js';
+import { LISTING_TTL } from '../prune/settlement.js';
 import { StartPlan } from '../repair/start-plan.js';
 import { LogSlice } from '../replay/log-slice.js';
 import { repairPosition } from '../../support/position.js';
@@ -24,6 +25,9 @@ import { decodeProgress } from '../../support/progress.js';
 import { Origin } from './origin.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
+
+/** Milliseconds. */
+const UNLISTED = 1.5 * LISTING_TTL;
 
 interface FirstStart {
   readonly config: PipelineConfig;
@@ -128,7 +132,13 @@ async function storePlan(
     const plan = await StartPlan.write(lists, config.name, { pipeline, omissions }, entries);
     if (plan === null || !(await confirmLock())) throw interrupted();
     const watermark = repairPosition({ plan: plan.note.plan, row: 0, log: seed.watermark });
-    // Before the reader is closed: from now on the offset keeps the rows from being pruned.
+    // Before the reader is closed: from now on the offset keeps the rows from being pruned. A round of pruning that is under way
+    // finds a new pipeline only with its next listing, and a pin covers the time until then.
+    await config.history?.store.hold(pipeline, {
+      holder: plan.note.plan,
+      cutoff: 0,
+      lapsesAt: Date.now() + UNLISTED,
+    });
     await config.offsets.claim(config.name, { identity: seed.identity, watermark });
   } finally {
     await Promise.all([reader.close(), outbox?.close()]);

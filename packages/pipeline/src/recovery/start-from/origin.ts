@@ -24,6 +24,8 @@ const OTHERWISE = 'To deliver the rows of the table instead, remove startFrom an
 export class Origin {
   /** Whether its history has the content of the events, because their rows may be deleted. */
   readonly keepsPayloads: boolean;
+  /** Of the new pipeline. */
+  readonly #name: string;
   readonly #config: PipelineConfig;
   readonly #options: StartFromConfig;
   readonly #opening: Opening;
@@ -67,10 +69,11 @@ export class Origin {
         'Correct startFrom.at. With the config of that pipeline, strandline bookmark list shows its bookmarks.',
       );
     const from = startOf(at === 'earliest' ? at : await resolveTarget(at, config), state);
-    return new Origin(config, options, opening, from, state.identity);
+    return new Origin(own.name, config, options, opening, from, state.identity);
   }
 
   private constructor(
+    name: string,
     config: PipelineConfig,
     options: StartFromConfig,
     opening: Opening,
@@ -78,6 +81,7 @@ export class Origin {
     identity: SourceIdentity,
   ) {
     this.keepsPayloads = config.history?.payloads === true;
+    this.#name = name;
     this.#config = config;
     this.#options = options;
     this.#opening = opening;
@@ -95,7 +99,15 @@ export class Origin {
     const recorded = await RecordedLog.of(this.#config, this.#opening, state);
     if (recorded === null)
       throw refusal(`The pipeline ${name} has not finished its start snapshot.`, 'Let it finish.');
-    const range = { from: this.#from, until, before: null, filter: {}, fromTable, allowIncomplete };
+    const range = {
+      name: this.#name,
+      from: this.#from,
+      until,
+      before: null,
+      filter: {},
+      fromTable,
+      allowIncomplete,
+    };
     const opened = await recorded.open(range).catch((error: unknown) => {
       throw this.explain(error);
     });

@@ -18,6 +18,7 @@ test.each([
       store: { state: () => Promise.resolve({ spans: [] }), lookUp: () => Promise.resolve(known) },
       pipeline: 'shop',
       isRecording: true,
+      controls: { load: () => Promise.resolve({ held: [] }) },
     } as unknown as HistoryGuardOptions);
     await guard.refresh();
     expect(await guard.frees({ name: 'p2020', setAside: false })).toBe(true);

@@ -65,6 +65,7 @@ function roundOf(
       store: undefined,
       pipeline: 'one',
       isRecording: false,
+      controls: storeOf(outbox).controls,
     }),
     backoff,
   });

@@ -11,6 +11,14 @@ export async function saveHold(scope: Scope, { holder, cutoff, lapsesAt }: Histo
   await session.run(`delete from ${holds} where pipeline = ? and lapses_at < ?`, [pipeline, Date.now()]);
 }
 
+export async function holdersOf({ session, holds, pipeline }: Scope): Promise<string[]> {
+  const { rows } = await session.run(`select holder from ${holds} where pipeline = ? and lapses_at >= ?`, [
+    pipeline,
+    Date.now(),
+  ]);
+  return rows.map((row) => String(row['holder']));
+}
+
 /** Segments that were last written before this time, in Unix milliseconds, are past the retention. */
 export async function cutoffOf({ session, holds, pipeline, retention }: Scope): Promise<number> {
   const now = Date.now();

@@ -20,7 +20,7 @@ import { append } from './append.js';
 import { convertSegment } from './convert.js';
 import { discardedAmong, markDiscarded, unmark } from './discarded.js';
 import { expire, expiredSegment } from './expiry.js';
-import { saveHold } from './holds.js';
+import { holdersOf, saveHold } from './holds.js';
 import { IdMarks, idsOf, type IdMark } from './id-marks.js';
 import { lookUp, newestOfKey, readSpan } from './read.js';
 import { RememberedIds } from './remembered-ids.js';
@@ -160,6 +160,11 @@ export class SqlHistory implements HistoryStore {
       const scope = await Scope.of(session, this.#reader.namespace, pipeline, hold.lapsesAt > Date.now());
       if (scope !== null) await saveHold(scope, hold);
     });
+  }
+
+  async holders(pipeline: string): Promise<readonly string[]> {
+    const scope = await this.#scope(pipeline);
+    return scope === null ? [] : holdersOf(scope);
   }
 
   async remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]> {
