@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import type { Pipeline, ReplaySummary } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from './own-mysql-servers.js';
-import { VerifyProject } from './verify-project.js';
+import { range, VerifyProject } from './verify-project.js';
 
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
@@ -95,6 +95,54 @@ describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
           .map(Number)
           .sort((a, b) => a - b),
       ).toEqual([1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 15]);
+    },
+  );
+});
+
+describe.each(sourceKinds)('on %s, an unfinished rebuild whose log is lost', (kind) => {
+  test.each([
+    { repair: 'automatic', scope: '' },
+    { repair: 'automatic', scope: ' --key k0' },
+    { repair: 'manual', scope: '' },
+    { repair: 'manual', scope: ' --key k0' },
+  ])(
+    'delivers the rows of the $repair repair that its hold keeps waiting:$scope',
+    async ({ repair, scope }) => {
+      await using app = await project(kind);
+      // The owner can read only a part of the repair while the keys are held.
+      app.edit(
+        '  history:',
+        `  window: { events: 8 },${repair === 'automatic' ? " onGap: 'repair'," : ''}\n  history:`,
+      );
+      await app.deliver(range(1, 6));
+      app.fail(6);
+      expect((await run(app, `rebuild${scope}`)).code).toBe(1);
+      app.fail();
+      await app.insert(range(7, 150));
+      await app.loseLog();
+      const again = `rebuild --restart${scope}`;
+      const refused = await run(app, again);
+      expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('verify --repair')]);
+
+      if (repair === 'automatic') await app.start();
+      else await app.command('verify --repair --yes');
+      const rebuilt = await run(app, again);
+      expect(rebuilt, rebuilt.stderr).toMatchObject({ code: 0, complete: true });
+      if (repair === 'manual') await app.start();
+      await app.insert([151, 152, 153]);
+      await app.untilHandled(151, 152, 153);
+
+      const ids = range(1, 153);
+      for (const key of [0, 1, 2])
+        expect(projection(app, `k${String(key)}`)).toEqual(ids.filter((id) => id % 3 === key));
+      expect(
+        app
+          .handled('first')
+          .map(Number)
+          .sort((a, b) => a - b),
+      ).toEqual(ids);
+      await app.stop();
+      expect((await app.verify()).verdict).toBe('complete');
     },
   );
 });

@@ -15,6 +15,7 @@ import {
   type ReplayOptions,
   type ReplayRequest,
 } from './replay/options.js';
+import { withPlannedRows } from './replay/planned-rows.js';
 import { ReplayRecovery } from './replay/recovery.js';
 import { previewOf, RunningReplay, type Replay, type ReplayPreview } from './replay/replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
@@ -116,7 +117,8 @@ export class Replays {
       const summary = await (await this.#start(request, false)).finished;
       return { ...previewOf(summary, this.#config, warningsOf(request)), complete: summary.complete };
     }
-    const closed = this.#openWork({ config: this.#config, request, signal: this.#closing.signal, log }).then(
+    const config = this.#configFor(request, log);
+    const closed = this.#openWork({ config, request, signal: this.#closing.signal, log }).then(
       async (opened) => {
         await opened.reader.close();
         return previewOf(opened, this.#config, warningsOf(request));
@@ -149,7 +151,7 @@ export class Replays {
     const warnings = warningsOf(request);
     for (const warning of warnings) log.warn({}, warning);
     const replay = {
-      config: this.#config,
+      config: this.#configFor(request, log),
       live: this.#live,
       openWork: this.#openWork,
       request,
@@ -164,6 +166,11 @@ export class Replays {
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
     return new RunningReplay({ ...replay, ...opened, preview, work: new UnitLoop(opened.units, replay) });
+  }
+
+  #configFor({ isLive }: ReplayRequest, log: Logger): PipelineConfig {
+    const opening = { pipeline: this.#config.name, signal: this.#closing.signal, log };
+    return isLive ? withPlannedRows(this.#config, opening) : this.#config;
   }
 
   /** A rebuild through a named handler keeps no live event waiting, but a key has only one of those at a time too. */

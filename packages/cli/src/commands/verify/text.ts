@@ -75,9 +75,10 @@ function doubtsText(doubts: VerifyReport['doubts']): string {
 
 const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, string>> = {
   interrupted: 'The repair was interrupted.',
-  paused: 'The pipeline is paused, or an unfinished replay holds all keys; `strandline status` says which.',
+  paused:
+    'The pipeline is paused, or an unfinished replay holds all keys; `strandline status` says which. Resume the pipeline, or run that replay or rebuild again.',
   blocked:
-    'The remaining rows wait for keys that are held or have failed; release them, or correct the handler.',
+    'The remaining rows wait for keys that are held or have failed; release them, or correct the handler. If an unfinished rebuild holds them, run it again instead.',
 };
 
 export function repairText({ found, rows, settled, state, doubts }: RepairReport): string {

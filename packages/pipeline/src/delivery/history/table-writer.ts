@@ -27,7 +27,10 @@ export class TableWriter {
     const mayRepeat = this.#mayRepeat;
     // Stays set if the write fails.
     this.#mayRepeat = true;
-    const fresh = mayRepeat || this.#isRepair ? await this.#withoutRecorded([...entries]) : entries;
+    const { store, spans, fence } = this.#history;
+    const history = { store, spans, pipeline: fence.pipeline, compare: this.#compare };
+    const own = { span: this.#span.id, isRepair: this.#isRepair };
+    const fresh = mayRepeat || this.#isRepair ? await withoutRecorded(history, [...entries], own) : entries;
     const last = fresh.at(-1);
     if (last !== undefined) await this.#extend(fresh, last.position);
     this.#mayRepeat = mayRepeat;
@@ -42,41 +45,58 @@ export class TableWriter {
     const end = reachesLog(this.#span) ? this.#span.through : through;
     this.#span = await this.#history.extend(this.#span, entries, end);
   }
+}
 
-  async #withoutRecorded(entries: readonly HistoryEntry[]): Promise<readonly HistoryEntry[]> {
-    const { store, fence } = this.#history;
-    const recorded = await store.lookUp(
-      fence.pipeline,
-      entries.map(({ id }) => id),
-      { entries: this.#isRepair },
-    );
-    const fresh: HistoryEntry[] = [];
-    for (const entry of entries) {
-      const { spans = [], entries: known = [], expiredChecksum = null } = recorded.get(entry.id) ?? {};
-      // A new entry for a row whose first one has expired would follow those of the later events of its key.
-      if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
-      if (!spans.includes(this.#span.id) && !(this.#isRepair && (await this.#isInLog(entry, known))))
-        fresh.push(entry);
-    }
-    return fresh;
-  }
+/** The spans in which a row may be recorded already. */
+interface Recorded extends Pick<OwnedHistory, 'store' | 'spans'> {
+  readonly pipeline: string;
+  readonly compare: Compare;
+}
 
-  /** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
-  async #isInLog(entry: HistoryEntry, recorded: readonly RecordedEntry[]): Promise<boolean> {
-    const { id, key } = entry;
-    const { store, fence, spans } = this.#history;
-    for (const { checksum, position, ...other } of recorded) {
-      const span = spans.find((one) => one.id === other.span);
-      if (span === undefined || other.key !== key || isVoid(span, spans)) continue;
-      // A span that was cut keeps the entries after its end.
-      if (isLogSpan(span) && this.#compare(position, span.through) > 0) continue;
-      if (checksum === undefined) {
-        for await (const page of store.read(fence.pipeline, { span: span.id, key, content: false }))
-          if (page.some((one) => one.position === position && isSameRow(one, entry))) return true;
-      } else if (isSameRow({ id, checksum }, entry)) return true;
-    }
-    return false;
+/**
+ * The rows that need an entry.
+ *
+ * @param span the one that they are for, if it may have some of them
+ */
+export async function withoutRecorded(
+  history: Recorded,
+  entries: readonly HistoryEntry[],
+  { span, isRepair }: { readonly span: number | null; readonly isRepair: boolean },
+): Promise<readonly HistoryEntry[]> {
+  const recorded = await history.store.lookUp(
+    history.pipeline,
+    entries.map(({ id }) => id),
+    { entries: isRepair },
+  );
+  const fresh: HistoryEntry[] = [];
+  for (const entry of entries) {
+    const { spans = [], entries: known = [], expiredChecksum = null } = recorded.get(entry.id) ?? {};
+    // A new entry for a row whose first one has expired would follow those of the later events of its key.
+    if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
+    if (!spans.some((id) => id === span) && !(isRepair && (await isInLog(history, entry, known))))
+      fresh.push(entry);
   }
+  return fresh;
+}
+
+/** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
+async function isInLog(
+  { store, pipeline, spans, compare }: Recorded,
+  entry: HistoryEntry,
+  recorded: readonly RecordedEntry[],
+): Promise<boolean> {
+  const { id, key } = entry;
+  for (const { checksum, position, ...other } of recorded) {
+    const span = spans.find((one) => one.id === other.span);
+    if (span === undefined || other.key !== key || isVoid(span, spans)) continue;
+    // A span that was cut keeps the entries after its end.
+    if (isLogSpan(span) && compare(position, span.through) > 0) continue;
+    if (checksum === undefined) {
+      for await (const page of store.read(pipeline, { span: span.id, key, content: false }))
+        if (page.some((one) => one.position === position && isSameRow(one, entry))) return true;
+    } else if (isSameRow({ id, checksum }, entry)) return true;
+  }
+  return false;
 }
 
 /** An undeliverable row may have been corrected in between. */

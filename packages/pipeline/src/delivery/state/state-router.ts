@@ -1,5 +1,6 @@
 import type { Logger, OffsetStore } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
+import { overlay } from '../../support/overlay.js';
 import { withLogKeys } from './redact.js';
 import { SqlControls } from './sql-controls.js';
 import { SqlInstances } from './sql-instances.js';
@@ -46,16 +47,4 @@ export class StateRouter {
   async mayStoreKeys(): Promise<boolean> {
     return this.#isPlain || ((await this.#tables?.open()) ?? null) !== null;
   }
-}
-
-/** A proxy, so that the optional members of a user's own store keep working. */
-function overlay(store: OffsetStore, members: Partial<OffsetStore>): OffsetStore {
-  return new Proxy(members as OffsetStore, {
-    has: (target, name) => Object.hasOwn(target, name) || name in store,
-    get: (target, name): unknown => {
-      if (Object.hasOwn(target, name)) return Reflect.get(target, name);
-      const value: unknown = Reflect.get(store, name);
-      return typeof value === 'function' ? value.bind(store) : value;
-    },
-  });
 }

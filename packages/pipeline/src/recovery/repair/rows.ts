@@ -34,6 +34,8 @@ export interface RepairRows {
   readonly log: Logger;
 }
 
+type PageRequest = Pick<RepairRows, 'plan' | 'reused' | 'outbox' | 'parks' | 'signal' | 'log'>;
+
 /** The remaining events of a repair. It waits for an unreachable database, and ends silently when the signal aborts. */
 export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly OutboxEvent[]> {
   const { plan, size, signal, log } = rows;
@@ -52,7 +54,7 @@ export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly
   }
 }
 
-async function readPage(at: RepairPosition, rows: RepairRows): ReturnType<typeof readStartPage> {
+export async function readPage(at: RepairPosition, rows: PageRequest): ReturnType<typeof readStartPage> {
   const { plan, outbox } = rows;
   if (outbox === null) throw planLost(at);
   const references = (await plan.after(at)).map((id, index) => {
@@ -70,7 +72,7 @@ async function readPage(at: RepairPosition, rows: RepairRows): ReturnType<typeof
 }
 
 /** The row was deliverable when the repair was planned. If it no longer is, `verify` goes on listing it. */
-function deliverable(event: OutboxEvent | null, id: string, { log, parks }: RepairRows): OutboxEvent[] {
+function deliverable(event: OutboxEvent | null, id: string, { log, parks }: PageRequest): OutboxEvent[] {
   if (event === null) log.error({ id }, 'a missing row was deleted before the repair could deliver it');
   else if (isUndeliverable(event) && !parks)
     log.error(

@@ -21,7 +21,7 @@ const LONGEST_WAIT = 500;
 const LETTERS_SAVED = 1_000;
 
 interface HandoverOptions extends OpenReplayRequest {
-  readonly reader: Pick<LogReader, 'compare' | 'start'>;
+  readonly reader: Pick<LogReader, 'compare' | 'identity' | 'start'>;
   readonly until: Position;
   /** Undefined for all keys. */
   readonly keys: readonly string[] | undefined;
@@ -85,7 +85,7 @@ export class Handover {
   guard(handle: AnyHandler): AnyHandler {
     return async (input, ctx) => {
       const events = eventsIn(input);
-      const mayBeOwed = events.filter((event) => this.#isOwed(event));
+      const mayBeOwed = events.filter((event) => this.#isOwed(event) || this.#mayRepeat(event));
       if (mayBeOwed.length === 0) return handleOnly(handle, events.filter(this.#isWanted), [input, ctx]);
       await this.#prepare(mayBeOwed);
       const owed = new Set(mayBeOwed.filter((event) => this.#isOwed(event)));
@@ -96,7 +96,7 @@ export class Handover {
           if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
         },
         succeeded: (event, isOwed) => {
-          if (isOwed) this.#mark(event);
+          if (isOwed || this.#mayRepeat(event)) this.#mark(event);
         },
       });
     };
@@ -182,6 +182,11 @@ export class Handover {
   /** Whether the live pipeline would call the same handler with the event. */
   #isOwed(event: OutboxEvent): boolean {
     return this.#options.request.isLive && this.#backlog.has(event) && !this.#rebuilt.has(event);
+  }
+
+  /** The live pipeline has handled such an event, so it is delivered as a replay, but must not follow the rebuild once more. */
+  #mayRepeat(event: OutboxEvent): boolean {
+    return this.#options.request.isLive && this.#backlog.mayRepeat(event) && !this.#rebuilt.has(event);
   }
 
   /** A skipped dead letter that is retried waits behind events that were handled, and those still belong to the rebuild. */

@@ -1,12 +1,21 @@
-import type { DeadLetterStoreClient, LogReader, OutboxEvent, Position } from '@strandline/core';
+import type {
+  DeadLetterStoreClient,
+  LogReader,
+  LogReaderRequest,
+  Offset,
+  OutboxEvent,
+  Position,
+} from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { loadProgress } from '../../delivery/checkpoint/progress.js';
+import { isSameServer, relationTo } from '../../delivery/history/generations.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { pages } from '../../support/pages.js';
 import { decodePosition, inLog, isLogPosition } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { LogSlice } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
+import { plannedIds } from './planned-rows.js';
 import { isReleased } from './released-log.js';
 import { nameOf } from './skipped-live.js';
 
@@ -18,20 +27,24 @@ const LETTERS_PER_QUERY = 20;
 /** What the live pipeline has yet to deliver, and what an operator has discarded, according to its stores. */
 export class LiveBacklog {
   readonly #config: PipelineConfig;
-  readonly #reader: Pick<LogReader, 'compare'>;
+  readonly #opening: Omit<LogReaderRequest, 'from'>;
+  readonly #reader: Pick<LogReader, 'compare' | 'identity'>;
   readonly #waiting = new Set<string>();
   readonly #discarded = new Set<string>();
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
+  /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
+  #planned: ReadonlySet<string> = new Set();
   #isUnread: (position: string) => boolean = () => false;
+  #isAfterCheckpoint: (position: string) => boolean = () => false;
 
   /** @param keys undefined for all */
   static async read(
     replay: OpenReplayRequest,
-    reader: Pick<LogReader, 'compare' | 'start'>,
+    reader: Pick<LogReader, 'compare' | 'identity' | 'start'>,
     keys: readonly string[] | undefined,
   ): Promise<LiveBacklog> {
-    const backlog = new LiveBacklog(replay.config, reader);
+    const backlog = new LiveBacklog(replay, reader);
     const start = decodePosition(reader.start);
     if (start.kind === 'older row' && isLogPosition(start.history))
       await backlog.#locate(replay, start.history, keys);
@@ -39,15 +52,19 @@ export class LiveBacklog {
     return backlog;
   }
 
-  private constructor(config: PipelineConfig, reader: Pick<LogReader, 'compare'>) {
+  private constructor(
+    { config, signal, log }: OpenReplayRequest,
+    reader: Pick<LogReader, 'compare' | 'identity'>,
+  ) {
     this.#config = config;
+    this.#opening = { pipeline: config.name, signal, log };
     this.#reader = reader;
   }
 
   /** Reads the offset first: an event that is parked meanwhile is then in at least one of the two. */
   async refresh(keys: readonly string[] | undefined): Promise<void> {
     const { name } = this.#config;
-    const { offset } = await loadProgress(this.#config);
+    const { offset, saved } = await loadProgress(this.#config);
     await this.#withClient(async (client) => {
       const isByKey =
         keys !== undefined && (await client.counts(name)).waiting >= keys.length * LETTERS_PER_QUERY;
@@ -60,12 +77,15 @@ export class LiveBacklog {
               (state === 'waiting' ? this.#waiting : this.#discarded).add(nameOf(event));
     });
     if (offset === null) return;
-    const compare = (a: string, b: string): number => this.#reader.compare(a, b);
-    const { watermark } = inLog(offset);
-    const completed = offset.completed.filter(({ first }) => isLogPosition(first));
-    const settled = new AlreadySettled({ watermark, completed }, compare);
-    this.#isUnread = (position) =>
-      isLogPosition(position) && compare(position, watermark) > 0 && !settled.covers(position);
+    this.#planned = await plannedIds(this.#config, offset);
+    const fork = await this.#forkOf(offset);
+    this.#isUnread = this.#unsettledIn(offset, fork);
+    this.#isAfterCheckpoint = this.#unsettledIn({ ...offset, completed: saved?.completed ?? [] }, fork);
+  }
+
+  /** Whether the event was settled after the last checkpoint. A repair repeats those, and so does a start on another SQL server. */
+  mayRepeat({ position }: OutboxEvent): boolean {
+    return this.#isAfterCheckpoint(position);
   }
 
   /** Whether the event is parked or pending. It may also have been handled just before the stores were read. */
@@ -93,10 +113,29 @@ export class LiveBacklog {
     return events.filter((event) => !marked.has(event) && !isAmong(this.#discarded, event));
   };
 
+  /** Set if a failover has come since the offset was saved. New events then have the positions of the lost ones, which it may cover. */
+  async #forkOf(offset: Offset): Promise<Position | null> {
+    const { identity } = this.#reader;
+    if (isSameServer(offset.identity, identity)) return null;
+    const relation = await relationTo(this.#config.source, this.#opening, offset, identity);
+    return relation.kind === 'forked' ? relation.at : null;
+  }
+
+  #unsettledIn(offset: Offset, fork: Position | null): (position: Position) => boolean {
+    const compare = (a: string, b: string): number => this.#reader.compare(a, b);
+    const { watermark, completed } = inLog(offset);
+    const ranges = completed.filter(({ first }) => isLogPosition(first));
+    const settled = new AlreadySettled({ watermark, completed: ranges }, compare);
+    const isNew = (position: Position): boolean => fork !== null && compare(position, fork) > 0;
+    return (position) =>
+      isLogPosition(position) &&
+      (isNew(position) || (compare(position, watermark) > 0 && !settled.covers(position)));
+  }
+
   #isPending(event: OutboxEvent): boolean {
     const located =
       this.#positions.size === 0 ? [] : namesOf(event).flatMap((name) => this.#positions.get(name) ?? []);
-    return this.#isUnread(event.position) || located.some(this.#isUnread);
+    return this.#planned.has(event.id) || this.#isUnread(event.position) || located.some(this.#isUnread);
   }
 
   /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
