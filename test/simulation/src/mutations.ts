@@ -821,6 +821,78 @@ const projections: readonly Mutation[] = [
     line: 'ctx.setReplay(!isOwed);',
     becomes: 'ctx.setReplay(true);',
   },
+  {
+    name: 'a rebuild waits for the repair that waits for its hold',
+    file: 'pipeline/recovery/replays.js',
+    line: 'return isLive ? withPlannedRows(',
+    becomes: 'return false ? withPlannedRows(',
+  },
+  {
+    name: 'the rows of an unfinished repair do not count as pending',
+    file: 'pipeline/recovery/replay/live-backlog.js',
+    line: 'this.#planned.has(event.id) ||',
+    becomes: '',
+  },
+  {
+    name: 'an offset beyond a fork covers the events of the new timeline',
+    file: 'pipeline/recovery/replay/live-backlog.js',
+    line: 'fork !== null && compare(position, fork) > 0',
+    becomes: 'false',
+  },
+  {
+    name: 'a repair repeats a rebuilt event that was settled after the checkpoint',
+    file: 'pipeline/recovery/replay/handover.js',
+    line: 'if (isOwed || this.#mayRepeat(event))',
+    becomes: 'if (isOwed)',
+  },
+  {
+    name: 'a rebuild waits for an end that a failover has lost',
+    file: 'pipeline/recovery/replay/recorded-log.js',
+    line: 'if (!isLost)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'a restarted rebuild leaves out the entries that its pin has kept',
+    file: 'pipeline/recovery/replay/recorded-log.js',
+    line: 'timeline.oldest(0)',
+    becomes: 'timeline.oldest(Date.now() - timeline.request.history.retention)',
+  },
+  {
+    name: 'the owner gives up a killed rebuild whose end was lost with the log',
+    file: 'pipeline/recovery/replay/open-replay.js',
+    line: 'if (isIncomplete && request.isStrict && isRebuild(request))',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'pruning ignores pins',
+    file: 'pipeline/recovery/prune/history-guard.js',
+    line: 'pinned.push(pipeline);',
+    becomes: ';',
+  },
+  {
+    name: 'a deletion does not look for a new pin',
+    file: 'pipeline/recovery/prune/history-guard.js',
+    line: "this.#keepsAll() ? 'pinned' : remove()",
+    becomes: 'remove()',
+  },
+  {
+    name: 'a rebuild does not wait for a deletion that is on its way',
+    file: 'pipeline/delivery/history/pin.js',
+    line: 'await this.#isDeleting();',
+    becomes: 'false;',
+  },
+  {
+    name: 'held keys pin nothing',
+    file: 'pipeline/delivery/history/pin.js',
+    line: 'replayHolds(await controls.load(name)).length > 0',
+    becomes: 'false',
+  },
+  {
+    name: 'a finished rebuild keeps its pins',
+    file: 'pipeline/delivery/history/pin.js',
+    line: 'holder.startsWith(prefixOf(replay))',
+    becomes: 'false',
+  },
 ];
 
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {

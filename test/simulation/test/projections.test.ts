@@ -26,7 +26,9 @@ test(
 );
 
 test('schedules that failed before still pass', async () => {
-  const { runs, broken } = await simulate('projections', '--found');
+  const { runs, broken, seen } = await simulate('projections', '--found');
   expect(broken).toEqual([]);
   expect(runs).toBeGreaterThan(0);
+  for (const count of ['repairs', 'rebuiltInRepair', 'pruningWaits'])
+    expect(seen[count], count).toBeGreaterThan(0);
 });

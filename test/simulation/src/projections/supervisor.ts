@@ -40,6 +40,12 @@ export class Supervisor {
     if (this.failure === null) this.#startAfter(down);
   }
 
+  /** Starts the pipeline again after a failure. */
+  resume(): void {
+    this.failure = null;
+    this.#startAfter(RESTART);
+  }
+
   /** Shuts the process down, as a deployment does. */
   async stop(down: number): Promise<void> {
     const { instance } = this;

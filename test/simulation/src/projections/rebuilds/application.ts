@@ -1,4 +1,10 @@
-import { PermanentError, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  PermanentError,
+  type BatchContext,
+  type HandlerContext,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
 import type { ReplayStart } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf } from '@strandline/pipeline/parsed';
 import type { Row } from '../../recovery/database.js';
@@ -6,11 +12,11 @@ import { rowNumberOf } from '../../recovery/events.js';
 import { nameOf, PIPELINE } from '../../recovery/oracle.js';
 import type { Process } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
-import { RecoverySource } from '../../recovery/source.js';
 import type { World } from '../../recovery/world.js';
 import { LONG_RETENTION, SHORT_RETENTION } from '../application.js';
 import type { Instance } from '../supervisor.js';
-import type { Command, Handlers } from './scenario.js';
+import type { Command, Handlers, RebuildScenario } from './scenario.js';
+import { PrunedSource } from './pruned-source.js';
 import { Table, type Facts } from './table.js';
 
 type Target = Command['handler'];
@@ -33,18 +39,20 @@ export class Application {
   handedOver = 0;
   readonly #world: World;
   readonly #handlers: Handlers;
+  readonly #scenario: RebuildScenario;
   readonly #records = new Set<string>();
 
-  constructor(world: World, handlers: Handlers, facts: Facts) {
+  constructor(world: World, scenario: RebuildScenario, facts: Facts) {
     this.#world = world;
-    this.#handlers = handlers;
+    this.#handlers = scenario.handlers;
+    this.#scenario = scenario;
     this.tables = { live: new Table(facts), named: new Table(facts) };
   }
 
   /** A process that has defined the pipeline, to run it or for one command. */
   define(role: string, probe?: Probe): Instance {
     const world = this.#world;
-    const { setup } = world.scenario;
+    const { setup, pruneEvery: every, pruneDelay = 0 } = this.#scenario;
     const { batch } = this.#handlers;
     const process = world.newProcess(role);
     const store = world.store.store({ state: setup.stateTables });
@@ -54,7 +62,7 @@ export class Application {
         this.#handle(target, 'key' in input ? [input] : input, ctx, process, probe);
     const options = {
       name: PIPELINE,
-      source: new RecoverySource(world, process),
+      source: new PrunedSource(world, process, pruneDelay),
       offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing: () => 0 }, () => world.offsets.store),
       deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing: () => 0 }, () => store),
       history: { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads },
@@ -64,15 +72,29 @@ export class Application {
       onPartialReplay: 'refuse',
       // Groups of two keys.
       concurrency: 2,
+      onGap: setup.onGap,
+      ...(every !== undefined && { prune: { keep: 0, every } }),
       onFailure: 'park',
       onUndeliverable: 'park',
       breaker: false,
       parking: { poll: 250 },
       drainTimeout: 500,
-      log: world.loggerOf(process),
+      log: this.#loggerOf(process),
     } as const;
     const parsed = parsePipelineOptions(batch === 'none' ? options : { ...options, batch: BATCHES[batch] });
     return { process, pipeline: pipelineOf(parsed) };
+  }
+
+  /** An owner that gives up a killed rebuild leaves its keys waiting, so it must not do so where a restart would work. */
+  #loggerOf(process: Process): Logger {
+    const log = this.#world.loggerOf(process);
+    const warn: Logger['warn'] = (fields, message) => {
+      log.warn(fields, message);
+      if (message.startsWith('Cannot resume') && JSON.stringify(fields).includes('replay cannot continue'))
+        this.#world.oracle.broken('the owner does not finish a killed rebuild', process.name);
+    };
+    const own = { ...log, warn, child: (): Logger => own };
+    return own;
   }
 
   #clear({ key, isLive, replay }: ReplayStart, process: Process, probe?: Probe): Promise<void> {
@@ -98,6 +120,7 @@ export class Application {
     const world = this.#world;
     const { inbox, batch, reportsFailures } = this.#handlers;
     const keys = events.map(({ key }) => key);
+    const { incarnation } = world.database;
     probe?.called();
     return this.tables[target].exclusively(keys, process, async () => {
       await process.wait(process.between(0, world.scenario.setup.slowest));
@@ -121,7 +144,7 @@ export class Application {
       for (const row of fresh) {
         world.say(() => `${process.name} APPLIES ${target} ${nameOf(row)}, replay: ${String(ctx.replay)}`);
         for (const record of this.#recordsOf(target, row, ctx)) this.#records.add(record);
-        this.tables[target].apply(row, { process, replay }, inbox === 'none');
+        this.tables[target].apply(row, { process, replay, incarnation }, inbox === 'none');
         if (target !== 'live' || ctx.replay) continue;
         this.deliveredLive.add(row);
         this.handedOver += Number(replay !== null);

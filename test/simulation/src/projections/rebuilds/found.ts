@@ -1,5 +1,11 @@
 import { PLAIN_SETUP } from '../../recovery/scenario.js';
-import { rebuildScenarioOf, type RebuildScenario } from './scenario.js';
+import {
+  rebuildScenarioOf,
+  withLosses,
+  type Command,
+  type Interruption,
+  type RebuildScenario,
+} from './scenario.js';
 
 const SEEDS: Readonly<Record<string, number>> = {
   'a restart took an inherited key twice, and waited for a hold that it had released': 15,
@@ -18,6 +24,75 @@ const SEEDS: Readonly<Record<string, number>> = {
   'the same, after a rebuild that was killed': 46095,
   'a segment that was about to expire was deleted although a rebuild had pinned it': 24605,
   'a key that a killed attempt had listed as incomplete was rebuilt, and still listed': 142371,
+};
+
+const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
+  'a repair repeated a rebuilt event that a crashed owner had settled after its checkpoint': 13,
+  'pruning deleted the rows of a half rebuilt key': 301,
+  'a rebuild took the events of a new timeline for handled, because the offset was beyond the fork': 925,
+  'a rebuild waited for an end that a failover had lost': 1269,
+  'a rebuild and a repair waited for each other': 1877,
+};
+
+/** A rebuild of all keys that is killed just after it has cleared them. */
+function killedRebuild(
+  at: number,
+  interruption: Partial<Interruption> = {},
+): Command & { readonly at: number } {
+  return {
+    at,
+    kind: 'rebuild',
+    name: 'job-1',
+    selection: 'all',
+    handler: 'live',
+    partial: null,
+    interruption: { by: 'kill', calls: 2, delay: 0, pause: 3_000, next: 'repeat', ...interruption },
+  };
+}
+
+/** Its rows have expired from the history after 3 seconds. */
+const PRUNED: Omit<RebuildScenario, 'steps'> = {
+  seed: 1,
+  setup: { ...PLAIN_SETUP, log: 'slot', expires: true },
+  handlers: { inbox: 'none', batch: 'none', reportsFailures: false },
+  commits: [{ at: 0, rows: ['a', 'a', 'b'].map((key) => ({ key, fate: 'ok' })) }],
+  faults: [],
+  commands: [],
+  pruneDelay: 1_000,
+};
+
+const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
+  'pruning deleted the rows of a rebuild whose leases had run out': {
+    ...PRUNED,
+    steps: [killedRebuild(4_000, { isLong: true }), { at: 6_000, kind: 'prune' }],
+  },
+  'a rebuild began after pruning had found its rows free': {
+    ...PRUNED,
+    steps: [{ at: 4_000, kind: 'prune' }, killedRebuild(4_200)],
+  },
+  'a rebuild was accepted while a deletion was on its way': {
+    ...PRUNED,
+    steps: [{ at: 4_000, kind: 'prune' }, killedRebuild(5_200)],
+  },
+  'a restart left out the payloads that had passed the retention since the first attempt': {
+    ...PRUNED,
+    setup: { ...PRUNED.setup, payloads: true },
+    pruneDelay: 0,
+    steps: [{ at: 100, kind: 'prune' }, killedRebuild(700)],
+  },
+  'the owner gave up a killed rebuild whose end was lost with the log': {
+    ...PRUNED,
+    setup: { ...PLAIN_SETUP, log: 'slot', onGap: 'repair' },
+    commits: [
+      ...PRUNED.commits,
+      ...[1_100, 8_000].map((at) => ({ at, rows: [{ key: 'a', fate: 'ok' } as const] })),
+    ],
+    steps: [
+      { at: 1_000, kind: 'crash', down: 9_000 },
+      killedRebuild(1_200, { next: 'leave' }),
+      { at: 9_000, kind: 'lose log', lag: 0, down: 0 },
+    ],
+  },
 };
 
 const DISCARDED_WITHOUT_KEY: RebuildScenario = {
@@ -54,6 +129,11 @@ const DISCARDED_WITHOUT_KEY: RebuildScenario = {
 /** Schedules of rebuilds that have failed before. */
 export const FOUND_REBUILDS: readonly { readonly name: string; readonly scenario: RebuildScenario }[] = [
   ...Object.entries(SEEDS).map(([name, seed]) => ({ name, scenario: rebuildScenarioOf(seed) })),
+  ...Object.entries(SEEDS_WITH_LOSSES).map(([name, seed]) => ({
+    name,
+    scenario: withLosses(rebuildScenarioOf(seed)),
+  })),
+  ...Object.entries(SCHEDULES).map(([name, scenario]) => ({ name, scenario })),
   {
     name: 'a row that was discarded without a key came back once it was corrected',
     scenario: DISCARDED_WITHOUT_KEY,

@@ -2,7 +2,7 @@ import type { RebuildOptions, Replay, ReplaySummary } from '@strandline/pipeline
 import type { Pipeline } from '@strandline/pipeline/parsed';
 import { exempt } from '../../exemptions.js';
 import type { Row } from '../../recovery/database.js';
-import { nameOf } from '../../recovery/oracle.js';
+import { nameOf, PIPELINE } from '../../recovery/oracle.js';
 import { positionOf } from '../../recovery/positions.js';
 import type { Process } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
@@ -15,6 +15,7 @@ import type { Bookmark, RebuildWorld } from './world.js';
 const COMMAND_TIMEOUT = 90_000;
 const OWNER_FINISHES = 30_000;
 const RETRY_DELAY = 1_500;
+const DAYS = 3 * 86_400_000;
 const ATTEMPTS = 25;
 
 /** The errors that promise to have changed nothing. */
@@ -24,6 +25,13 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'REPLAY_INCOMPLETE',
   'REPLAY_UNFINISHED',
 ]);
+
+/** How often the operator tries the other advice before the last resort, which loses effects. */
+const PATIENCE = 12;
+
+const LOST_LOG = /verify --repair|Let it finish|See the runbook/;
+const MEND = /Fix the cause|Correct (the|its) row|Restore (the row|what the key lacks)/;
+const REPEAT = /Release them|Wait for it|Follow the replay|shows who holds them|[sS]ame replay again/;
 
 type Failure = Extract<Outcome<unknown>, { kind: 'failed' }>;
 
@@ -39,6 +47,10 @@ export class Job {
   #kind: Command['kind'];
   #selection: Selection;
   #restart = false;
+  #fromTable = false;
+  #lastResorts = 0;
+  /** The lost logs before the latest attempt. */
+  #lossesBefore = 0;
 
   constructor(stage: RebuildWorld, command: Command) {
     this.#stage = stage;
@@ -55,9 +67,13 @@ export class Job {
     const stage = this.#stage;
     for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
       const interruption = attempt === 0 ? this.#command.interruption : null;
+      this.#lossesBefore = stage.losses.count;
+      stage.attempts += 1;
       const { outcome, process } = await this.#attempt(interruption);
+      stage.attempts -= 1;
       if (outcome.kind === 'done' && outcome.value?.state === 'completed') {
         stage.seen.resumed += Number(attempt > 0);
+        stage.seen.rebuiltInRepair += Number(stage.world.isInRepair);
         this.#judge(outcome.value, process);
         return;
       }
@@ -134,7 +150,7 @@ export class Job {
     if (this.#kind === 'rebuild') return pipeline.rebuild(options);
     const point = { position: positionOf(this.#rows[0]?.point ?? world.database.end) };
     const range = partial === 'type' ? { type: 'row-0' } : partial && { [partial]: point };
-    return pipeline.replay({ from: 'earliest', ...range, ...options });
+    return pipeline.replay({ from: 'earliest', ...range, fromTable: this.#fromTable, ...options });
   }
 
   #keyOptions(): RebuildOptions {
@@ -148,40 +164,57 @@ export class Job {
   #wantedKeys(): readonly string[] {
     const { key, keys, keysChangedSince } = this.#keyOptions();
     if (keysChangedSince === undefined) return keys ?? (key === undefined ? KEYS : [key]);
-    const changed = this.#rows.slice(this.#bookmark?.rows).filter(isOrdered);
+    const changed = this.#rows
+      .slice(this.#bookmark?.rows)
+      .filter((row) => isOrdered(row) && !this.#stage.lost.has(row));
     return KEYS.filter((one) => changed.some((row) => row.key === one));
   }
 
-  /** Returns whether the operator tries again. */
-  async #followAdvice({ code, message }: Failure, process: Process): Promise<boolean> {
+  /** Judges the error, and does only what its text says. Returns whether the operator tries again. */
+  async #followAdvice({ code, message, isTransient }: Failure, process: Process): Promise<boolean> {
     const stage = this.#stage;
     if (REFUSALS.has(code)) {
       stage.seen.refusals += 1;
-      if (this.#table.writers.has(process)) stage.broken('a refused command changes the projection', message);
+      // A replay that has lost its log on the way has the same code as a refusal.
+      if (this.#table.writers.has(process) && stage.losses.count === this.#lossesBefore)
+        stage.broken('a refused command changes the projection', message);
       if (this.#command.partial !== null) return false;
     }
-    if (code === 'REPLAY_FAILED') await stage.mend();
-    else if (code === 'REPLAY_UNFINISHED' && message.includes('--restart')) {
-      stage.seen.advised += 1;
-      this.#restart = true;
-      if (message.includes('rebuild all keys')) [this.#kind, this.#selection] = ['rebuild', 'all'];
-      return true;
-    } else if (code === 'REPLAY_INCOMPLETE') {
-      if (!this.#wantedKeys().some((key) => this.#mayBeIncomplete(key)))
+    if (code === 'REPLAY_INCOMPLETE') {
+      if (stage.losses.count === 0 && !this.#wantedKeys().some((key) => this.#mayBeIncomplete(key)))
         stage.broken('a rebuild is refused needlessly', message);
       if (!(await stage.isHeldBy(this.#command.name))) return false;
-      // An earlier attempt is unfinished. A rebuild takes the expired events from the table.
-      [this.#kind, this.#selection, this.#restart] = ['rebuild', 'all', true];
-      await stage.mend();
-    } else if (code !== 'REPLAY_BUSY' && code !== 'REPLAY_TAKEN') stage.broken('a rebuild fails', message);
+    }
+    // `Losses.watch` runs the repair that the errors of a lost log ask for.
+    const isLostLog = stage.losses.count > 0 && (isTransient || LOST_LOG.test(message));
+    const isAdvised = await this.#takeAdvice(message);
+    if (!isAdvised && !isLostLog && !REPEAT.test(message)) stage.broken('a rebuild fails', message);
     await stage.world.sleep(RETRY_DELAY);
     return true;
   }
 
+  /** Returns whether the message has advised a change. */
+  async #takeAdvice(message: string): Promise<boolean> {
+    const stage = this.#stage;
+    const [mends, restarts] = [MEND.test(message), message.includes('--restart')];
+    const addsTable = message.includes('add --from-table');
+    if (mends) await stage.mend();
+    if (message.includes('rebuild all keys')) this.#selection = 'all';
+    if (message.includes('strandline rebuild --restart')) this.#kind = 'rebuild';
+    this.#restart ||= restarts;
+    this.#fromTable ||= addsTable;
+    stage.seen.advised += Number(restarts);
+    const isLastResort = message.includes('If nothing else helps');
+    if (isLastResort && (this.#lastResorts += 1) > PATIENCE)
+      stage.broken('a rebuild can only be given up', message);
+    return mends || restarts || addsTable || isLastResort;
+  }
+
   /** Returns whether the operator tries again. */
-  async #react({ by, pause, next }: Interruption): Promise<boolean> {
+  async #react({ by, pause, next, isLong }: Interruption): Promise<boolean> {
     const stage = this.#stage;
     const { name, handler } = this.#command;
+    if (isLong === true && stage.attempts === 0) stage.world.store.history.agePins(PIPELINE, DAYS);
     await stage.world.sleep(pause);
     if (next === 'restart') this.#restart = true;
     else if (typeof next === 'object') this.#selection = next.selection;
@@ -194,11 +227,12 @@ export class Job {
     return true;
   }
 
-  /** Whether the key can lack events: they have expired, cannot be delivered, or do not exist. */
+  /** Whether the key can lack events: they have expired, are lost with the log, cannot be delivered, or do not exist. */
   #mayBeIncomplete(key: string): boolean {
-    const { rows, discarded, world } = this.#stage;
+    const { rows, discarded, world, losses } = this.#stage;
     return (
       world.scenario.setup.expires ||
+      losses.count > 0 ||
       rows.some((row) => row.key === key && row.fate === 'unreadable') ||
       !this.#rows.some((row) => row.key === key && isOrdered(row) && !discarded.has(row))
     );

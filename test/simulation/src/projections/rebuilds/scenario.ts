@@ -22,6 +22,8 @@ export interface Interruption {
   readonly pause: number;
   /** `leave` gives the owner time to finish it. A selection is another request under the same name. */
   readonly next: 'repeat' | 'restart' | 'leave' | { readonly selection: Selection };
+  /** The pause stands for days, in which every lease runs out. */
+  readonly isLong?: boolean;
 }
 
 export interface Command {
@@ -35,12 +37,23 @@ export interface Command {
   readonly interruption: Interruption | null;
 }
 
+/**
+ * `lose log` drops the slot or purges the whole binlog, and `purge log` keeps its last `lag` milliseconds. The standby of a
+ * `failover` lacks the commits of that time. The owner is down for the last `down` milliseconds.
+ */
+export interface LogFault {
+  readonly kind: 'lose log' | 'purge log' | 'failover' | 'failover without log';
+  readonly lag: number;
+  readonly down: number;
+}
+
 export type Step =
   /** `heal` mends the handler and the rows, and leaves the dead letters parked. */
-  | { readonly kind: 'heal' | 'retry' | 'bookmark' }
+  | { readonly kind: 'heal' | 'retry' | 'bookmark' | 'prune' }
   | { readonly kind: 'crash' | 'stop'; readonly down: number }
   | { readonly kind: 'skip' | 'discard'; readonly key: string | null }
   | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
+  | LogFault
   | Command;
 
 export interface Handlers {
@@ -53,6 +66,10 @@ export interface Handlers {
 export interface RebuildScenario extends RecoveryScenario {
   readonly handlers: Handlers;
   readonly steps: readonly Scheduled<Step>[];
+  /** Set if the owner prunes: the milliseconds between its rounds. */
+  readonly pruneEvery?: number;
+  /** Milliseconds that the check before a deletion takes, and then the deletion. */
+  readonly pruneDelay?: number;
 }
 
 /** Milliseconds in which the steps happen. */
@@ -101,6 +118,51 @@ export function rebuildScenarioOf(seed: number): RebuildScenario {
     faults: [],
     commands: [],
     steps: inOrder([...commands, ...steps]),
+  };
+}
+
+/** The same schedule with lost logs, or with pruning, or with both. Most of them strike while a command runs. */
+export function withLosses(scenario: RebuildScenario): RebuildScenario {
+  const random = new Random(scenario.seed ^ 0x1055);
+  const kind = random.weighted({ log: 3, prune: 2, both: 1 });
+  const starts = scenario.steps.filter((step) => 'selection' in step).map(({ at }) => at);
+  const duringCommand = (): number => random.pick(starts) + random.between(-300, random.pick([300, 3_000]));
+  const faults = Array.from({ length: kind === 'prune' ? 0 : random.pick([1, 1, 2]) }, () => ({
+    at: duringCommand(),
+    kind: random.pick(['lose log', 'lose log', 'purge log', 'failover', 'failover without log'] as const),
+    lag: random.pick([0, 0, 150, 600]),
+    down: random.pick([0, 300, 600]),
+  }));
+  const commits = faults.flatMap(({ at }) =>
+    Array.from({ length: random.between(1, 4) }, () => ({
+      at: at + random.between(-600, 200),
+      rows: [{ key: random.pick(KEYS), fate: random.chance(0.15) ? 'flaky' : 'ok' } as const],
+    })),
+  );
+  const prunes = Array.from({ length: kind === 'log' ? 0 : random.between(1, 4) }, () => ({
+    at: duringCommand(),
+    kind: 'prune' as const,
+  }));
+  const steps = scenario.steps.map((step) =>
+    'selection' in step && step.interruption !== null
+      ? { ...step, interruption: { ...step.interruption, isLong: random.chance(0.5) } }
+      : step,
+  );
+  return {
+    ...scenario,
+    setup: {
+      ...scenario.setup,
+      onGap: random.pick(['repair', 'stop'] as const),
+      // The projections are in no database, so a store that goes back in time would leave their effects behind.
+      sharedStore: faults.every(({ lag }) => lag === 0) && random.chance(0.7),
+      expires: random.chance(kind === 'log' ? 0.15 : 0.8),
+    },
+    ...(kind !== 'log' && {
+      pruneDelay: random.pick([0, 300]),
+      ...(random.chance(0.3) && { pruneEvery: 1_000 }),
+    }),
+    commits: inOrder([...scenario.commits, ...commits]),
+    steps: inOrder([...steps, ...faults, ...prunes]),
   };
 }
 

@@ -11,7 +11,10 @@ export interface Facts {
   /** The rows whose dead letter an operator has skipped or discarded. */
   readonly skipped: ReadonlySet<Row>;
   readonly discarded: ReadonlySet<Row>;
-  hasCrashed(process: Process): boolean;
+  /** The rows whose commit a failover has lost. */
+  readonly lost: ReadonlySet<Row>;
+  /** Whether the owner's session has ended without a shutdown. */
+  hasCrashed(owner: Caller): boolean;
   broken(rule: string, detail: string): void;
 }
 
@@ -20,6 +23,8 @@ export interface Caller {
   readonly process: Process;
   /** The name of the replay; null for the live pipeline. */
   readonly replay: string | null;
+  /** The source database's incarnation when the call began. */
+  readonly incarnation?: number;
 }
 
 /** What a key holds between two calls of the hook. */
@@ -81,12 +86,12 @@ export class Table {
     if (first >= 0) {
       const isUnsaved = entries
         .slice(first)
-        .every(({ by: one }) => one.replay === null && facts.hasCrashed(one.process));
+        .every(({ by: one }) => one.replay === null && facts.hasCrashed(one));
       if (!exempt('repeatedSuffix', mayRepeat && by.replay === null && isUnsaved))
         facts.broken('an event takes effect twice', `${nameOf(row)} in ${by.process.name}`);
       return;
     }
-    if (isOrdered(row)) {
+    if (isOrdered(row) && !facts.lost.has(row)) {
       const later = entries.find((entry) => isOrdered(entry.row) && entry.row.n > row.n);
       if (later !== undefined)
         facts.broken('a key has a swap', `${nameOf(row)} follows ${nameOf(later.row)}`);
@@ -109,11 +114,12 @@ export class Table {
 
   /** The key's rows below this number that the generation lacks, and that no operator has left out. */
   missing(key: string, { entries }: Generation, below = Infinity): Row[] {
-    const { rows, skipped, discarded } = this.#facts;
+    const { rows, skipped, discarded, lost } = this.#facts;
     return rows.filter(
       (row) =>
         row.key === key &&
         row.n < below &&
+        !lost.has(row) &&
         !entries.some((entry) => entry.row === row) &&
         !exempt('leftOut', skipped.has(row) || discarded.has(row)),
     );

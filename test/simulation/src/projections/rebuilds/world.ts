@@ -3,14 +3,15 @@ import type { Row } from '../../recovery/database.js';
 import { rowNumberOf } from '../../recovery/events.js';
 import { nameOf, PIPELINE } from '../../recovery/oracle.js';
 import { pointOf, positionOf } from '../../recovery/positions.js';
-import { COMMAND_TIMEOUT, type Process } from '../../recovery/process.js';
+import { COMMAND_TIMEOUT } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
 import { World } from '../../recovery/world.js';
 import { Supervisor } from '../supervisor.js';
 import { Application } from './application.js';
 import { Job } from './job.js';
-import type { RebuildScenario, Step } from './scenario.js';
-import { isOrdered, type Facts, type Generation } from './table.js';
+import { Losses } from './losses.js';
+import type { LogFault, RebuildScenario, Step } from './scenario.js';
+import { isOrdered, type Caller, type Facts, type Generation } from './table.js';
 
 /** Milliseconds. */
 const FIRST_START = 400;
@@ -38,9 +39,16 @@ export class RebuildWorld implements Facts {
     handedOver: 0,
     refusals: 0,
     advised: 0,
+    repairs: 0,
+    rebuiltInRepair: 0,
+    pruningWaits: 0,
   };
   readonly world: World;
   readonly application: Application;
+  readonly losses: Losses = new Losses(this);
+  readonly lost = this.losses.rows;
+  /** The attempts at rebuilds and replays that are under way. */
+  attempts = 0;
   readonly skipped = new Set<Row>();
   readonly discarded = new Set<Row>();
   readonly everHeld = new Set<string>();
@@ -58,7 +66,7 @@ export class RebuildWorld implements Facts {
     this.#scenario = scenario;
     this.clock = this.world.clock;
     this.chance = this.world.chance;
-    this.application = new Application(this.world, scenario.handlers, this);
+    this.application = new Application(this.world, scenario, this);
   }
 
   get rows(): readonly Row[] {
@@ -77,8 +85,8 @@ export class RebuildWorld implements Facts {
     this.world.oracle.broken(rule, detail);
   }
 
-  hasCrashed(process: Process): boolean {
-    return this.#owner?.crashed.has(process) === true;
+  hasCrashed({ process, incarnation }: Caller): boolean {
+    return this.#owner?.crashed.has(process) === true || incarnation !== this.world.database.incarnation;
   }
 
   /** Mends the handler and the rows, skips the poison events, and retries the others. */
@@ -117,17 +125,21 @@ export class RebuildWorld implements Facts {
         }
       });
     for (const step of steps)
-      this.clock.after(step.at, () => {
-        world.say(() => `STEP ${JSON.stringify(step)}`);
-        this.#tasks.push(this.#take(step, owner));
-      });
+      if ('lag' in step) this.losses.schedule(step, owner);
+      else
+        this.clock.after(step.at, () => {
+          world.say(() => `STEP ${JSON.stringify(step)}`);
+          this.#tasks.push(this.#take(step, owner));
+        });
+    if (steps.some((step) => 'lag' in step)) void this.losses.watch(owner);
     await world.sleep(1 + Math.max(0, ...[...commits, ...steps].map(({ at }) => at)));
     await Promise.all(this.#tasks);
     await this.#settle(owner);
+    if (this.#scenario.pruneDelay !== undefined) await this.#unblockPruning();
     this.seen.handedOver = this.application.handedOver;
   }
 
-  async #take(step: Step, owner: Supervisor): Promise<void> {
+  async #take(step: Exclude<Step, LogFault>, owner: Supervisor): Promise<void> {
     switch (step.kind) {
       case 'rebuild':
       case 'replay':
@@ -151,7 +163,28 @@ export class RebuildWorld implements Facts {
         return this.#hold(step.key, step.lasts);
       case 'bookmark':
         return this.#setBookmark();
+      case 'prune':
+        this.seen.pruningWaits += Number(await this.#pruningWaits());
     }
+  }
+
+  /** Runs `strandline prune`, and returns whether it reports a rebuild as the reason to wait. */
+  async #pruningWaits(): Promise<boolean> {
+    const outcome = await this.world.runIn(this.application.define('prune'), COMMAND_TIMEOUT, (pipeline) =>
+      pipeline.prune({ keep: 0, patience: 500 }),
+    );
+    const heldBack = outcome.kind === 'done' ? outcome.value.figures.heldBack : [];
+    return heldBack.some(({ why }) => why.includes('strandline keys release replay:'));
+  }
+
+  /** A command that was killed or given up may still keep the rows. The advice of pruning must end that. */
+  async #unblockPruning(): Promise<void> {
+    if (!(await this.#pruningWaits())) return;
+    for (const name of this.#rowsBefore.keys())
+      await this.world.runIn(this.application.define('release'), COMMAND_TIMEOUT, ({ control }) =>
+        control.release(`replay:${String(name)}`),
+      );
+    if (await this.#pruningWaits()) this.broken('pruning waits for ever', 'no rebuild is left');
   }
 
   async #setBookmark(): Promise<void> {
@@ -207,6 +240,8 @@ export class RebuildWorld implements Facts {
     const deadline = this.clock.now + SETTLING;
     for (;;) {
       await this.mend();
+      // Other tables are written too, so the log grows past the positions that a failover has lost.
+      if (this.losses.count > 0) this.world.database.commit([], this.clock.wall);
       await this.world.sleep(POLL_INTERVAL);
       const problem = await this.#unsettled(owner);
       if (problem === null) break;
@@ -216,7 +251,7 @@ export class RebuildWorld implements Facts {
     }
     const { deliveredLive } = this.application;
     const unseen = this.rows.find(
-      (row) => !deliveredLive.has(row) && !this.skipped.has(row) && !this.discarded.has(row),
+      (row) => ![deliveredLive, this.skipped, this.discarded, this.lost].some((rows) => rows.has(row)),
     );
     if (unseen !== undefined) this.broken('an event is delivered only as a replay', nameOf(unseen));
   }
@@ -241,9 +276,8 @@ export class RebuildWorld implements Facts {
     // An event that the owner has yet to settle could still take effect twice.
     if (store.letters.all(PIPELINE).some(({ state }) => state === 'waiting'))
       return ['the pipeline does not settle', 'a dead letter waits'];
-    if (
-      pointOf(offsets.saved(PIPELINE)?.watermark ?? positionOf(database.end)) < (this.rows.at(-1)?.point ?? 0)
-    )
+    const last = this.rows.findLast((row) => !this.lost.has(row));
+    if (pointOf(offsets.saved(PIPELINE)?.watermark ?? positionOf(database.end)) < (last?.point ?? 0))
       return ['the pipeline does not settle', 'its offset stays behind'];
     const lists = await store.store({ state: false }).idLists?.().notes(PIPELINE);
     const list = [...(lists?.keys() ?? [])].find((name) => name.startsWith('rebuilt:'));
