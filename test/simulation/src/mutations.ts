@@ -864,6 +864,12 @@ const projections: readonly Mutation[] = [
     becomes: 'if (false)',
   },
   {
+    name: 'a repair repeats a discarded event behind the rebuilt ones',
+    file: 'pipeline/recovery/replay/handover.js',
+    line: '!kept.has(event) &&',
+    becomes: 'false &&',
+  },
+  {
     name: 'pruning ignores pins',
     file: 'pipeline/recovery/prune/history-guard.js',
     line: 'pinned.push(pipeline);',

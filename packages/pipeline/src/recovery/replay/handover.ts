@@ -78,8 +78,13 @@ export class Handover {
   }
 
   /** Leaves out the events that were discarded, and those that the rebuild has had. */
-  readonly narrow = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> =>
-    (await this.#backlog.withoutDiscarded(events)).filter((event) => this.#repeats?.isCopy(event) !== true);
+  readonly narrow = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> => {
+    const kept = new Set(await this.#backlog.withoutDiscarded(events));
+    // A repair can repeat a discarded event, which would then follow the later events of its key.
+    for (const event of kept.size === events.length || this.#options.request.dryRun ? [] : events)
+      if (!kept.has(event) && (this.#isOwed(event) || this.#mayRepeat(event))) this.#mark(event);
+    return [...kept].filter((event) => this.#repeats?.isCopy(event) !== true);
+  };
 
   /** Wraps the handler itself. */
   guard(handle: AnyHandler): AnyHandler {

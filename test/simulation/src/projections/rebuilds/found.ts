@@ -32,6 +32,9 @@ const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
   'a rebuild took the events of a new timeline for handled, because the offset was beyond the fork': 925,
   'a rebuild waited for an end that a failover had lost': 1269,
   'a rebuild and a repair waited for each other': 1877,
+  'a repair repeated a discarded event behind those that a rebuild had delivered': 2465,
+  'a corrected row was delivered by a repair, and again from its dead letter': 3041,
+  'a replay of several keys finished the others before it failed for an expired one': 3677,
 };
 
 /** A rebuild of all keys that is killed just after it has cleared them. */

@@ -175,8 +175,10 @@ export class Job {
     const stage = this.#stage;
     if (REFUSALS.has(code)) {
       stage.seen.refusals += 1;
-      // A replay that has lost its log on the way has the same code as a refusal.
-      if (this.#table.writers.has(process) && stage.losses.count === this.#lossesBefore)
+      // A replay that has lost its log on the way has the code of a refusal, and so has one that has finished all other keys.
+      const isRefusal =
+        stage.losses.count === this.#lossesBefore && !message.includes('cannot finish one of its keys');
+      if (isRefusal && this.#table.writers.has(process))
         stage.broken('a refused command changes the projection', message);
       if (this.#command.partial !== null) return false;
     }

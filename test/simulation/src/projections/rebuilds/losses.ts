@@ -1,4 +1,6 @@
 import type { Row } from '../../recovery/database.js';
+import { PIPELINE } from '../../recovery/oracle.js';
+import { pointOf } from '../../recovery/positions.js';
 import { COMMAND_TIMEOUT } from '../../recovery/process.js';
 import type { Scheduled } from '../../recovery/scenario.js';
 import type { Supervisor } from '../supervisor.js';
@@ -12,6 +14,8 @@ const WATCH_INTERVAL = 1_000;
 export class Losses {
   /** The rows whose commit a failover has lost. */
   readonly rows = new Set<Row>();
+  /** The dead letters after the saved offset's watermark at the time of a fault. */
+  readonly parkedUnsaved = new Set<Row>();
   count = 0;
   readonly #stage: RebuildWorld;
 
@@ -32,6 +36,9 @@ export class Losses {
         if (world.database.incarnation !== incarnation) return;
         world.say(() => `FAULT ${JSON.stringify(fault)}`);
         this.count += 1;
+        const saved = pointOf(world.offsets.saved(PIPELINE)?.watermark ?? '0/0');
+        for (const row of world.rows)
+          if (row.point > saved && world.letterOf(row) !== null) this.parkedUnsaved.add(row);
         strike();
       };
       if (fault.lag === 0) ifSameServer();

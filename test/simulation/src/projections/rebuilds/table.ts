@@ -15,6 +15,8 @@ export interface Facts {
   readonly lost: ReadonlySet<Row>;
   /** Whether the owner's session has ended without a shutdown. */
   hasCrashed(owner: Caller): boolean;
+  /** Whether the row was a dead letter that no checkpoint covered when the log was lost. */
+  isParkedUnsaved(row: Row): boolean;
   broken(rule: string, detail: string): void;
 }
 
@@ -87,7 +89,11 @@ export class Table {
       const isUnsaved = entries
         .slice(first)
         .every(({ by: one }) => one.replay === null && facts.hasCrashed(one));
-      if (!exempt('repeatedSuffix', mayRepeat && by.replay === null && isUnsaved))
+      // A repair delivers the corrected row, and does not know the dead letter without a key for the same event.
+      const isParkedTwice =
+        !isOrdered(row) && entries[first]?.by.replay === null && facts.isParkedUnsaved(row);
+      const isExcused = exempt('repeatedSuffix', isUnsaved) || exempt('repeatedDeadLetter', isParkedTwice);
+      if (!(mayRepeat && by.replay === null && isExcused))
         facts.broken('an event takes effect twice', `${nameOf(row)} in ${by.process.name}`);
       return;
     }

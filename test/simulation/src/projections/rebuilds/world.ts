@@ -89,6 +89,10 @@ export class RebuildWorld implements Facts {
     return this.#owner?.crashed.has(process) === true || incarnation !== this.world.database.incarnation;
   }
 
+  isParkedUnsaved(row: Row): boolean {
+    return this.losses.parkedUnsaved.has(row);
+  }
+
   /** Mends the handler and the rows, skips the poison events, and retries the others. */
   async mend(): Promise<void> {
     this.world.healedBelow = this.rows.length;
