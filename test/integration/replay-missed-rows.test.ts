@@ -117,7 +117,7 @@ test.each([true, false])(
     const pipeline = await app.start();
     await waitUntil(
       'the history has expired',
-      async () => (await pipeline.history.ofKey('a')).events.length === 0,
+      async () => (await pipeline.history?.ofKey('a'))?.events.length === 0,
     );
     await app.stop();
     expect(await replayed(app)).toEqual(

@@ -22,7 +22,7 @@ export interface RowSuccession {
  */
 export type ScannedRows = 'insertion' | 'all' | 'filtered-out';
 
-/** @deprecated See `OutboxReader.frontier`. */
+/** Only in the signatures of members that are no longer used. */
 export interface ColumnValue {
   readonly column: string;
   readonly kind: 'counter' | 'time';
@@ -56,7 +56,7 @@ export interface TableSize {
   readonly slowLookUp: ScanReason | null;
 }
 
-/** @deprecated See `OutboxReader.frontier`. */
+/** The result of the deprecated `OutboxReader.frontier`. */
 export interface Frontier {
   readonly tables: readonly ({ readonly table: string } & (
     | { readonly top: (ColumnValue & { readonly id: string }) | null }
