@@ -130,6 +130,8 @@ export class Application {
         const row = this.#rowOf(event);
         if (failedKeys.has(row.key) || this.#records.has(this.#recordsOf(target, row, ctx)[0] ?? ''))
           continue;
+        // The inbox passes on only the first of two copies in a batch.
+        if (inbox !== 'none' && fresh.includes(row)) continue;
         if (!isBroken(row, world) && probe?.fails(row) !== true) {
           fresh.push(row);
           continue;

@@ -35,6 +35,8 @@ const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
   'a repair repeated a discarded event behind those that a rebuild had delivered': 2465,
   'a corrected row was delivered by a repair, and again from its dead letter': 3041,
   'a replay of several keys finished the others before it failed for an expired one': 3677,
+  'a corrected row came between the events that a repair repeated after a crash': 5161,
+  'a repair stored dead letters again after a crash, and one batch had both copies': 6089,
 };
 
 /** A rebuild of all keys that is killed just after it has cleared them. */

@@ -88,6 +88,7 @@ export class Table {
     if (first >= 0) {
       const isUnsaved = entries
         .slice(first)
+        .filter((entry) => entry.row === row || isOrdered(entry.row))
         .every(({ by: one }) => one.replay === null && facts.hasCrashed(one));
       // A repair delivers the corrected row, and does not know the dead letter without a key for the same event.
       const isParkedTwice =
