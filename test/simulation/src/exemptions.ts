@@ -188,6 +188,10 @@ export const EXEMPTIONS = {
   },
 
   // Rebuilds
+  onlyInLog: {
+    page: 'docs/guides/cleaning-up.md',
+    sentence: 'One that reads already deleted rows from the log cannot finish if that log is lost.',
+  },
   ranMeanwhile: {
     page: 'docs/guides/operating.md',
     sentence:

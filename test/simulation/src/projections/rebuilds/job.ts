@@ -44,10 +44,12 @@ export class Job {
   /** The state of the world at the first attempt. */
   readonly #rows: readonly Row[];
   readonly #discarded: ReadonlySet<Row>;
+  readonly #deleted: readonly Row[];
   #kind: Command['kind'];
   #selection: Selection;
   #restart = false;
   #fromTable = false;
+  #allowIncomplete = false;
   #lastResorts = 0;
   /** The lost logs before the latest attempt. */
   #lossesBefore = 0;
@@ -59,6 +61,7 @@ export class Job {
     this.#bookmark = stage.bookmark;
     this.#rows = [...stage.rows];
     this.#discarded = new Set(stage.discarded);
+    this.#deleted = stage.rows.filter((row) => !stage.world.isInTable(row) && !stage.lost.has(row));
     this.#kind = command.kind;
     this.#selection = command.selection;
   }
@@ -150,7 +153,13 @@ export class Job {
     if (this.#kind === 'rebuild') return pipeline.rebuild(options);
     const point = { position: positionOf(this.#rows[0]?.point ?? world.database.end) };
     const range = partial === 'type' ? { type: 'row-0' } : partial && { [partial]: point };
-    return pipeline.replay({ from: 'earliest', ...range, fromTable: this.#fromTable, ...options });
+    return pipeline.replay({
+      from: 'earliest',
+      ...range,
+      fromTable: this.#fromTable,
+      allowIncomplete: this.#allowIncomplete,
+      ...options,
+    });
   }
 
   #keyOptions(): RebuildOptions {
@@ -207,9 +216,17 @@ export class Job {
     this.#fromTable ||= addsTable;
     stage.seen.advised += Number(restarts);
     const isLastResort = message.includes('If nothing else helps');
-    if (isLastResort && (this.#lastResorts += 1) > PATIENCE)
-      stage.broken('a rebuild can only be given up', message);
+    if (isLastResort && (this.#lastResorts += 1) > PATIENCE) this.#takeLastResort(message);
     return mends || restarts || addsTable || isLastResort;
+  }
+
+  #takeLastResort(message: string): void {
+    const stage = this.#stage;
+    const hasLostOnlyCopy =
+      this.#deleted.length > 0 && stage.losses.count > 0 && !stage.world.scenario.setup.payloads;
+    if (!exempt('onlyInLog', hasLostOnlyCopy)) stage.broken('a rebuild can only be given up', message);
+    for (const row of this.#deleted) stage.skipped.add(row);
+    [this.#kind, this.#fromTable, this.#allowIncomplete] = ['replay', true, true];
   }
 
   /** Returns whether the operator tries again. */
