@@ -870,6 +870,12 @@ const projections: readonly Mutation[] = [
     becomes: 'false &&',
   },
   {
+    name: 'a resumed rebuild of keys keeps a start that has expired',
+    file: 'pipeline/recovery/key-replay/open-key-units.js',
+    line: '{ ...plan.settings, ...start }',
+    becomes: 'plan.settings',
+  },
+  {
     name: 'pruning ignores pins',
     file: 'pipeline/recovery/prune/history-guard.js',
     line: 'pinned.push(pipeline);',

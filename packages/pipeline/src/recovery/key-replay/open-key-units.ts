@@ -6,6 +6,7 @@ import { PipelineError } from '../../support/errors.js';
 import { heartbeats, keysLeftHeld, type LivePipeline } from '../replay/hold-store.js';
 import { inSnapshotError } from '../replay/incomplete.js';
 import { taken } from '../replay/open-replay.js';
+import { tableStart } from '../replay/recorded-log.js';
 import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
 import { KeyRanges } from './key-ranges.js';
 import { KeyUnits } from './key-units.js';
@@ -55,7 +56,13 @@ export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnit
       plan.finish(key);
     }
     plan.include(inherited);
-    const ranges = await KeyRanges.check(replay, timeline, plan.settings, plan.remaining());
+    // Entries may have expired since the plan was made. From its old start, both the table and the log would supply their events.
+    const first = request.fromTable ? await tableStart(timeline) : null;
+    const start = first && {
+      start: { after: first.position, identity: timeline.state.identity },
+      isOrigin: first.isOrigin,
+    };
+    const ranges = await KeyRanges.check(replay, timeline, { ...plan.settings, ...start }, plan.remaining());
     // The owner knows an unfinished replay only by its hold, which does not say how its keys were chosen.
     const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
     const resumed = isNamed ? { ...request, keys: plan.keys } : request;

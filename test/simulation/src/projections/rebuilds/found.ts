@@ -68,6 +68,10 @@ const PRUNED: Omit<RebuildScenario, 'steps'> = {
 };
 
 const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
+  'a rebuild of keys that resumed after days took expired events from both the table and the log': {
+    ...withLosses(rebuildScenarioOf(8313)),
+    handlers: { inbox: 'none', batch: 'key', reportsFailures: true },
+  },
   'pruning deleted the rows of a rebuild whose leases had run out': {
     ...PRUNED,
     steps: [killedRebuild(4_000, { isLong: true }), { at: 6_000, kind: 'prune' }],
