@@ -38,6 +38,7 @@ const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
   'a corrected row came between the events that a repair repeated after a crash': 5161,
   'a repair stored dead letters again after a crash, and one batch had both copies': 6089,
   'a replay had read pruned rows from a binlog that was then purged': 7645,
+  'only the half rebuilt key could be rebuilt, because the rows of others were pruned': 9165,
 };
 
 /** A rebuild of all keys that is killed just after it has cleared them. */

@@ -51,6 +51,7 @@ export class Job {
   #fromTable = false;
   #allowIncomplete = false;
   #lastResorts = 0;
+  #mayRepeatFirst = false;
   /** The lost logs before the latest attempt. */
   #lossesBefore = 0;
 
@@ -216,6 +217,10 @@ export class Job {
     this.#fromTable ||= addsTable;
     stage.seen.advised += Number(restarts);
     const isLastResort = message.includes('If nothing else helps');
+    // Other keys may lack events. The error that advised a rebuild of all keys also offered to repeat the first request.
+    this.#mayRepeatFirst ||= message.includes('Repeat its request');
+    if (isLastResort && this.#mayRepeatFirst && this.#lastResorts === PATIENCE / 2)
+      [this.#kind, this.#selection] = [this.#command.kind, this.#command.selection];
     if (isLastResort && (this.#lastResorts += 1) > PATIENCE) this.#takeLastResort(message);
     return mends || restarts || addsTable || isLastResort;
   }
