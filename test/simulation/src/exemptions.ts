@@ -188,6 +188,11 @@ export const EXEMPTIONS = {
   },
 
   // Rebuilds
+  refusedOnTheWay: {
+    page: 'docs/guides/replay.md',
+    sentence:
+      'A replay that loses its log on the way, or cannot finish a key that it has begun, stops with the same error.',
+  },
   onlyInLog: {
     page: 'docs/guides/cleaning-up.md',
     sentence: 'One that reads already deleted rows from the log cannot finish if that log is lost.',

@@ -185,10 +185,9 @@ export class Job {
     const stage = this.#stage;
     if (REFUSALS.has(code)) {
       stage.seen.refusals += 1;
-      // A replay that has lost its log on the way has the code of a refusal, and so has one that has finished all other keys.
-      const isRefusal =
-        stage.losses.count === this.#lossesBefore && !message.includes('cannot finish one of its keys');
-      if (isRefusal && this.#table.writers.has(process))
+      const hasBegun =
+        stage.losses.count > this.#lossesBefore || message.includes('cannot finish one of its keys');
+      if (this.#table.writers.has(process) && !exempt('refusedOnTheWay', hasBegun))
         stage.broken('a refused command changes the projection', message);
       if (this.#command.partial !== null) return false;
     }
@@ -216,7 +215,7 @@ export class Job {
     this.#restart ||= restarts;
     this.#fromTable ||= addsTable;
     stage.seen.advised += Number(restarts);
-    const isLastResort = message.includes('If nothing else helps');
+    const isLastResort = message.includes('#keys-that-cannot-be-rebuilt');
     // Other keys may lack events. The error that advised a rebuild of all keys also offered to repeat the first request.
     this.#mayRepeatFirst ||= message.includes('Repeat its request');
     if (isLastResort && this.#mayRepeatFirst && this.#lastResorts === PATIENCE / 2)
