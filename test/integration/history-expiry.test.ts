@@ -1,5 +1,6 @@
 import type { HistorySpan } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { memoryOffsets } from 'strandline';
 import { expect, test } from 'vitest';
 import type { SessionContext } from '../../packages/pipeline/src/delivery/engine/session-context.js';
 import { Expiry } from '../../packages/pipeline/src/delivery/history/expiry.js';
@@ -29,7 +30,8 @@ test.each(databaseKinds)(
     const span = await record(owned.newSpan('0'), '1');
     await owned.save([owned.newSpan('snapshot:["repair"]')]);
 
-    const context = { config: { history, source: {} }, stream, log: stage.log };
+    const config = { name: 'shop', history: { ...history, store }, offsets: memoryOffsets(), source: {} };
+    const context = { config, stream, log: stage.log };
     const expiry = new Expiry(context as unknown as SessionContext, owned);
     expiry.start();
     await waitUntil('the entry has expired', async () => (await store.newest('shop', 'a', 1)).length === 0);

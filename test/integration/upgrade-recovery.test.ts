@@ -69,16 +69,20 @@ describe.each(releases('yaml'))('release %s', (release) => {
       expect(await rebuild.finished).toMatchObject({ events: complete ? 2 : 0, complete });
     });
 
-    test('pruning deletes the rows that its history remembers, and no others', async () => {
+    test('pruning waits for its replay, and then deletes the rows that its history remembers', async () => {
       const golden = await restored(kind, replaying);
       await using pipeline = golden.define();
       const loose = 'select 1 from strandline_history_ids where pending = 0';
       expect(await golden.db.run(loose)).toHaveLength(hasOldHistory ? 2 : 0);
       await pipeline.start();
       await waitUntil('its remembered ids are packed', async () => (await golden.db.run(loose)).length === 0);
-      await pipeline.prune({ keep: 0, patience: 60_000 });
-      const rows = await golden.db.run('select id from outbox order by id');
-      expect(rows.map(({ id }) => Number(id))).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);
+      const rowsLeft = async (): Promise<number[]> => {
+        await pipeline.prune({ keep: 0, patience: 60_000 });
+        return (await golden.db.run('select id from outbox order by id')).map(({ id }) => Number(id));
+      };
+      expect(await rowsLeft()).toHaveLength(10);
+      await pipeline.control.release('replay:golden-replay');
+      expect(await rowsLeft()).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);
     });
 
     if (hasOldHistory)

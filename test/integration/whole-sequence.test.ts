@@ -282,7 +282,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect(await run(stage, fromTable, STRICT)).toMatchObject(refused(/may have been deleted/));
     expect(await run(stage, { ...fromTable, allowIncomplete: true }, STRICT)).toMatchObject({ ids });
     expect(await run(stage, { key: 'a' })).toMatchObject({
-      ...listed('a', /may have been deleted.*strandline replay --from earliest --from-table/),
+      ...listed('a', /may have been deleted.*#keys-that-cannot-be-rebuilt/),
       cleared: [],
     });
   });
