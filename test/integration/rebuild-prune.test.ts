@@ -112,6 +112,19 @@ test.each([{}, { key: 'a' }, { handler: 'second' }])(
   },
 );
 
+test('a refused attempt to resume an abandoned rebuild does not stop pruning again', async () => {
+  await using site = await expired('postgres');
+  const { stage, owner, ids } = site;
+  const fail = ({ id }: OutboxEvent): void => {
+    if (id === ids[2]) throw new PermanentError('fails');
+  };
+  await using pipeline = stage.define({ handle: fail });
+  await expect((await pipeline.rebuild()).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+  await owner.control.release(`replay:${stage.name}-replay`);
+  await expect(pipeline.rebuild()).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
+  expect(await prune(owner)).toMatchObject({ figures: { rowsDeleted: 3 } });
+});
+
 test('a hold without a pin, as an earlier release leaves it, keeps the rows and the history', async () => {
   await using stage = await HistoryStage.create('postgres');
   const history = { payloads: true };

@@ -16,7 +16,7 @@ import { openPlan } from './open-plan.js';
 const REPORT_EXPIRY = 6_000;
 const POLL_INTERVAL = 250;
 
-const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt.';
+const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt. Rebuild it again.';
 
 interface KeyReplayRequest extends UnitsRequest {
   readonly live: LivePipeline;

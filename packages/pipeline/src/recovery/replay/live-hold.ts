@@ -304,7 +304,7 @@ export class LiveHold {
     return new PipelineError(
       'REPLAY_TAKEN',
       `The replay ${this.#options.request.name} no longer holds its keys: another process has resumed it, or an operator has released them.`,
-      'strandline keys list shows who holds them now.',
+      'strandline keys list shows who holds them now. If they were released, it can only start over, with restart (--restart).',
     );
   }
 }

@@ -1,5 +1,6 @@
 import { unlessAborted } from '@strandline/core/timing';
 import type { AnyHandler } from '../../delivery/engine/handlers.js';
+import { unpin } from '../../delivery/history/pin.js';
 import { loadAnyOffset } from '../../delivery/state/any-offset.js';
 import { PipelineError } from '../../support/errors.js';
 import { Handover } from './handover.js';
@@ -27,13 +28,14 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
   const clears = request.clears && (await hasEvents(replay));
   const hold = replay.holdOf?.([await keyToHold(replay)], signal) ?? null;
   let opened: OpenedWork | undefined;
-  let isClearing = false;
+  let [isClearing, isAbandoned] = [false, false];
   try {
     // First, so that the replay's end is not before a live event that was handled.
     await hold?.place();
     const handle = hold?.guard(request.handle as AnyHandler) ?? request.handle;
     opened = await replay.openWork({ ...replay, request: { ...request, handle } });
-    if (request.isLive && hold?.isNew === true && !opened.isNew) await checkStillHeld(replay);
+    isAbandoned = request.isLive && hold?.isNew === true && !opened.isNew;
+    if (isAbandoned) await checkStillHeld(replay);
     await hold?.own();
     for (let spoiler: string | undefined; clears && !request.dryRun;) {
       await hold?.quiet();
@@ -63,6 +65,8 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
     // A hook that was interrupted may have cleared the keys.
     if (isClearing && signal.aborted) await hold?.keep(isDeployment());
     else await hold?.withdraw(isDeployment());
+    // Opening an abandoned replay has pinned the history again, which would stop pruning for a day.
+    if (isAbandoned) await unpin(config, request.name).catch(() => undefined);
     throw error;
   }
 }
