@@ -156,7 +156,6 @@ describe('strandline init', () => {
     expect(dry.steps.map(({ text }) => text.split(' ').slice(0, 2).join(' '))).toEqual([
       'create role',
       'grant select',
-      'grant select',
       'create schema',
       'grant usage,',
       'create publication',
@@ -285,7 +284,7 @@ describe('strandline init', () => {
     expect(refused.code).toBe(1);
     expect(refused.stderr).toMatch(/SETUP_STATEMENT[\s\S]*create publication[\s\S]*not here/);
     const { steps } = JSON.parse(refused.stdout) as Report;
-    expect(steps.map(({ done }) => done)).toEqual([true, true, true, true, true, false]);
+    expect(steps.map(({ done }) => done)).toEqual([true, true, true, true, false]);
     const env = folder.read('.env.strandline');
     await db.run('drop event trigger no_publications');
     const again = await strandline(...args);
