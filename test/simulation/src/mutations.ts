@@ -500,6 +500,12 @@ const recovery: readonly Mutation[] = [
     becomes: 'return;',
   },
   {
+    name: "a replay trusts a new server's log where the history has expired",
+    file: 'pipeline/recovery/coverage/unchecked-log.js',
+    line: 'if (stretch.step !== null ||',
+    becomes: 'if (true ||',
+  },
+  {
     name: 'positions that have shifted pass the check',
     file: 'pipeline/recovery/verify/change-of-server.js',
     line: 'if (shifted !== null)',

@@ -2,8 +2,8 @@ import { pass, warn, type LogReaderRequest, type TableSize, type Verdict } from 
 import type { PipelineConfig } from '../config/config.js';
 import { listsOf } from '../delivery/history/notes.js';
 
-/** A round figure for a comparison that reads the row of each recorded event, on one core. */
-const ROWS_PER_SECOND = 25_000;
+/** Rounded from the slower results of the benchmark's part `repair`. */
+const ROWS_PER_SECOND = 12_500;
 /** Seconds without delivery above which the check warns. */
 const LONGEST_WAIT = 10;
 

@@ -431,6 +431,30 @@ export const failovers: readonly Found[] = [
     ),
   },
   {
+    name: 'the same with other delays',
+    scenario: scenario(
+      911814,
+      { log: 'binlog', sharedStore: true, onGap: 'repair', standby: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          {
+            at: 669,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 852, kind: 'lose log', down: 0 },
+          { at: 3049, kind: 'move', down: 600 },
+          { at: 3333, kind: 'restore offsets', down: 600, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
     name: "a failover took a plan's gap note just before the plan was finished",
     scenario: scenario(
       1006919,
