@@ -8,7 +8,8 @@ import type { ReplayRequest } from './options.js';
 /** The hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs. */
 const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to replay what there is.';
 export const LAST_RESORT =
-  'Without all their events, keys keep their effects only if they are not cleared: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.';
+  'Without all their events, keys keep their effects only if they are not cleared: see docs/guides/projections.md#keys-that-cannot-be-rebuilt. ' +
+  'If an interrupted attempt still holds keys, strandline keys release replay:<name> frees them as they are.';
 
 const REPAIR_FIRST =
   'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair, and then this command again.';

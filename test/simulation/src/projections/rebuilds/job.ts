@@ -52,6 +52,7 @@ export class Job {
   #allowIncomplete = false;
   #lastResorts = 0;
   #mayRepeatFirst = false;
+  readonly #processes: Process[] = [];
   /** The lost logs before the latest attempt. */
   #lossesBefore = 0;
 
@@ -75,6 +76,7 @@ export class Job {
       stage.attempts += 1;
       const { outcome, process } = await this.#attempt(interruption);
       stage.attempts -= 1;
+      this.#processes.push(process);
       if (outcome.kind === 'done' && outcome.value?.state === 'completed') {
         stage.seen.resumed += Number(attempt > 0);
         stage.seen.rebuiltInRepair += Number(stage.world.isInRepair);
@@ -195,6 +197,14 @@ export class Job {
       if (stage.losses.count === 0 && !this.#wantedKeys().some((key) => this.#mayBeIncomplete(key)))
         stage.broken('a rebuild is refused needlessly', message);
       if (!(await stage.isHeldBy(this.#command.name))) return false;
+    }
+    // An attempt that was killed before its refusal has left only its hold. Other advice comes first, as for the last resort.
+    const isUntouched = !this.#processes.some((one) => this.#table.writers.has(one));
+    if (isUntouched && this.#lastResorts === PATIENCE && message.includes('keys release replay:')) {
+      await stage.world.runIn(stage.application.define('release'), COMMAND_TIMEOUT, ({ control }) =>
+        control.release(`replay:${this.#command.name}`),
+      );
+      return false;
     }
     // `Losses.watch` runs the repair that the errors of a lost log ask for.
     const isLostLog = stage.losses.count > 0 && (isTransient || LOST_LOG.test(message));
