@@ -67,6 +67,7 @@ export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from '
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
 export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './causes.js';
 export { copyEvent, originalOf } from './event-copy.js';
+export { markAsRouter, routerKindOf } from './router-mark.js';
 export { keepingOrder } from './keeping-order.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
 export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';

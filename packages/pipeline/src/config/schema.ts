@@ -1,10 +1,11 @@
-import type {
-  DeadLetterStore,
-  Logger,
-  OffsetStore,
-  PartitionedSource,
-  RetryPolicy,
-  Source,
+import {
+  routerKindOf,
+  type DeadLetterStore,
+  type Logger,
+  type OffsetStore,
+  type PartitionedSource,
+  type RetryPolicy,
+  type Source,
 } from '@strandline/core';
 import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
@@ -186,6 +187,8 @@ const schema = z
 
 /** A thread can only load a handler from a file: functions cannot be sent to it. */
 function handlerProblem(handler: Handler | URL, isThreaded: boolean): string | null {
+  if (routerKindOf(handler) === 'routeEffect')
+    return 'is a routeEffect(), which needs a transaction: write inbox(client, routeEffect(…)), or use route()';
   if (!isThreaded)
     return handler instanceof URL ? 'needs threads when it is a module URL; otherwise pass a function' : null;
   if (!(handler instanceof URL))

@@ -1,5 +1,6 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { cut, PermanentError, type OutboxEvent } from '@strandline/core';
+import { PipelineError } from '../../support/errors.js';
 
 type EventErrorCode =
   /** The payload does not match its route's schema. Not retried. Fix the schema and retry the event, or fix the producer and skip it. */
@@ -16,6 +17,22 @@ export class InvalidEventError extends PermanentError {
   ) {
     super(`${problem} ${remedy}`);
   }
+}
+
+export function routeAsEffect(): PipelineError {
+  return new PipelineError(
+    'PIPELINE_CONFIG',
+    'The first argument of a route() was neither an event nor a batch.',
+    'As the effect of an inbox, use routeEffect(), whose functions take (tx, event, ctx).',
+  );
+}
+
+export function effectAsHandler(): PipelineError {
+  return new PipelineError(
+    'PIPELINE_CONFIG',
+    'A routeEffect() was called without a transaction.',
+    'Pass it to an inbox, as in inbox(client, routeEffect(…)), or use route().',
+  );
 }
 
 const LISTED_ISSUES = 5;

@@ -2,6 +2,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import {
   callRecordOf,
   recordOf,
+  routerKindOf,
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
@@ -38,13 +39,6 @@ const schema = z.strictObject({
   ),
   unknown: z.union([z.enum(['fail', 'ignore']), target], "must be 'fail', 'ignore' or a function"),
 });
-
-/** Marks a router, of any copy of Strandline. As the target of another, it reports for itself whether it has handled an event. */
-const ROUTER = Symbol.for('strandline.router');
-
-export function markAsRouter(router: object): void {
-  Object.defineProperty(router, ROUTER, { value: true });
-}
 
 /** Finds an event's handler and validates its payload. */
 export class RouteTable {
@@ -92,7 +86,8 @@ export class RouteTable {
       if (result.issues !== undefined) throw invalidPayload(event, result.issues);
       await call(handle, withPayload(event, result.value));
     }
-    if (!(ROUTER in handle)) callRecordOf(ctx)?.markHandled(event);
+    // A router reports for itself whether it has handled the event.
+    if (routerKindOf(handle) === undefined) callRecordOf(ctx)?.markHandled(event);
   }
 }
 

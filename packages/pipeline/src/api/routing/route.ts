@@ -1,6 +1,7 @@
-import { keepingOrder, type HandlerParts } from '@strandline/core';
+import { keepingOrder, markAsRouter, type HandlerParts } from '@strandline/core';
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
-import { markAsRouter, RouteTable } from './route-table.js';
+import { effectAsHandler, routeAsEffect } from './errors.js';
+import { RouteTable } from './route-table.js';
 import type { RouteOptions, Router, Routes } from './types.js';
 
 /**
@@ -15,10 +16,11 @@ export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): 
     const dispatch: Dispatch = keepingOrder((event, own) =>
       table.dispatch(event, ctx, (handle, typed) => handle(typed, own)),
     );
+    if (!('key' in input) && !Array.isArray(input)) throw routeAsEffect();
     if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeEach();
     else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };
-  markAsRouter(router);
+  markAsRouter(router, 'route');
   return Object.assign(router, combinedParts(table.targets));
 }
 
@@ -36,10 +38,11 @@ export function routeEffect<Schemas, Tx>(
     const dispatch: Dispatch = keepingOrder((event, own) =>
       table.dispatch(event, ctx, (handle, typed) => handle(tx, typed, own)),
     );
+    if (!('key' in input) && !Array.isArray(input)) throw effectAsHandler();
     if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeAllOrNone();
     else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };
-  markAsRouter(router);
+  markAsRouter(router, 'routeEffect');
   return router;
 }
 
