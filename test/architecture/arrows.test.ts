@@ -19,7 +19,7 @@ const ARROWS: Readonly<Record<string, string>> = {
   mysql: 'source-kit sql core',
   kafka: 'source-kit core',
   stores: 'sql core',
-  handlers: 'sql core',
+  handlers: 'sql core outbox',
   'source-kit': 'sql core outbox',
   sql: 'core',
   core: '',

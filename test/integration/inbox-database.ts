@@ -288,3 +288,51 @@ export function outboxEvent(id: string, given: Partial<OutboxEvent> = {}): Outbo
     ...given,
   };
 }
+
+export function gate(): { readonly promise: Promise<void>; readonly open: () => void } {
+  let open: () => void = () => undefined;
+  const promise = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return {
+    promise,
+    open: () => {
+      open();
+    },
+  };
+}
+
+/** What a promise that is expected to fail fails with. */
+export function failureOf(promise: Promise<unknown>): Promise<unknown> {
+  return promise.then(
+    () => {
+      throw new Error('It was expected to fail.');
+    },
+    (error: unknown) => error,
+  );
+}
+
+/** Two transactions that each wait for the other: `effect` is the one that the server ends. */
+export async function deadlock(db: InboxDatabase, tx: Pick<Tx, 'run'>): Promise<void> {
+  const other = db.open(1).pool;
+  const client = db.wrap(await ('getConnection' in other ? other.getConnection() : other.connect()));
+  await client.run('BEGIN');
+  // The server ends the transaction that has changed less; the other one of Postgres never looks.
+  if (db.isPostgres) await client.run(`SET LOCAL deadlock_timeout = '1min'`);
+  for (let n = 0; n < 20; n += 1)
+    await client.run('INSERT INTO counters (k, n) VALUES (?, 0)', [`weight ${String(n)}`]);
+  await client.run(`UPDATE counters SET n = n + 1 WHERE k = 'b'`);
+  await tx.run(`UPDATE counters SET n = n + 1 WHERE k = 'a'`);
+  const theirs = client.run(`UPDATE counters SET n = n + 1 WHERE k = 'a'`);
+  await db.untilWaiting();
+  try {
+    await tx.run(`UPDATE counters SET n = n + 1 WHERE k = 'b'`);
+  } finally {
+    // Where nothing is left of ours, theirs goes on by itself; otherwise when ours is rolled back.
+    void theirs
+      .then(() => client.run('ROLLBACK'))
+      .finally(() => {
+        client.raw.release();
+      });
+  }
+}

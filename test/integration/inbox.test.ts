@@ -5,6 +5,9 @@ import type { Pool as PgPool, PoolClient } from 'pg';
 import { describe, expect, test, vi } from 'vitest';
 import {
   context,
+  deadlock,
+  failureOf,
+  gate,
   increment,
   InboxDatabase,
   outboxEvent,
@@ -14,19 +17,6 @@ import {
 } from './inbox-database.js';
 
 const event = outboxEvent('1');
-
-function gate(): { readonly promise: Promise<void>; readonly open: () => void } {
-  let open: () => void = () => undefined;
-  const promise = new Promise<void>((resolve) => {
-    open = resolve;
-  });
-  return {
-    promise,
-    open: () => {
-      open();
-    },
-  };
-}
 
 /** The effect of a test and how often it ran. */
 function counted(effect: TestEffect): { readonly effect: TestEffect; runs: number } {
@@ -38,41 +28,6 @@ function counted(effect: TestEffect): { readonly effect: TestEffect; runs: numbe
     }) as TestEffect,
   };
   return counter;
-}
-
-/** What a promise that is expected to fail fails with. */
-function failureOf(promise: Promise<unknown>): Promise<unknown> {
-  return promise.then(
-    () => {
-      throw new Error('It was expected to fail.');
-    },
-    (error: unknown) => error,
-  );
-}
-
-/** Two transactions that each wait for the other: `effect` is the one that the server ends. */
-async function deadlock(db: InboxDatabase, tx: Tx): Promise<void> {
-  const other = db.open(1).pool;
-  const client = db.wrap(await ('getConnection' in other ? other.getConnection() : other.connect()));
-  await client.run('BEGIN');
-  // The server ends the transaction that has changed less; the other one of Postgres never looks.
-  if (db.isPostgres) await client.run(`SET LOCAL deadlock_timeout = '1min'`);
-  for (let n = 0; n < 20; n += 1)
-    await client.run('INSERT INTO counters (k, n) VALUES (?, 0)', [`weight ${String(n)}`]);
-  await client.run(`UPDATE counters SET n = n + 1 WHERE k = 'b'`);
-  await tx.run(`UPDATE counters SET n = n + 1 WHERE k = 'a'`);
-  const theirs = client.run(`UPDATE counters SET n = n + 1 WHERE k = 'a'`);
-  await db.untilWaiting();
-  try {
-    await tx.run(`UPDATE counters SET n = n + 1 WHERE k = 'b'`);
-  } finally {
-    // Where nothing is left of ours, theirs goes on by itself; otherwise when ours is rolled back.
-    void theirs
-      .then(() => client.run('ROLLBACK'))
-      .finally(() => {
-        client.raw.release();
-      });
-  }
 }
 
 describe.each(databaseKinds)('%s: an inbox', (kind) => {
@@ -286,7 +241,8 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
       const failure = await failureOf(handle(event, context()));
       expect(failure).toMatchObject({ code: 'INBOX_ENDED' });
       expect(failure).toBeInstanceOf(PermanentError);
-      expect(await db.counter('k')).toBe(1);
+      // Postgres refuses the commit.
+      expect(await db.counter('k')).toBe(db.isPostgres ? 0 : 1);
     });
 
     test('loses its connection fails, and nothing of it has taken place', async () => {
@@ -470,7 +426,8 @@ describe.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
         { url: `${db.url}?multipleStatements=true` },
       );
       await expect(several(outboxEvent('several'), context())).rejects.toMatchObject(ROLLED_BACK);
-      expect([await db.counter('k'), await db.records()]).toEqual([4, 4]);
+      // Each of the four commits has kept a record and its mark.
+      expect([await db.counter('k'), await db.records()]).toEqual([4, 8]);
     });
 
     test("detects a rollback on the driver's connection, which the effect has kept from an earlier call", async () => {

@@ -47,7 +47,9 @@ export {
   InboxError,
   type BatchEffect,
   type Effect,
+  type InboxAdapter,
   type InboxOptions,
+  type TransactionOf,
 } from '@strandline/handlers/inbox';
 export {
   BrokerError,

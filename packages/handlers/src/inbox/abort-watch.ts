@@ -1,4 +1,8 @@
-import { callRecordOf, type HandlerContext } from '@strandline/core';
+import { callRecordOf, readThrown, type HandlerContext } from '@strandline/core';
+
+export function isTimeout(reason: unknown): boolean {
+  return readThrown(reason).code === 'HANDLER_TIMEOUT';
+}
 
 /**
  * Ends the waits of one transaction when its call is aborted. It avoids `ctx.signal` where it can: the pipeline creates
@@ -9,14 +13,21 @@ export class AbortWatch {
   #reason: unknown;
   #reject: ((reason: unknown) => void) | null = null;
   readonly #signal: AbortSignal | null = null;
+  readonly startedAt = performance.now();
+  #allowance: number;
+  #timer: NodeJS.Timeout | undefined;
 
-  constructor(ctx: HandlerContext) {
+  /** @param allowance milliseconds that the transaction may take although its call has timed out. Other aborts count at once. */
+  constructor(ctx: HandlerContext, allowance = 0) {
+    this.#allowance = allowance;
     const record = callRecordOf(ctx);
     // A copy of the context has the same record, but may have a signal of its own.
     if (record?.addAbortListener !== undefined && Object.is(record, ctx)) {
       record.addAbortListener(this.#abort);
       return;
     }
+    // A signal aborts only once, so it would not tell of a loss of ownership after the timeout.
+    if (allowance > 0) record?.addAbortListener?.(this.#abort);
     const { signal } = ctx;
     this.#signal = signal;
     if (signal.aborted) this.#onSignal();
@@ -48,6 +59,8 @@ export class AbortWatch {
   }
 
   close(): void {
+    this.#allowance = 0;
+    clearTimeout(this.#timer);
     this.#signal?.removeEventListener('abort', this.#onSignal);
   }
 
@@ -56,6 +69,12 @@ export class AbortWatch {
   };
 
   readonly #abort = (reason: unknown): void => {
+    const left = this.startedAt + this.#allowance - performance.now();
+    if (left > 0 && isTimeout(reason)) this.#timer ??= setTimeout(this.#end, left, reason);
+    else this.#end(reason);
+  };
+
+  readonly #end = (reason: unknown): void => {
     if (this.isAborted) return;
     this.isAborted = true;
     this.#reason = reason;

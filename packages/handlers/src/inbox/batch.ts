@@ -5,6 +5,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import type { AbortWatch } from './abort-watch.js';
 import type { Inbox } from './inbox.js';
 
 /** Thrown to roll back a transaction whose effect has reported a failed event. It is caught in this file. */
@@ -22,9 +23,11 @@ export async function runBatch<Tx>(
   effect: (tx: Tx, events: readonly OutboxEvent[], ctx: BatchContext) => unknown,
 ): Promise<void> {
   const failed = new Set<string>();
-  const observed = observingFailures(ctx, failed);
+  let current: AbortWatch | undefined;
+  const observed = observingFailures(ctx, failed, () => current?.isAborted === true);
   let remaining = events;
-  const apply = async (tx: Tx, fresh: readonly OutboxEvent[]): Promise<void> => {
+  const apply = async (tx: Tx, fresh: readonly OutboxEvent[], abort: AbortWatch): Promise<void> => {
+    current = abort;
     // Copies, because an effect may change its events or sort its array, and may have to run again.
     await effect(tx, fresh.map(copyEvent), observed);
     const healthy = withoutFailed(remaining, failed);
@@ -58,12 +61,17 @@ function withoutFailed(events: readonly OutboxEvent[], failed: ReadonlySet<strin
 }
 
 /** The context's members are lazy getters over private fields, so it can be neither spread nor inherited from. */
-function observingFailures(ctx: HandlerContext & Partial<BatchContext>, failed: Set<string>): BatchContext {
+function observingFailures(
+  ctx: HandlerContext & Partial<BatchContext>,
+  failed: Set<string>,
+  isAborted: () => boolean,
+): BatchContext {
   const fail = (event: OutboxEvent, error: unknown): void => {
     // A context that a test has built by hand may lack it.
     if (ctx.fail === undefined) throw error;
     // The abort has closed the connection, so the error is not the event's. The call fails with the reason instead.
-    if (ctx.signal.aborted) return;
+    // The signal would not do: a retry with an allowance outlasts it, and would commit the failed event.
+    if (isAborted()) return;
     ctx.fail(event, error);
     failed.add(nameOf(event));
   };

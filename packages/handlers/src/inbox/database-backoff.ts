@@ -1,6 +1,6 @@
 import { inboxWait, type DeferError, type HandlerContext } from '@strandline/core';
 import { isContention, isRefusedLogin, mayPass, messageOf, type SqlErrorKind } from '@strandline/sql';
-import { errorKind } from './database.js';
+import { errorKind } from './driver-errors.js';
 
 /** Milliseconds. The delay grows slowly, because each refusal replaces only one of the pool's connections. */
 const STEP = 5;

@@ -1,16 +1,6 @@
-import { errnoOf, mysqlErrorKind, postgresErrorKind, type SqlErrorKind } from '@strandline/sql';
-import type { InboxFacts } from './diagnose.js';
+import type { HandlerContext } from '@strandline/core';
 import type { StoredRecord } from './origins.js';
-
-/** Selects the records to delete, and limits their number. */
-export interface Pruning {
-  readonly inbox: string;
-  /** ISO 8601 UTC with microseconds. */
-  readonly settledBefore: string;
-  /** Milliseconds. */
-  readonly keep: number;
-  readonly limit: number;
-}
+import type { InboxTable, Pruning } from './table.js';
 
 /** The rows to insert into the inbox table. */
 export interface Records {
@@ -31,19 +21,27 @@ export interface Found {
 
 export const NONE_FOUND: Found = { existing: [], related: [] };
 
+/** A connection of a driver's pool, which can be compared with a new one before it is used. */
+export interface PooledConnection {
+  /** The driver's connection, as the pool's events name it. */
+  readonly driverConnection: object;
+  /** Names this connection's server, outside a transaction. Null if that is unknown. */
+  askServer(): Promise<string | null>;
+  /** Names the server that a new connection of the pool would reach, within `SIDE_TIMEOUT`. Null if that is unknown. */
+  askAddress(): Promise<string | null>;
+}
+
 /**
- * One pooled connection, for one transaction at a time:
+ * One connection of the application's pool or ORM, for one transaction at a time:
  *
  *     idle ──record──► in a transaction ──commit or rollback──► idle ──restore, release──► back in the pool
  *     any state, when the connection's state is unknown ──destroy or abandon──► closed
  */
 export interface InboxConnection<Tx> {
-  /** The connection that the effect receives. */
-  readonly tx: Tx;
+  /** Null for an ORM, which shows its connection only inside a transaction. */
+  readonly pooled: PooledConnection | null;
   /** Names the server and its start time, once `record` has returned. Null if that is unknown. */
   readonly server: string | null;
-  /** The driver's connection, as the pool's events name it. */
-  readonly driverConnection: object;
   /** Whether a setting of the connection was changed. */
   readonly needsRestore: boolean;
   /**
@@ -51,28 +49,36 @@ export interface InboxConnection<Tx> {
    * inserted one of them.
    *
    * @returns what existed of `records`
+   * @throws `INBOX_ENDED` if one of them was committed by an effect that had not finished
    */
-  record(records: Records, also?: Records): Promise<Found>;
+  record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found>;
+  /** Calls the effect with the open transaction. */
+  run(effect: (tx: Tx) => unknown): unknown;
   /**
    * @throws `INBOX_ENDED` or `INBOX_ROLLED_BACK` if the transaction that `record` began has ended; `INBOX_COMMIT` if
    * the outcome of the commit is unknown.
    */
   commit(): Promise<void>;
-  rollback(): Promise<void>;
+  /**
+   * Follows a `commit` that cannot tell its own outcome. It needs no turn, because it has a connection only for a moment.
+   * @throws `INBOX_ROLLED_BACK`
+   */
+  confirm?(ctx: HandlerContext): Promise<void>;
+  /** @returns whether the effect had ended the transaction, and may have committed statements that no record accounts for */
+  rollback(): Promise<boolean>;
   /** Asks the server whether this connection refuses writes. */
   isReadOnly(): Promise<boolean>;
-  /** Names this connection's server, outside a transaction. Null if that is unknown. */
-  askServer(): Promise<string | null>;
-  /** Names the server that a new connection of the pool would reach, within `SIDE_TIMEOUT`. Null if that is unknown. */
-  askAddress(): Promise<string | null>;
   /** Restores the settings that the connection had when it left the pool. */
   restore(): Promise<void>;
   /** Deletes the oldest expired records, and returns their number. */
   prune(pruning: Pruning): Promise<number>;
   release(): void;
   destroy(): void;
-  /** Closes the connection while a statement may be running. That fails at once, and is ended on the server too. */
-  abandon(): void;
+  /**
+   * Ends the transaction while a statement may be running. That fails, and is ended on the server too.
+   * @returns false if the pool gets the connection back only when the effect has ended
+   */
+  abandon(): boolean;
 }
 
 /** The database that holds the effects and the inbox table. */
@@ -87,8 +93,10 @@ export interface Database<Tx> {
   readonly size: number;
   /** The number of callers that wait for a connection of the pool. Infinity if it is unknown. */
   readonly waiting: number;
-  /** Reads the state of the table and this user's privileges on it. Changes nothing. */
-  inspect(): Promise<InboxFacts>;
+  /** Whether one connection is kept free even if the pool is small. */
+  readonly needsSpare: boolean;
+  /** Finds the table, or the place for it. Changes nothing. */
+  table(): Promise<InboxTable>;
 }
 
 /** Milliseconds for a question or a cancellation beside the transactions. Its server may be gone. */
@@ -101,26 +109,6 @@ export function sideTimedOut(): Error {
 /** For error events, and for failures of a clean-up. The next query of a broken connection fails with the same error. */
 export function ignore(): void {
   // Nothing to do.
-}
-
-/** Only errors that come from the server have `severity` in pg, and `sqlState` in mysql2. */
-export function errorField(error: unknown, field: 'severity' | 'sqlState' | 'fatal'): unknown {
-  return typeof error === 'object' && error !== null ? (error as Record<string, unknown>)[field] : undefined;
-}
-
-/** Classifies an error of either driver. Only mysql2 gives the server's errors a number, and marks a lost connection as fatal. */
-export function errorKind(error: unknown): SqlErrorKind {
-  return errnoOf(error) !== 0 || errorField(error, 'fatal') === true
-    ? mysqlErrorKind(error)
-    : postgresErrorKind(error);
-}
-
-/**
- * Only a hint: the error may come from another connection that the effect used, and MySQL also reports 1290 for other
- * options.
- */
-export function suggestsReadOnly(error: unknown): boolean {
-  return errorKind(error) === 'read-only';
 }
 
 export function without(digests: readonly string[], others: readonly string[]): readonly string[] {

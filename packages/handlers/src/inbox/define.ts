@@ -1,25 +1,31 @@
 import {
   eventsIn,
   keepingOrder,
+  routerKindOf,
   type BatchContext,
-  type Finding,
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
 import type { Pool as PostgresPool, PoolClient } from 'pg';
+import type { InboxAdapter, OrmClient, TransactionOf } from './adapter.js';
 import { runBatch } from './batch.js';
+import type { Database } from './database.js';
+import { diagnoseInbox } from './diagnose.js';
 import { configError, givenBatchError } from './errors.js';
 import { Inbox } from './inbox.js';
+import { libraryOf } from './libraries.js';
 import { MysqlDatabase } from './mysql.js';
-import { validate, type InboxOptions } from './options.js';
-import { isPostgresPool, checkedPool } from './pools.js';
+import { validate, type InboxOptions, type ValidOptions } from './options.js';
+import { OrmDatabase } from './orm.js';
+import { OrmAddress } from './orm-address.js';
+import { isMysqlPool, isPostgresPool, unsupportedClient } from './pools.js';
 import { PostgresDatabase } from './postgres.js';
 import { inboxResources } from './resources.js';
 import { ServerWatch } from './server-watch.js';
 
-/** Applies an event with SQL on `tx`, a connection with an open transaction. */
+/** Applies an event with SQL on `tx`, the ORM's transaction or a connection with an open one. */
 export type Effect<Tx> = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
 
 /** Applies the events of a batch that are not recorded yet, in order. It is not called when there are none. */
@@ -36,7 +42,8 @@ export type BatchEffect<Tx, Context extends HandlerContext = HandlerContext> = (
  * The effect must not run COMMIT, ROLLBACK or DDL on `tx`, nor use `tx` after it returns. If `ctx.signal` aborts
  * during the effect, the transaction is rolled back and `tx` is closed.
  *
- * @param pool a pg or mysql2/promise pool. The inbox does not close it.
+ * @param client the application's client of Prisma, Drizzle, Kysely, TypeORM, Knex or Sequelize; an `InboxAdapter` for another
+ * library; or a pg or mysql2/promise pool. The inbox does not close it.
  * @throws InboxError `INBOX_CONFIG`. The handler rejects with errors of the effect or the server, and with `INBOX_…`.
  */
 export function inbox(
@@ -44,24 +51,34 @@ export function inbox(
   effect: Effect<PoolClient>,
   options?: InboxOptions,
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
+export function inbox<Tx>(
+  adapter: InboxAdapter<Tx>,
+  effect: Effect<Tx>,
+  options?: InboxOptions,
+): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
+export function inbox<Client extends OrmClient>(
+  client: Client,
+  effect: Effect<TransactionOf<Client>>,
+  options?: InboxOptions,
+): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
 export function inbox(
   pool: MysqlPool,
   effect: Effect<PoolConnection>,
   options?: InboxOptions,
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
-export function inbox<Tx extends PoolClient | PoolConnection>(
-  pool: PostgresPool | MysqlPool,
+export function inbox<Tx>(
+  client: unknown,
   effect: Effect<Tx>,
   options: InboxOptions = {},
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
-  const opened = open<Tx>(pool, effect, options);
+  const { opened, parts } = open<Tx>(client, effect, options);
   const handle = (event: OutboxEvent, ctx: HandlerContext & Partial<BatchContext>): Promise<void> => {
     if (Array.isArray(event)) return Promise.reject(givenBatchError());
     if (ctx.fail === undefined) return opened.run([event], ctx, (tx) => effect(tx, event, ctx));
     // As a route in a batch, the effect can report its event. The record must not commit then, or the retry would skip it.
     return runBatch(opened, [event], ctx, (tx, _, observed) => effect(tx, event, observed));
   };
-  return Object.assign(keepingOrder(handle), lifecycleOf(opened, pool, options));
+  return Object.assign(keepingOrder(handle), parts);
 }
 
 /**
@@ -74,43 +91,71 @@ export function batchInbox(
   effect: BatchEffect<PoolClient, BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
+export function batchInbox<Tx>(
+  adapter: InboxAdapter<Tx>,
+  effect: BatchEffect<Tx, BatchContext>,
+  options?: InboxOptions,
+): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
+export function batchInbox<Client extends OrmClient>(
+  client: Client,
+  effect: BatchEffect<TransactionOf<Client>, BatchContext>,
+  options?: InboxOptions,
+): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox(
   pool: MysqlPool,
   effect: BatchEffect<PoolConnection, BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
-export function batchInbox<Tx extends PoolClient | PoolConnection>(
-  pool: PostgresPool | MysqlPool,
+export function batchInbox<Tx>(
+  client: unknown,
   effect: BatchEffect<Tx, BatchContext>,
   options: InboxOptions = {},
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
-  const opened = open<Tx>(pool, effect, options);
+  const { opened, parts } = open<Tx>(client, effect, options);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     runBatch(opened, eventsIn(events), ctx, effect);
-  return Object.assign(keepingOrder(handle), lifecycleOf(opened, pool, options));
+  return Object.assign(keepingOrder(handle), parts);
 }
 
-/** There is no `close`, because the pool belongs to the application. */
-function lifecycleOf(
-  opened: { diagnose(): Promise<readonly Finding[]> },
-  pool: unknown,
+function open<Tx>(
+  client: unknown,
+  effect: unknown,
   options: InboxOptions,
-): HandlerParts {
-  return {
-    diagnose: () => opened.diagnose(),
-    resources: (pipelines) => inboxResources(checkedPool(pool), validate(options), pipelines),
+): { readonly opened: Inbox<Tx>; readonly parts: HandlerParts } {
+  const valid = validate(options);
+  checkEffect(effect);
+  // A Knex instance is a function. Anything else that is no object has none of the members that are looked for.
+  const known = Object(client) as object;
+  const [found, watch] = databaseOf(known, valid);
+  // The overloads tie the type of the transaction to the type of the client.
+  const database = found as Database<Tx>;
+  // There is no `close`, because the client belongs to the application.
+  const parts: HandlerParts = {
+    diagnose: async () => diagnoseInbox(await (await database.table()).inspect(valid.create)),
+    resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
   };
+  return { opened: new Inbox(database, valid, watch, known), parts };
 }
 
-function open<Tx>(pool: unknown, effect: unknown, options: InboxOptions): Inbox<Tx> {
-  const valid = validate(options);
+function checkEffect(effect: unknown): void {
   if (typeof effect !== 'function') throw configError('The inbox effect must be a function.');
-  const known = checkedPool(pool);
-  const watch = valid.detectFailover
-    ? ServerWatch.of(known, isPostgresPool(known) ? 'connect' : 'connection')
-    : null;
-  // The overloads tie the type of the connection to the type of the pool.
-  return (isPostgresPool(known)
-    ? new Inbox(new PostgresDatabase(known, valid), valid, watch, known)
-    : new Inbox(new MysqlDatabase(known, valid), valid, watch, known)) as unknown as Inbox<Tx>;
+  if (routerKindOf(effect) === 'route')
+    throw configError(
+      'The inbox was given route(), which does not pass the transaction on. Use routeEffect(), whose functions take (tx, event, ctx).',
+    );
+  if ('diagnose' in effect)
+    throw configError(
+      'The inbox was given a handler, such as a webhook or another inbox, in place of an effect. Call it from a function that takes (tx, event, ctx).',
+    );
+}
+
+function databaseOf(client: object, options: ValidOptions): [Database<unknown>, ServerWatch | null] {
+  const watching = (event: string | null): ServerWatch | null =>
+    options.detectFailover ? ServerWatch.of(client, event) : null;
+  if (isPostgresPool(client)) return [new PostgresDatabase(client, options), watching('connect')];
+  if (isMysqlPool(client)) return [new MysqlDatabase(client, options), watching('connection')];
+  const library = libraryOf(client);
+  if (library === null) throw unsupportedClient(client);
+  const watch = watching(null);
+  return [new OrmDatabase(library, options, watch && OrmAddress.of(watch)), watch];
 }

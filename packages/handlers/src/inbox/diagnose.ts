@@ -15,19 +15,26 @@ export interface InboxFacts {
   readonly ddl: readonly string[];
   /** Whether the inbox may create the table. */
   readonly create: boolean;
+  /** Set if an ORM's migrations can meet the table: the statements that move it away from them. */
+  readonly move: readonly string[] | null;
   readonly state: TableState;
 }
 
 const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
   {
-    /** The table has the expected definition, or can be created. */
+    /** The table has the expected definition, or can be created. An ORM's migrations do not meet it. */
     check: 'inbox-table',
     why: 'No event can be handled without the inbox table.',
-    judge: ({ table, ddl, create, state }: InboxFacts): Verdict | null => {
+    judge: ({ table, ddl, create, move, state }: InboxFacts): Verdict | null => {
       const script = `${ddl.join('; ')};`;
       switch (state.kind) {
         case 'present':
-          return pass(table);
+          return move === null
+            ? pass(table)
+            : warn(
+                `${table} is among the application's tables, where a migration tool may drop it`,
+                `Stop the processes that use it, and move it: ${move.join('; ')};`,
+              );
         case 'invalid':
           return fail(
             `${table} ${state.problem}`,

@@ -2,7 +2,10 @@ import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/
 
 /** The error codes of this package. */
 export type InboxErrorCode =
-  /** An argument of `inbox()` or `batchInbox()` is invalid, or the pool is not supported. Correct what the message names. */
+  /**
+   * An argument of `inbox()` or `batchInbox()` is invalid, the client is not supported, or two inboxes of one handler have the same
+   * name. Correct what the message names.
+   */
   | 'INBOX_CONFIG'
   /** The table is missing and cannot be created, or has the wrong definition. Run the DDL in the message as a privileged user. */
   | 'INBOX_SCHEMA'
@@ -40,13 +43,15 @@ export class InboxError extends StrandlineError<InboxErrorCode> {
 export class InboxEndedError extends PermanentError {
   /**
    * The effect ended the transaction itself, so part of its work may be committed. Not retried, because that could apply it
-   * twice. Remove the statement, and check the data before you retry.
+   * twice. Remove the statement, and check the data before you retry. On MySQL, the message says how to release the event.
    */
   readonly code = 'INBOX_ENDED';
 
-  constructor(cause?: unknown) {
+  /** @param afterwards what the operator does once the effect is corrected */
+  constructor(cause?: unknown, afterwards = 'Check the data before you retry.') {
     super(
-      'The inbox effect ended its transaction, so part of its work may be committed. Remove COMMIT, ROLLBACK and statements that commit implicitly, such as CREATE TABLE, from the effect.',
+      'The inbox effect ended its transaction, so part of its work may be committed. Remove COMMIT, ROLLBACK and statements that commit implicitly, such as CREATE TABLE, from the effect. ' +
+        `To use an ORM, pass its client to inbox() in place of the pool. ${afterwards}`,
       { cause },
     );
   }
@@ -54,6 +59,14 @@ export class InboxEndedError extends PermanentError {
 
 export function configError(problem: string): InboxError {
   return new InboxError('INBOX_CONFIG', problem, 'Correct the arguments of inbox(pool, effect, { … }).');
+}
+
+export function sameNameError(name: string): InboxError {
+  return new InboxError(
+    'INBOX_CONFIG',
+    `Two inboxes in one handler call record their events under the name ${name}, so the second would skip its effect.`,
+    "Leave the first as it is, and give each further one a name: inbox(pool, effect, { name: 'audit' }).",
+  );
 }
 
 export function givenBatchError(): InboxError {
@@ -74,6 +87,14 @@ export function schemaError(problem: string, ddl: readonly string[], cause?: unk
   );
 }
 
+export function twoTablesError(one: string, other: string, example: string): InboxError {
+  return new InboxError(
+    'INBOX_SCHEMA',
+    `There are two inbox tables, ${one} and ${other}.`,
+    `Name the one that has this pipeline's records, as in { table: '${example}' }.`,
+  );
+}
+
 export function commitError(cause: unknown): InboxError {
   return new InboxError(
     'INBOX_COMMIT',
@@ -86,8 +107,8 @@ export function commitError(cause: unknown): InboxError {
 export function poolExhaustedError(): InboxError {
   return new InboxError(
     'INBOX_POOL_EXHAUSTED',
-    'The inbox effect timed out while its pool had no free connection. An effect that also calls pool.query waits for a connection while it holds one.',
-    'Run its queries on tx, or on a second pool. If it already does, enlarge the pool.',
+    'The inbox effect timed out while its pool had no free connection. An effect that also queries the pool, or the client of its ORM, waits for a connection while it holds one.',
+    'Run its queries on tx, or on a second pool. If it already does, enlarge the pool. With an ORM, check the option connections.',
   );
 }
 

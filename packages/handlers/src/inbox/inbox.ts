@@ -1,22 +1,26 @@
-import {
-  callRecordOf,
-  readThrown,
-  type Finding,
-  type HandlerContext,
-  type OutboxEvent,
-} from '@strandline/core';
-import { AbortWatch } from './abort-watch.js';
-import { errorKind, type Database, type InboxConnection, type Records } from './database.js';
+import { callRecordOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { AbortWatch, isTimeout } from './abort-watch.js';
+import { Allowances } from './allowances.js';
+import type { Database, InboxConnection, Records } from './database.js';
 import { DatabaseBackoff } from './database-backoff.js';
-import { diagnoseInbox } from './diagnose.js';
 import { digestsOf, sortedDistinct } from './digests.js';
-import { poolExhaustedError } from './errors.js';
+import { errorKind } from './driver-errors.js';
+import { InboxEndedError, poolExhaustedError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { unrecorded, withOrigins, type EventDigests } from './origins.js';
+import { isRefusedCommit } from './postgres-guard.js';
 import { Pruner } from './pruner.js';
+import { refuseSameName, type Passed } from './same-name.js';
 import type { ServerWatch } from './server-watch.js';
 import { Leases, type Lease } from './leases.js';
 import { Turns, type Turn } from './turns.js';
+
+/** What a transaction has found of its events. */
+interface Recorded {
+  /** The events that were not recorded before, in order. */
+  readonly fresh: readonly OutboxEvent[];
+  readonly passed: Passed;
+}
 
 /** Commits an effect and the records of its events in one transaction. */
 export class Inbox<Tx> {
@@ -28,6 +32,7 @@ export class Inbox<Tx> {
   readonly #pruner: Pruner;
   readonly #watch: ServerWatch | null;
   readonly #backoff = new DatabaseBackoff();
+  readonly #allowances = new Allowances();
   /** The check of the table while it runs, true once it has passed, and null when it is due. */
   #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
@@ -39,7 +44,7 @@ export class Inbox<Tx> {
     this.#name = name;
     this.#keep = keep;
     this.#leases = new Leases(database);
-    this.#turns = Turns.of(pool, database.size);
+    this.#turns = Turns.of(pool, database.size, database.needsSpare);
     this.#pruner = new Pruner(keep);
   }
 
@@ -51,17 +56,24 @@ export class Inbox<Tx> {
   async run(
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
-    effect: (tx: Tx, events: readonly OutboxEvent[]) => unknown,
+    effect: (tx: Tx, events: readonly OutboxEvent[], abort: AbortWatch) => unknown,
   ): Promise<void> {
     this.#watch?.check(ctx, null);
     this.#backoff.check();
-    const abort = new AbortWatch(ctx);
+    const abort = new AbortWatch(ctx, this.#allowances.of(events));
     const turn = this.#turns.take();
     try {
-      const { lease, fresh } = await this.#begin(events, ctx, abort, turn);
+      const { lease, fresh, passed } = await this.#begin(events, ctx, abort, turn);
       const { connection } = lease;
-      await this.#apply(connection, () => fresh.length > 0 && effect(connection.tx, fresh), ctx, abort, turn);
+      await this.#apply(connection, fresh, (tx) => effect(tx, fresh, abort), ctx, abort, turn);
+      if (connection.confirm !== undefined) {
+        turn.end();
+        await connection.confirm(ctx).catch((error: unknown) => {
+          throw this.#backoff.waitsOut(error, ctx) ? this.#backoff.refused(error, ctx) : error;
+        });
+      }
       this.#backoff.committed();
+      this.#allowances.forget(events);
       if (!this.#pruner.isDue(ctx)) this.#leases.done(lease);
       else {
         const inbox = this.#name ?? ctx.pipeline;
@@ -69,15 +81,12 @@ export class Inbox<Tx> {
           this.#pruner.prune(connection, inbox, events.length, ctx),
         );
       }
+      const refusal = refuseSameName(ctx, passed);
+      if (refusal !== null) await refusal;
     } finally {
       turn.end();
       abort.close();
     }
-  }
-
-  /** Checks that the table exists or can be created. Changes nothing. */
-  async diagnose(): Promise<readonly Finding[]> {
-    return diagnoseInbox(await this.#database.inspect());
   }
 
   /** Takes a connection and records the events. An abort ends these waits. */
@@ -86,15 +95,15 @@ export class Inbox<Tx> {
     ctx: HandlerContext,
     abort: AbortWatch,
     { ready }: Turn,
-  ): Promise<{ lease: Lease<Tx>; fresh: readonly OutboxEvent[] }> {
+  ): Promise<Recorded & { lease: Lease<Tx> }> {
     try {
       if (ready !== null) await abort.wait(() => ready);
       if (this.#prepared !== true) await abort.wait(() => this.#prepare());
       const lease = await abort.wait(
-        () => this.#leases.open((candidate) => this.#watch?.isStale(ctx, candidate) ?? false),
+        () => this.#leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
         (late) => void this.#leases.release(late.connection),
       );
-      return { lease, fresh: await this.#record(lease.connection, events, ctx, abort) };
+      return { lease, ...(await this.#record(lease.connection, events, ctx, abort)) };
     } catch (error) {
       throw !abort.isAborted && this.#backoff.waitsOut(error, ctx)
         ? this.#backoff.refused(error, ctx)
@@ -111,20 +120,22 @@ export class Inbox<Tx> {
    */
   async #apply(
     connection: InboxConnection<Tx>,
-    effect: () => unknown,
+    fresh: readonly OutboxEvent[],
+    effect: (tx: Tx) => unknown,
     ctx: HandlerContext,
     abort: AbortWatch,
     turn: Turn,
   ): Promise<void> {
     const outcome: { abandoned?: { readonly reason: unknown } } = {};
     abort.listen((reason) => {
-      outcome.abandoned = { reason: this.#explain(reason, ctx, turn) };
-      connection.abandon();
-      turn.end();
+      outcome.abandoned = {
+        reason: isTimeout(reason) ? this.#timedOut(reason, fresh, ctx, abort, turn) : reason,
+      };
+      if (connection.abandon()) turn.end();
     });
     try {
       abort.throwIfAborted();
-      await effect();
+      if (fresh.length > 0) await connection.run(effect);
       abort.listen(null);
       if (outcome.abandoned === undefined) await connection.commit();
     } catch (error) {
@@ -135,30 +146,41 @@ export class Inbox<Tx> {
     if (outcome.abandoned !== undefined) throw outcome.abandoned.reason;
   }
 
-  /** The error of an aborted effect. A full pool is logged now, because the effect may never end. */
-  #explain(reason: unknown, ctx: HandlerContext, turn: Turn): unknown {
+  /** The error of an effect that has timed out. The cause is logged now, because the effect may never end. */
+  #timedOut(
+    reason: unknown,
+    events: readonly OutboxEvent[],
+    ctx: HandlerContext,
+    { startedAt }: AbortWatch,
+    turn: Turn,
+  ): unknown {
+    const retryLimit = this.#allowances.extend(events, performance.now() - startedAt);
     const { waiting, size } = this.#database;
-    const isExhausted = waiting > 0 && waiting < Infinity;
-    if (!isExhausted || readThrown(reason).code !== 'HANDLER_TIMEOUT') return reason;
-    turn.leaveMore();
+    if (!(waiting > 0 && waiting < Infinity)) {
+      ctx.log.warn(
+        { retryLimit },
+        'Rolled back an inbox effect that has timed out. Its retry may take longer.',
+      );
+      return reason;
+    }
+    turn.leaveMore(size);
     const error = poolExhaustedError();
     ctx.log.warn({ code: error.code, connections: size, waiting }, error.message);
     return error;
   }
 
-  /** @returns the events that were not recorded before, in order */
   async #record(
     connection: InboxConnection<Tx>,
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
     abort: AbortWatch,
-  ): Promise<readonly OutboxEvent[]> {
+  ): Promise<Recorded> {
     try {
-      const fresh = await abort.wait(() => this.#insertRecords(connection, events, ctx));
+      const recorded = await abort.wait(() => this.#insertRecords(connection, events, ctx));
       abort.throwIfAborted();
       this.#watch?.check(ctx, connection.server);
-      if (fresh.length < events.length) this.#logSkipped(events, new Set(fresh), ctx);
-      return fresh;
+      if (recorded.fresh.length < events.length) this.#logSkipped(events, new Set(recorded.fresh), ctx);
+      return recorded;
     } catch (error) {
       if (errorKind(error) === 'table-missing') this.#prepared = null;
       // The insert may still be waiting for another transaction, and a ROLLBACK would queue behind it.
@@ -171,6 +193,8 @@ export class Inbox<Tx> {
   /** @returns the error to throw */
   async #rollBack(connection: InboxConnection<Tx>, error: unknown, ctx: HandlerContext): Promise<unknown> {
     const outcome = await this.#leases.rollBackAndRelease(connection, error);
+    if (error instanceof InboxEndedError) return error;
+    if (outcome === 'ended' || isRefusedCommit(error)) return new InboxEndedError(error);
     return outcome === 'read-only' ? this.#backoff.refused(error, ctx) : error;
   }
 
@@ -179,7 +203,7 @@ export class Inbox<Tx> {
     connection: InboxConnection<Tx>,
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
-  ): Promise<readonly OutboxEvent[]> {
+  ): Promise<Recorded> {
     const run = this.#name === null || ctx.replayRun?.isRebuild === true ? ctx.replayRun : null;
     const server = callRecordOf(ctx)?.outboxServer ?? null;
     const digests = withOrigins(events, digestsOf(events, run?.id), server);
@@ -192,15 +216,21 @@ export class Inbox<Tx> {
       (run?.isRebuild === true ? rebuilds : null) ?? this.#name ?? ctx.pipeline,
       digests,
     );
-    const { existing, related } = await connection.record(records, live);
-    if (existing.length === 0 && !records.hasRepeats) return events;
+    const { existing, related } = await connection.record(records, live, ctx);
+    const passed = { database: this.#database, inbox: records.inbox, digests: records.digests, skipped: [] };
+    if (existing.length === 0 && !records.hasRepeats) return { fresh: events, passed };
     const onDoubt = ({ table, id }: OutboxEvent): void => {
       ctx.log.warn(
         { table, id },
         "Skipped an event that is newer than an earlier release's record of its id. Either the inbox's clock is behind, or the ids have started over: then rebuild the event's key.",
       );
     };
-    return unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
+    const fresh = unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
+    const applied = new Set<OutboxEvent | undefined>(fresh);
+    const skipped = digests.flatMap(({ id, origin }, index) =>
+      applied.has(events[index]) ? [] : (origin ?? id),
+    );
+    return { fresh, passed: { ...passed, skipped } };
   }
 
   #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {

@@ -1,4 +1,5 @@
-import { suggestsReadOnly, type Database, type InboxConnection } from './database.js';
+import type { Database, InboxConnection } from './database.js';
+import { suggestsReadOnly } from './driver-errors.js';
 
 /** Milliseconds after which a connection returns to the pool even under load, if another user of the pool is waiting. */
 const LONGEST_LEASE = 100;
@@ -63,14 +64,15 @@ export class Leases<Tx> {
   async rollBackAndRelease(
     connection: InboxConnection<Tx>,
     error: unknown,
-  ): Promise<'released' | 'broken' | 'read-only'> {
+  ): Promise<'released' | 'ended' | 'broken' | 'read-only'> {
     const outcome = await connection
       .rollback()
-      .then(async () =>
-        suggestsReadOnly(error) && (await connection.isReadOnly()) ? 'read-only' : 'released',
-      )
+      .then(async (hadEnded) => {
+        if (hadEnded) return 'ended';
+        return suggestsReadOnly(error) && (await connection.isReadOnly()) ? 'read-only' : 'released';
+      })
       .catch(() => 'broken' as const);
-    if (outcome === 'released') await this.release(connection);
+    if (outcome === 'released' || outcome === 'ended') await this.release(connection);
     else connection.destroy();
     return outcome;
   }

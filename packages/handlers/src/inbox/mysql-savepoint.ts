@@ -30,6 +30,8 @@ export interface DriverAccess {
  * If the statement before the savepoint has not succeeded, it may have ended the transaction. Nothing has begun another
  * by then, so the status in the reply to SAVEPOINT says whether it did.
  *
+ * The marks of `mysql-marks.ts` are needed in the same cases, and are sent right behind the savepoint.
+ *
  *     off ──begin──► watching ──the effect does something else──► set
  *     watching or set ──release or cancel──► off
  */
@@ -46,6 +48,7 @@ export class MysqlSavepoint {
   #hasFailed = false;
   /** True while the wrapper's own `query` or `execute` is on the stack. */
   #isSending = false;
+  #marks: () => readonly string[] = () => [];
 
   /** @param tx the wrapper that the pool has created for this checkout. It is modified. */
   constructor(tx: PoolConnection, access: DriverAccess) {
@@ -70,8 +73,17 @@ export class MysqlSavepoint {
     });
   }
 
-  /** The records are inserted, and the effect is next. */
-  begin(): void {
+  /** Whether a statement of the effect may still be running. */
+  get isBusy(): boolean {
+    return this.#running > 0;
+  }
+
+  /**
+   * The records are inserted, and the effect is next.
+   * @param marks returns the statements that insert their marks
+   */
+  begin(marks: () => readonly string[]): void {
+    this.#marks = marks;
     this.#isWatching = true;
     this.#hasFailed = false;
     if (this.#allowsSeveralStatements || this.#access.isExposed) this.#set();
@@ -131,12 +143,14 @@ export class MysqlSavepoint {
   #set(): void {
     if (!this.#isWatching) return;
     this.#isWatching = false;
-    this.#stateAtSavepoint = this.#tx
+    const state = this.#tx
       .query<ResultSetHeader>('SAVEPOINT strandline_inbox')
-      .then(([{ serverStatus }]) => {
+      .then(([{ serverStatus }]): TransactionState => {
         if (this.#running === 0 && !this.#hasFailed) return 'open';
         return (serverStatus & SERVER_STATUS_IN_TRANS) === 0 ? 'ended' : 'reported-open';
       });
+    const marked = this.#marks().map((statement) => this.#tx.query(statement));
+    this.#stateAtSavepoint = Promise.all([state, ...marked]).then(() => state);
     // `release` reports the error, unless the effect fails first.
     this.#stateAtSavepoint.catch(() => undefined);
   }

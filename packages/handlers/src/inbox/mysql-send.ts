@@ -20,3 +20,8 @@ export function send(connection: Connection, sql: string): Promise<void> {
 export function driverOf(tx: { readonly connection: object }): Connection {
   return tx.connection as Connection;
 }
+
+/** A string literal that means the same in every SQL mode, and that no library takes for a placeholder. */
+export function literal(text: string): string {
+  return /^[\w .:-]*$/.test(text) ? `'${text}'` : `_utf8mb4 x'${Buffer.from(text).toString('hex')}'`;
+}

@@ -3,7 +3,9 @@ import { withDeadline } from '@strandline/core/timing';
 import { MYSQL_INSTANCE } from '@strandline/sql';
 import type { Connection } from 'mysql2';
 import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
-import { errorField, ignore, SIDE_TIMEOUT, sideTimedOut } from './database.js';
+import { ignore, SIDE_TIMEOUT, sideTimedOut } from './database.js';
+import { errorField } from './driver-errors.js';
+import type { Sql } from './sql.js';
 
 const SELECT_SERVER = `SELECT ${MYSQL_INSTANCE}`;
 
@@ -21,6 +23,14 @@ export class MysqlServers {
     if (server === undefined) this.#known.set(tx.connection, (server = await selectServer(tx)));
     return server;
   }
+}
+
+/** Whether this connection refuses writes. */
+export async function isReadOnly(sql: Sql): Promise<boolean> {
+  const rows = await sql(
+    "SHOW VARIABLES WHERE variable_name IN ('read_only', 'innodb_read_only', 'transaction_read_only', 'tx_read_only')",
+  );
+  return rows.some(([, value]) => value !== 'OFF');
 }
 
 /** The server that a new connection with the settings of this one reaches. */

@@ -1,46 +1,61 @@
-import { backquoteTable, isContention, mysqlErrorKind } from '@strandline/sql';
+import { isContention, mysqlErrorKind } from '@strandline/sql';
 import type { Connection } from 'mysql2';
-import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
+import type { Pool, PoolConnection } from 'mysql2/promise';
 import {
   ignore,
   without,
   type Database,
   type Found,
-  type Pruning,
-  type Records,
   type InboxConnection,
+  type PooledConnection,
+  type Records,
 } from './database.js';
-import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
-import { insertRecords, selectExisting } from './mysql-records.js';
+import { deleteMark, insertMark } from './mysql-marks.js';
+import {
+  firstsOf,
+  insertRecords,
+  refuseMarked,
+  selectExisting,
+  type RecordSession,
+} from './mysql-records.js';
 import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
 import { driverOf, send } from './mysql-send.js';
-import { breakOff, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
-import { inspectMysql, mysqlDdl, prepareMysql } from './mysql-table.js';
+import { breakOff, isReadOnly, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
+import { lacks, MYSQL_TABLE } from './mysql-table.js';
 import type { ValidOptions } from './options.js';
+import { cellsOf, type Sql } from './sql.js';
+import { InboxTable, type Pruning } from './table.js';
 
 export class MysqlDatabase implements Database<PoolConnection> {
+  readonly needsSpare = false;
   readonly #pool: Pool;
-  readonly #options: ValidOptions;
+  readonly #table: InboxTable;
+  readonly #create: boolean;
   readonly #servers = new MysqlServers();
   readonly #access: DriverAccess = { isExposed: false };
+  #mayMark = true;
 
-  constructor(pool: Pool, options: ValidOptions) {
+  constructor(pool: Pool, { table, create }: ValidOptions) {
     this.#pool = pool;
-    this.#options = options;
+    this.#table = new InboxTable(MYSQL_TABLE, sqlOn(pool), table);
+    this.#create = create;
   }
 
-  prepare(): Promise<void> {
-    return prepareMysql(this.#pool, this.#options);
+  table(): Promise<InboxTable> {
+    return Promise.resolve(this.#table);
+  }
+
+  async prepare(): Promise<void> {
+    const { sql, name } = this.#table;
+    await this.#table.prepare(this.#create);
+    // An inbox has always worked without this privilege, apart from its pruning. Another failure says nothing about it.
+    this.#mayMark = !(await lacks(sql, name, 'delete').catch(() => false));
   }
 
   async open(): Promise<InboxConnection<PoolConnection>> {
-    return new MysqlInboxConnection(
-      await this.#pool.getConnection(),
-      backquoteTable(this.#options.table),
-      this.#servers,
-      this.#access,
-    );
+    const tx = await this.#pool.getConnection();
+    return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#access, this.#mayMark);
   }
 
   get size(): number {
@@ -53,36 +68,47 @@ export class MysqlDatabase implements Database<PoolConnection> {
     const { _connectionQueue: queue } = this.#pool.pool as { _connectionQueue?: { length?: number } };
     return queue?.length ?? Infinity;
   }
+}
 
-  async inspect(): Promise<InboxFacts> {
-    const { table, create } = this.#options;
-    const state = await inspectMysql(this.#pool, table);
-    return { table: backquoteTable(table), ddl: mysqlDdl(table), create, state };
-  }
+function sqlOn(client: Pick<PoolConnection, 'query'>): Sql {
+  return async (sql) => cellsOf({ rows: (await client.query({ sql, rowsAsArray: true }))[0] });
 }
 
 const NO_RECORDS: Records = { inbox: '', digests: [] };
 
-class MysqlInboxConnection implements InboxConnection<PoolConnection> {
+class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledConnection {
+  readonly pooled = this;
   needsRestore = false;
   server: string | null = null;
   /** The pool creates a new wrapper for each checkout, so this is the connection inside it. */
   readonly driverConnection: Connection;
   readonly #servers: MysqlServers;
-  readonly #table: string;
+  readonly #session: RecordSession;
   readonly #savepoint: MysqlSavepoint;
+  readonly #mayMark: boolean;
   #inserted = NO_RECORDS;
+  /** The records whose marks the transaction holds. */
+  #marked: readonly string[] = NO_RECORDS.digests;
 
   constructor(
     readonly tx: PoolConnection,
     table: string,
     servers: MysqlServers,
     access: DriverAccess,
+    mayMark: boolean,
   ) {
     this.driverConnection = driverOf(tx);
     this.#servers = servers;
-    this.#table = table;
     this.#savepoint = new MysqlSavepoint(tx, access);
+    this.#mayMark = mayMark;
+    this.#session = {
+      table,
+      sql: sqlOn(tx),
+      send: (text) => send(this.driverConnection, text),
+      restart: 'ROLLBACK',
+      now: 'UTC_TIMESTAMP(6)',
+      marksAtOnce: false,
+    };
   }
 
   async record(records: Records, also?: Records): Promise<Found> {
@@ -92,18 +118,31 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
     if (!this.needsRestore)
       await send(this.driverConnection, 'SET @strandline_autocommit = @@autocommit, autocommit = 0');
     this.needsRestore = true;
-    const found = await insertRecords(this.tx, this.#table, records, also);
-    this.#savepoint.begin();
+    const found = await insertRecords(this.#session, records, also);
     this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+    this.#marked = NO_RECORDS.digests;
+    this.#savepoint.begin(this.#mark);
     return found;
+  }
+
+  readonly #mark = (): string[] => {
+    if (this.#mayMark) this.#marked = firstsOf(this.#inserted);
+    return this.#marked.map((digest) => insertMark(this.#session.table, this.#inserted.inbox, digest));
+  };
+
+  run(effect: (tx: PoolConnection) => unknown): unknown {
+    return effect(this.tx);
   }
 
   async commit(): Promise<void> {
     const state = await this.#savepoint.release();
     if (state === 'ended' || (state === 'reported-open' && !(await this.#seesRecords()))) {
       await this.rollback();
+      await refuseMarked(this.#session, this.#inserted);
       throw (await this.#seesRecords()) ? new InboxEndedError() : rolledBackError();
     }
+    const { table, send: sendOwn } = this.#session;
+    for (const digest of this.#marked) await sendOwn(deleteMark(table, this.#inserted.inbox, digest));
     // The connection outlives the transaction.
     this.#inserted = NO_RECORDS;
     try {
@@ -115,17 +154,17 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
     }
   }
 
-  async rollback(): Promise<void> {
+  /** If the effect has committed, the next attempt finds the mark. */
+  async rollback(): Promise<boolean> {
+    // As in `Promise.all`, part of a failed effect may go on. Its next statement would be committed by `restore`.
+    if (this.#savepoint.isBusy) throw new Error('The effect still uses the connection.');
     this.#savepoint.cancel();
     await this.tx.query('ROLLBACK');
+    return false;
   }
 
-  async isReadOnly(): Promise<boolean> {
-    const [rows] = await this.tx.query<RowDataPacket[][]>({
-      sql: "SHOW VARIABLES WHERE variable_name IN ('read_only', 'innodb_read_only', 'transaction_read_only', 'tx_read_only')",
-      rowsAsArray: true,
-    });
-    return rows.map(String).some((row) => !row.endsWith(',OFF'));
+  isReadOnly(): Promise<boolean> {
+    return isReadOnly(this.#session.sql);
   }
 
   askServer(): Promise<string | null> {
@@ -144,18 +183,12 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
     );
   }
 
-  async prune({ inbox, settledBefore, keep, limit }: Pruning): Promise<number> {
-    const [{ affectedRows }] = await this.tx.query<ResultSetHeader>({
-      sql: `DELETE FROM ${this.#table} WHERE inbox = ?
-        AND recorded_at < LEAST(CAST(? AS DATETIME(6)), UTC_TIMESTAMP(6)) - INTERVAL ? MICROSECOND
-        ORDER BY recorded_at LIMIT ?`,
-      values: [inbox, settledBefore.replace('T', ' ').replace('Z', ''), keep * 1_000, limit],
-    });
-    return affectedRows;
+  prune(pruning: Pruning): Promise<number> {
+    return MYSQL_TABLE.prune(this.#session.sql, this.#session.table, pruning);
   }
 
   async #seesRecords(): Promise<boolean> {
-    return (await selectExisting(this.tx, this.#table, this.#inserted)).length > 0;
+    return (await selectExisting(this.#session, this.#inserted)).length > 0;
   }
 
   release(): void {
@@ -167,9 +200,10 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
     this.tx.destroy();
   }
 
-  abandon(): void {
+  abandon(): boolean {
     this.destroy();
     breakOff(this.driverConnection);
     if (this.server !== null) kill(this.driverConnection, this.server).catch(ignore);
+    return true;
   }
 }

@@ -9,7 +9,10 @@ export interface InboxOptions {
    * inboxes of one pipeline need different names.
    */
   readonly name?: string;
-  /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Pipelines can share it. Default `strandline_inbox`. */
+  /**
+   * A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Pipelines can share it. An ORM's inbox creates a
+   * table without a schema in Strandline's own schema. Default `strandline_inbox`.
+   */
   readonly table?: string;
   /** Whether to create a missing table on first use. Otherwise `INBOX_SCHEMA` contains the DDL. Default true. */
   readonly create?: boolean;
@@ -24,6 +27,11 @@ export interface InboxOptions {
    * cluster with several writable nodes behind one address.
    */
   readonly detectFailover?: boolean;
+  /**
+   * The size of an ORM's pool. The inbox uses all connections but one. Default: what the ORM reports, and 10 for Prisma,
+   * Kysely and an adapter, which report nothing.
+   */
+  readonly connections?: number;
 }
 
 export interface TableName {
@@ -39,6 +47,7 @@ export interface ValidOptions {
   readonly create: boolean;
   readonly keep: number;
   readonly detectFailover: boolean;
+  readonly connections?: number | undefined;
 }
 
 /** Postgres truncates names at 63 bytes, and the index's name is longer than the table's. */
@@ -67,6 +76,7 @@ const schema = z.strictObject({
       .max(366 * DAY, 'must be at most one year'),
   ).default(DAY),
   detectFailover: z.boolean().default(true),
+  connections: z.number().int().min(1).optional(),
 });
 
 /** @throws InboxError `INBOX_CONFIG`, which names the field, the value and the rule. */

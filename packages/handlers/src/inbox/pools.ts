@@ -2,7 +2,11 @@ import type { Pool as MysqlPool } from 'mysql2/promise';
 import type { Pool as PostgresPool } from 'pg';
 import { configError } from './errors.js';
 
-function has(value: object, type: 'function' | 'number' | 'object', ...fields: readonly string[]): boolean {
+export function has(
+  value: object,
+  type: 'function' | 'number' | 'object',
+  ...fields: readonly string[]
+): boolean {
   return fields.every((field) => {
     const found = (value as Record<string, unknown>)[field];
     return typeof found === type && found !== null;
@@ -25,16 +29,12 @@ export function isMysqlPool(pool: object): pool is MysqlPool {
   );
 }
 
-/** @throws InboxError `INBOX_CONFIG` */
-export function checkedPool(pool: unknown): PostgresPool | MysqlPool {
-  if (typeof pool === 'object' && pool !== null) {
-    if (isPostgresPool(pool) || isMysqlPool(pool)) return pool;
-    if (has(pool, 'function', 'getConnection', 'promise'))
-      throw configError(
-        'The inbox was given a mysql2 callback pool. Pass pool.promise(), or create the pool with mysql2/promise.',
-      );
-  }
-  throw configError(
-    'The inbox needs a pg Pool or a mysql2/promise pool. Single connections, pool clusters and other libraries are not supported.',
+/** The error for a client that is neither a supported pool nor an ORM. */
+export function unsupportedClient(client: object): Error {
+  return configError(
+    has(client, 'function', 'getConnection', 'promise')
+      ? 'The inbox was given a mysql2 callback pool. Pass pool.promise(), or create the pool with mysql2/promise.'
+      : "The inbox needs a pg Pool, a mysql2/promise pool, TypeORM's DataSource, or the client of Prisma, Drizzle, Kysely, Knex or Sequelize. " +
+          'For another library, pass { transaction, runSql }. Single connections and pool clusters are not supported.',
   );
 }

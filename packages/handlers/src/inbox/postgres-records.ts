@@ -2,6 +2,8 @@ import { codeOf, isRelayed, POSTGRES_RECOVERY, POSTGRES_INSTANCE, postgresLitera
 import type { PoolClient, QueryResult } from 'pg';
 import { without, type Records } from './database.js';
 import { rangesOf, type StoredRecord } from './origins.js';
+import { OPEN_GUARD } from './postgres-guard.js';
+import type { Sql } from './sql.js';
 
 const DIGEST_BYTES = 32;
 /** The most records of one event. */
@@ -25,7 +27,7 @@ export interface Inserted {
 }
 
 /**
- * Begins a transaction, inserts the records and sets the savepoint in one round trip. The values are literals, because a
+ * Begins a transaction, inserts the records and opens the guard in one round trip. The values are literals, because a
  * message with parameters holds only one statement. No session state is used, so a transaction pooler works.
  *
  * ON CONFLICT makes an insert up to twice as expensive, and a query for the server costs as much as inserting one record.
@@ -57,26 +59,6 @@ export class PostgresRecords {
     return mustAsk || this.#newInARow < EXPECT_DUPLICATES_FOR
       ? this.#insertMissing(tx, first, records)
       : this.#insertAll(tx, first, records);
-  }
-
-  /** The records that share an id with the existing ones, without those that this transaction has inserted. */
-  async related(
-    tx: PoolClient,
-    { inbox, digests }: Records,
-    existing: readonly string[],
-  ): Promise<StoredRecord[]> {
-    const ranges = rangesOf(existing);
-    // OFFSET keeps the subquery apart, so that each range is read by the primary key whatever the statistics say.
-    const { rows } = await tx.query<{ digest: string; at: string }>(
-      `SELECT encode(event, 'hex') AS digest, extract(epoch FROM recorded_at)::text AS at
-        FROM unnest($2::text[], $3::text[]) AS bounds (low, high), LATERAL (SELECT event, recorded_at FROM ${this.#table}
-          WHERE inbox = $1 AND event BETWEEN decode(low, 'hex') AND decode(high, 'hex') OFFSET 0) AS found`,
-      [inbox, ranges.map(([low]) => low), ranges.map(([, high]) => high)],
-    );
-    const inserted = new Set(without(digests, existing));
-    return rows.flatMap(({ digest, at }) =>
-      inserted.has(digest) ? [] : { digest, recordedAt: Number(at) * 1_000 },
-    );
   }
 
   async #insertAll(tx: PoolClient, first: string, records: Records): Promise<Inserted> {
@@ -119,6 +101,28 @@ export class PostgresRecords {
   }
 }
 
+/** The records that share an id with the existing ones, without those that this transaction has inserted. */
+export async function selectRelated(
+  sql: Sql,
+  table: string,
+  { inbox, digests, hasOrigins }: Records,
+  existing: readonly string[],
+): Promise<StoredRecord[]> {
+  if (hasOrigins !== true || existing.length === 0) return [];
+  const ranges = rangesOf(existing);
+  const [lows, highs] = [ranges.map(([low]) => low).join(), ranges.map(([, high]) => high).join()];
+  // OFFSET keeps the subquery apart, so that each range is read by the primary key whatever the statistics say.
+  const rows = await sql(
+    `SELECT encode(event, 'hex') AS digest, extract(epoch FROM recorded_at)::text AS at
+      FROM unnest('{${lows}}'::text[], '{${highs}}'::text[]) AS bounds (low, high), LATERAL (SELECT event, recorded_at FROM ${table}
+        WHERE inbox = ${postgresLiteral(inbox)} AND event BETWEEN decode(low, 'hex') AND decode(high, 'hex') OFFSET 0) AS found`,
+  );
+  const inserted = new Set(without(digests, existing));
+  return rows.flatMap(([digest = '', at]) =>
+    inserted.has(digest) ? [] : { digest, recordedAt: Number(at) * 1_000 },
+  );
+}
+
 function bytesOf(hex: string): string {
   return `E'\\\\x${hex}'::bytea`;
 }
@@ -134,7 +138,7 @@ function isOn(server: string): string {
 
 /** pg returns one result for each statement, which its types do not say. */
 function begin(tx: PoolClient, statements: string): Promise<Result[]> {
-  return send(tx, `BEGIN; ${statements}; SAVEPOINT strandline_inbox`) as Promise<Result[]>;
+  return send(tx, `BEGIN; ${statements}; ${OPEN_GUARD}`) as Promise<Result[]>;
 }
 
 /**

@@ -40,13 +40,18 @@ export async function serverAtAddress(pool: Pool, tx: PoolClient): Promise<strin
   }
 }
 
+/** Whether the client is running a statement. */
+export function isBusy(tx: PoolClient): boolean {
+  return (tx as object as Internals).readyForQuery === false;
+}
+
 /**
  * Cancels the client's running statement, if it has one. The server does not notice a closed socket until the statement
  * ends, and keeps the transaction's locks meanwhile. A cancel request needs no login, and only that client's server obeys it.
  */
 export function cancelStatement(tx: PoolClient): void {
-  const { connection, readyForQuery, processID, secretKey } = tx as object as Internals;
-  if (connection === undefined || readyForQuery !== false) return;
+  const { connection, processID, secretKey } = tx as object as Internals;
+  if (connection === undefined || !isBusy(tx)) return;
   const { host, port } = tx as PoolClient & Pick<Client, 'host' | 'port'>;
   const { remoteAddress, remotePort } = connection.stream;
   if (remotePort === undefined && !host.startsWith('/')) return;

@@ -1,84 +1,75 @@
-import { quoteName, quoteTable } from '@strandline/sql';
-import type { Pool } from 'pg';
-import { errorField } from './database.js';
-import { PRIVILEGES, type TableState } from './diagnose.js';
-import { schemaError } from './errors.js';
-import type { TableName, ValidOptions } from './options.js';
+import { postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
+import { PRIVILEGES } from './diagnose.js';
+import type { TableName } from './options.js';
+import type { TableDialect } from './table.js';
 
-export function postgresDdl(table: TableName): string[] {
-  const sql = quoteTable(table);
-  return [
-    `CREATE TABLE IF NOT EXISTS ${sql} (inbox text COLLATE "C" NOT NULL, event bytea NOT NULL, recorded_at timestamptz NOT NULL, PRIMARY KEY (inbox, event))`,
-    `CREATE INDEX IF NOT EXISTS ${quoteName(`${table.name}_recorded`)} ON ${sql} (inbox, recorded_at)`,
-  ];
-}
+const COLUMNS = 'event bytea, inbox text, recorded_at timestamp with time zone';
 
-interface TableDescription {
-  readonly columns: string | null;
-  readonly isUnique: boolean;
-  readonly isLogged: boolean;
-}
-
+/** Returns the table's columns, whether they have the unique key, and whether the table is logged. */
 const DESCRIBE = `SELECT
     (SELECT string_agg(attname || ' ' || format_type(atttypid, NULL), ', ' ORDER BY attname)
       FROM pg_attribute WHERE attrelid = c.oid AND attname IN ('inbox', 'event', 'recorded_at') AND NOT attisdropped) AS columns,
     EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL
       AND i.indexprs IS NULL AND ARRAY['event', 'inbox'] = (SELECT array_agg(a.attname::text ORDER BY a.attname)
-        FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum = ANY (i.indkey))) AS "isUnique",
-    c.relpersistence = 'p' AS "isLogged"
-  FROM pg_class c WHERE c.oid = to_regclass($1) AND c.relkind IN ('r', 'p')`;
+        FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum = ANY (i.indkey)))::text AS keyed,
+    (c.relpersistence = 'p')::text AS logged
+  FROM pg_class c WHERE c.relkind IN ('r', 'p')`;
 
-const COLUMNS = 'event bytea, inbox text, recorded_at timestamp with time zone';
+/** An expression that is null if there is no such table. */
+export function regclassOf(table: TableName): string {
+  return `to_regclass(${postgresLiteral(quoteTable(table))})`;
+}
 
-/** Creates the table if it is missing and `create` is set, and checks its definition. */
-export async function preparePostgres(
-  pool: Pick<Pool, 'query'>,
-  { table, create }: ValidOptions,
-): Promise<void> {
-  const sql = quoteTable(table);
-  const ddl = postgresDdl(table);
-  let found = await describe(pool, table);
-  if (found === undefined && create) {
-    // Concurrent creation can fail even with IF NOT EXISTS. The table then exists, so look for it before reporting.
-    const failure = await pool.query(ddl.join(';')).then(
-      () => null,
-      (error: unknown) => ({ error }),
+export const POSTGRES_TABLE: TableDialect = {
+  quote: quoteTable,
+  literal: postgresLiteral,
+
+  ddl: (table) => [
+    `CREATE TABLE IF NOT EXISTS ${quoteTable(table)} (inbox text COLLATE "C" NOT NULL, event bytea NOT NULL, recorded_at timestamptz NOT NULL, PRIMARY KEY (inbox, event))`,
+    `CREATE INDEX IF NOT EXISTS ${quoteName(`${table.name}_recorded`)} ON ${quoteTable(table)} (inbox, recorded_at)`,
+  ],
+
+  async problemOf(sql, table) {
+    const [found] = await sql(`${DESCRIBE} AND c.oid = ${regclassOf(table)}`);
+    if (found === undefined) return undefined;
+    const [columns = '', isUnique, isLogged] = found;
+    if (columns !== COLUMNS) return `has the columns ${columns || 'of another table'}, not ${COLUMNS}`;
+    if (isUnique !== 'true') return 'lets an event be recorded twice: it has no primary key';
+    return isLogged === 'true' ? null : 'is unlogged or temporary: a server crash would empty it';
+  },
+
+  async mayCreate(sql, { schema }) {
+    const name = schema === null ? 'current_schema()' : postgresLiteral(schema);
+    const rows = await sql(
+      `SELECT 1 AS may FROM pg_namespace WHERE nspname = ${name} AND has_schema_privilege(oid, 'create')`,
     );
-    if (failure !== null && errorField(failure.error, 'severity') === undefined) throw failure.error;
-    found = await describe(pool, table);
-    if (found === undefined) throw schemaError(`Cannot create the inbox table ${sql}.`, ddl, failure?.error);
-  }
-  const problem = found === undefined ? 'is missing' : problemOf(found);
-  if (problem !== null) throw schemaError(`The inbox table ${sql} ${problem}.`, ddl);
-}
+    return rows.length > 0 ? 'yes' : 'no';
+  },
 
-/** Reads the table's state and this user's privileges. Changes nothing. */
-export async function inspectPostgres(pool: Pick<Pool, 'query'>, table: TableName): Promise<TableState> {
-  const sql = quoteTable(table);
-  const found = await describe(pool, table);
-  if (found === undefined) {
-    const { rows } = await pool.query<{ may: boolean }>(
-      `SELECT count(*) > 0 AS may FROM pg_namespace
-        WHERE nspname = coalesce($1::text, current_schema()) AND has_schema_privilege(oid, 'create')`,
-      [table.schema],
+  async lacking(sql, table) {
+    const rows = await sql(
+      `SELECT p FROM unnest('{${PRIVILEGES.join()}}'::text[]) AS p WHERE NOT has_table_privilege(${regclassOf(table)}, p)`,
     );
-    return { kind: 'missing', mayCreate: rows[0]?.may === true ? 'yes' : 'no' };
-  }
-  const problem = problemOf(found);
-  if (problem !== null) return { kind: 'invalid', problem };
-  const { rows } = await pool.query<{ lacking: string[] }>(
-    `SELECT array(SELECT p FROM unnest($2::text[]) AS p WHERE NOT has_table_privilege(to_regclass($1), p)) AS lacking`,
-    [sql, PRIVILEGES],
-  );
-  return { kind: 'present', lacking: rows[0]?.lacking ?? [] };
-}
+    return rows.flat();
+  },
 
-async function describe(pool: Pick<Pool, 'query'>, table: TableName): Promise<TableDescription | undefined> {
-  return (await pool.query<TableDescription>(DESCRIBE, [quoteTable(table)])).rows[0];
-}
+  identity: (table) =>
+    `SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(), ${regclassOf(table)}::oid) AS place`,
 
-function problemOf({ columns, isUnique, isLogged }: TableDescription): string | null {
-  if (columns !== COLUMNS) return `has the columns ${columns ?? 'of another table'}, not ${COLUMNS}`;
-  if (!isUnique) return 'lets an event be recorded twice: it has no primary key';
-  return isLogged ? null : 'is unlogged or temporary: a server crash would empty it';
-}
+  deleteSome: (table, where, limit) =>
+    `DELETE FROM ${table} WHERE (inbox, event) IN (SELECT inbox, event FROM ${table} WHERE ${where} LIMIT ${String(limit)})`,
+
+  async prune(sql, table, { inbox, settledBefore, keep, limit }) {
+    const rows = await sql(
+      `WITH gone AS (DELETE FROM ${table} USING (
+        SELECT event FROM ${table}
+          WHERE inbox = ${postgresLiteral(inbox)} AND recorded_at <
+            least(${postgresLiteral(settledBefore)}::timestamptz, statement_timestamp()) - ${String(keep)} * interval '1 millisecond'
+          ORDER BY recorded_at LIMIT ${String(limit)} FOR UPDATE SKIP LOCKED
+        ) AS old
+        WHERE inbox = ${postgresLiteral(inbox)} AND ${table}.event = old.event RETURNING 1)
+      SELECT count(*)::text AS deleted FROM gone`,
+    );
+    return Number(rows[0]?.[0]);
+  },
+};

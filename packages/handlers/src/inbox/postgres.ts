@@ -1,47 +1,52 @@
 import { EventEmitter } from 'node:events';
-import { codeOf, postgresErrorKind, quoteTable } from '@strandline/sql';
 import type { Pool, PoolClient } from 'pg';
 import {
-  errorField,
   ignore,
   type Database,
   type Found,
-  type Pruning,
-  type Records,
   type InboxConnection,
+  type PooledConnection,
+  type Records,
 } from './database.js';
-import type { InboxFacts } from './diagnose.js';
-import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import type { ValidOptions } from './options.js';
-import { PostgresRecords } from './postgres-records.js';
-import { cancelStatement, selectServer, serverAtAddress } from './postgres-servers.js';
-import { inspectPostgres, postgresDdl, preparePostgres } from './postgres-table.js';
-
-const IN_FAILED_TRANSACTION = '25P02';
-/** RELEASE ran outside a transaction, or in a transaction other than the savepoint's. */
-const NO_TRANSACTION = new Set(['25P01', '3B001']);
+import { CLOSE_GUARD, commitFailure, TRIP_GUARD } from './postgres-guard.js';
+import { PostgresRecords, selectRelated } from './postgres-records.js';
+import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
+import { POSTGRES_TABLE } from './postgres-table.js';
+import { cellsOf, type Script } from './sql.js';
+import { InboxTable, type Pruning } from './table.js';
 
 export class PostgresDatabase implements Database<PoolClient> {
+  readonly needsSpare = false;
   readonly #pool: Pool;
-  readonly #options: ValidOptions;
-  readonly #table: string;
+  readonly #table: InboxTable;
+  readonly #create: boolean;
   readonly #records: PostgresRecords;
 
-  constructor(pool: Pool, options: ValidOptions) {
+  constructor(pool: Pool, { table, create, detectFailover }: ValidOptions) {
     this.#pool = pool;
     // A wrapper around a pool may have no events.
     if (pool instanceof EventEmitter && !pool.listeners('error').includes(ignore)) hearErrors(pool);
-    this.#options = options;
-    this.#table = quoteTable(options.table);
-    this.#records = new PostgresRecords(this.#table, options.detectFailover);
+    this.#table = new InboxTable(POSTGRES_TABLE, sqlOn(pool), table);
+    this.#create = create;
+    this.#records = new PostgresRecords(this.#table.name, detectFailover);
+  }
+
+  table(): Promise<InboxTable> {
+    return Promise.resolve(this.#table);
   }
 
   prepare(): Promise<void> {
-    return preparePostgres(this.#pool, this.#options);
+    return this.#table.prepare(this.#create);
   }
 
   async open(): Promise<InboxConnection<PoolClient>> {
-    return new PostgresInboxConnection(await this.#pool.connect(), this.#pool, this.#table, this.#records);
+    return new PostgresInboxConnection(
+      await this.#pool.connect(),
+      this.#pool,
+      this.#table.name,
+      this.#records,
+    );
   }
 
   get size(): number {
@@ -51,20 +56,22 @@ export class PostgresDatabase implements Database<PoolClient> {
   get waiting(): number {
     return this.#pool.waitingCount;
   }
-
-  async inspect(): Promise<InboxFacts> {
-    const { table, create } = this.#options;
-    const state = await inspectPostgres(this.#pool, table);
-    return { table: quoteTable(table), ddl: postgresDdl(table), create, state };
-  }
 }
 
-class PostgresInboxConnection implements InboxConnection<PoolClient> {
+/** The statements of one message run in one transaction. */
+function sqlOn(client: Pool | PoolClient): Script {
+  return async (...statements) => cellsOf(await client.query(statements.join(';')));
+}
+
+class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConnection {
+  readonly pooled = this;
   readonly needsRestore = false;
   server: string | null = null;
   readonly #pool: Pool;
   readonly #table: string;
   readonly #records: PostgresRecords;
+  /** The effect's statements that have ended outside a transaction. */
+  #outside = 0;
 
   constructor(
     readonly tx: PoolClient,
@@ -86,27 +93,36 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
   async record(records: Records, also?: Records): Promise<Found> {
     const { existing, server } = await this.#records.insert(this.tx, records, also);
     this.server = server;
-    const isOpen = records.hasOrigins === true && existing.length > 0;
-    return { existing, related: isOpen ? await this.#records.related(this.tx, records, existing) : [] };
+    if (existing.length === 0) return { existing, related: [] };
+    return { existing, related: await selectRelated(sqlOn(this.tx), this.#table, records, existing) };
   }
 
+  run(effect: (tx: PoolClient) => unknown): unknown {
+    this.tx.on('drain', this.#count);
+    return effect(this.tx);
+  }
+
+  /** Older versions of pg do not tell the status. */
+  readonly #count = (): void => {
+    if ((this.tx as Partial<PoolClient>).getTransactionStatus?.() === 'I') this.#outside += 1;
+  };
+
   async commit(): Promise<void> {
+    this.tx.off('drain', this.#count);
     try {
-      // RELEASE fails if the effect has ended the transaction, and COMMIT is then not run.
-      await this.tx.query('RELEASE SAVEPOINT strandline_inbox; COMMIT');
+      // CLOSE fails if the effect has ended the transaction, and COMMIT is then not run.
+      await this.tx.query(`${CLOSE_GUARD}; COMMIT`);
     } catch (error) {
-      const code = codeOf(error);
-      if (errorField(error, 'severity') === undefined) throw commitError(error);
-      if (code === IN_FAILED_TRANSACTION) throw rolledBackError(error);
-      if (NO_TRANSACTION.has(code)) throw new InboxEndedError(error);
-      // After these, the commit may have happened. Other errors, such as a deferred constraint's, are a refusal.
-      const kind = postgresErrorKind(error);
-      throw kind === 'unreachable' || kind === 'server-failure' ? commitError(error) : error;
+      throw commitFailure(error);
     }
   }
 
-  async rollback(): Promise<void> {
+  /** An effect that only sends ROLLBACK before it throws has committed nothing. Any further statement has. */
+  async rollback(): Promise<boolean> {
+    const hasGoneOn = this.#outside > 1;
+    if (isBusy(this.tx)) await this.tx.query(TRIP_GUARD).catch(ignore);
     await this.tx.query('ROLLBACK');
+    return hasGoneOn;
   }
 
   async isReadOnly(): Promise<boolean> {
@@ -126,42 +142,34 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
     return Promise.resolve();
   }
 
-  async prune({ inbox, settledBefore, keep, limit }: Pruning): Promise<number> {
-    const { rowCount } = await this.tx.query(
-      `DELETE FROM ${this.#table} USING (
-        SELECT event FROM ${this.#table}
-          WHERE inbox = $1
-            AND recorded_at < least($2::timestamptz, statement_timestamp()) - $3::float8 * interval '1 millisecond'
-          ORDER BY recorded_at LIMIT $4 FOR UPDATE SKIP LOCKED
-        ) AS old
-        WHERE inbox = $1 AND ${this.#table}.event = old.event`,
-      [inbox, settledBefore, keep, limit],
-    );
-    return rowCount ?? 0;
+  prune(pruning: Pruning): Promise<number> {
+    return POSTGRES_TABLE.prune(sqlOn(this.tx), this.#table, pruning);
   }
 
   release(): void {
-    this.#removeErrorListener();
+    this.#removeListeners();
     this.tx.release();
   }
 
   destroy(): void {
-    this.#removeErrorListener();
+    this.#removeListeners();
     this.tx.release(true);
   }
 
-  abandon(): void {
+  abandon(): boolean {
     cancelStatement(this.tx);
     try {
       this.destroy();
     } catch {
       // The effect has released the client itself. A throw from an abort listener would end the process.
     }
+    return true;
   }
 
-  /** Waits for the next event loop iteration, because a broken client may emit its error until then. */
-  #removeErrorListener(): void {
+  #removeListeners(): void {
     const { tx } = this;
+    tx.off('drain', this.#count);
+    // A broken client may emit its error until the next event loop iteration.
     setImmediate(() => tx.off('error', ignore));
   }
 }

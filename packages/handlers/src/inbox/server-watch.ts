@@ -1,7 +1,7 @@
 import { callRecordOf, type HandlerContext } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import type { EventEmitter } from 'node:events';
-import { SIDE_TIMEOUT, sideTimedOut, type InboxConnection } from './database.js';
+import { SIDE_TIMEOUT, sideTimedOut, type PooledConnection } from './database.js';
 import { serverChangedError } from './errors.js';
 
 /** The number of sessions to remember. The end of a session is not announced, and a process has one for each partition. */
@@ -27,8 +27,6 @@ interface Address {
   server: Promise<string | null>;
 }
 
-type Pooled = Pick<InboxConnection<unknown>, 'driverConnection' | 'askServer' | 'askAddress'>;
-
 /** There is one watch for each pool, because a key's events can go to several inboxes. */
 const watches = new WeakMap<object, ServerWatch>();
 
@@ -46,12 +44,13 @@ export class ServerWatch {
   #sequence = 0;
   #unannounced = 0;
 
-  /** @param event the pool's event for a new connection */
-  static of(pool: Partial<Pick<EventEmitter, 'on'>>, event: string): ServerWatch {
+  /** @param event the pool's event for a new connection; null for an ORM, which has none */
+  static of(pool: Partial<Pick<EventEmitter, 'on'>>, event: string | null): ServerWatch {
     const known = watches.get(pool);
     if (known !== undefined) return known;
     const watch = new ServerWatch();
     watches.set(pool, watch);
+    if (event === null) return watch;
     pool.on?.(event, (connection: object) => {
       watch.#openedAt.set(connection, watch.#sequence);
     });
@@ -63,7 +62,7 @@ export class ServerWatch {
    * stays up would accept the effects. So a connection that is older than the session is compared with a new one. Closing
    * it unasked would lose what the application has set on it, such as a `search_path`. Never rejects.
    */
-  isStale({ sessionId }: HandlerContext, connection: Pooled): boolean | Promise<boolean> {
+  isStale({ sessionId }: HandlerContext, connection: PooledConnection): boolean | Promise<boolean> {
     if (sessionId === undefined) return false;
     const { since } = this.#session(sessionId);
     const openedAt = this.#openedAt.get(connection.driverConnection);
@@ -74,7 +73,7 @@ export class ServerWatch {
   }
 
   /** A connection that cannot be compared counts as stale. */
-  async #isElsewhere(connection: Pooled, address: Address): Promise<boolean> {
+  async #isElsewhere(connection: PooledConnection, address: Address): Promise<boolean> {
     const { driverConnection } = connection;
     const current = await address.server;
     const expired = (): Error => {
@@ -98,7 +97,7 @@ export class ServerWatch {
   check(ctx: HandlerContext, server: string | null): void {
     if (ctx.sessionId === undefined) return;
     const session = this.#session(ctx.sessionId);
-    if (session.server === null && server !== null && this.#isApartFromStore(ctx, server)) {
+    if (session.server === null && server !== null && this.isApartFromStore(ctx, server)) {
       session.server = CHANGED;
       ctx.log.warn(
         { inbox: server },
@@ -121,7 +120,7 @@ export class ServerWatch {
    * The checkpoint covers an effect only if both are on one server. Effects on a former primary that is still writable would be
    * lost for good, and those on the new one would overtake any that the failover has lost, until the store has moved too.
    */
-  #isApartFromStore(ctx: HandlerContext, server: string): boolean {
+  isApartFromStore(ctx: HandlerContext, server: string): boolean {
     const [current, ...former] = callRecordOf(ctx)?.storeServers?.split('\n') ?? [];
     if (server === current) this.#besideStore.add(ctx.pipeline);
     if (server === current || current === undefined) return false;

@@ -8,8 +8,11 @@ const turnsOfPools = new WeakMap<object, Turns>();
 export interface Turn {
   /** Null if the turn has begun at once. */
   readonly ready: Promise<void> | null;
-  /** The turn has found the pool exhausted. Turns that were taken together leave one more connection, up to half of them. */
-  leaveMore(): void;
+  /**
+   * The turn has found the pool exhausted. Turns that were taken together leave one more connection, up to half of them.
+   * @param poolSize as it is known now
+   */
+  leaveMore(poolSize: number): void;
   /** Ends the turn, or the wait for it. Idempotent. */
   end(): void;
 }
@@ -20,21 +23,20 @@ export interface Turn {
  * connection until that has happened, and one whose spare the application holds needs another.
  */
 export class Turns {
-  readonly #poolSize: number;
   /** In order of arrival. */
   readonly #waiting = new Set<() => void>();
   #limit: number;
   #running = 0;
 
-  static of(pool: object, poolSize: number): Turns {
-    const turns = turnsOfPools.get(pool) ?? new Turns(poolSize);
+  static of(pool: object, poolSize: number, needsSpare: boolean): Turns {
+    const hasSpare = poolSize >= (needsSpare ? 2 : LARGE_POOL);
+    const turns = turnsOfPools.get(pool) ?? new Turns(hasSpare ? poolSize - 1 : poolSize);
     turnsOfPools.set(pool, turns);
     return turns;
   }
 
-  private constructor(poolSize: number) {
-    this.#poolSize = poolSize;
-    this.#limit = poolSize >= LARGE_POOL ? poolSize - 1 : poolSize;
+  private constructor(limit: number) {
+    this.#limit = limit;
   }
 
   take(): Turn {
@@ -49,8 +51,8 @@ export class Turns {
       hasEnded = true;
       if (begin === null || !this.#waiting.delete(begin)) this.#pass();
     };
-    const leaveMore = (): void => {
-      this.#limit = Math.max(Math.min(this.#limit, limit - 1), Math.ceil(this.#poolSize / 2));
+    const leaveMore = (poolSize: number): void => {
+      this.#limit = Math.max(Math.min(this.#limit, limit - 1, poolSize - 1), Math.ceil(poolSize / 2));
     };
     return { ready, leaveMore, end };
   }

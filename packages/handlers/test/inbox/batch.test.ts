@@ -12,10 +12,11 @@ function memoryInbox(committed: string[]): Inbox<string[]> {
   const open = (): Promise<Partial<InboxConnection<string[]>>> => {
     const tx: string[] = [];
     return Promise.resolve({
-      tx,
+      pooled: null,
+      run: (effect) => effect(tx),
       record: () => Promise.resolve({ existing: [], related: [] }),
       commit: () => done().then(() => void committed.push(...tx)),
-      rollback: done,
+      rollback: () => Promise.resolve(false),
       restore: done,
       release: () => undefined,
     });

@@ -1,25 +1,10 @@
-import { createHash } from 'node:crypto';
-import type { MysqlClient } from '@strandline/sql';
+import { ownDatabaseOf, type MysqlClient } from '@strandline/sql';
 import { queryRows } from '../connection/connection.js';
 import { tableType } from './definitions.js';
 import { readLogin } from './server.js';
 import type { QualifiedName } from './sql-tokens.js';
 
-/** The longest `schema` of the SQL store. */
-const NAME_LIMIT = 63;
-
 export const STARTS_TABLE = 'strandline_starts';
-
-/**
- * The database that `init` creates for our tables, where the application's migration tools and dumps do not meet them. A
- * prefix keeps it out of patterns such as `shop_*`.
- */
-export function ownDatabaseOf(application: string): string {
-  const name = `strandline_${application}`;
-  if (name.length <= NAME_LIMIT) return name;
-  const hash = createHash('sha256').update(application).digest('hex').slice(0, 8);
-  return `${name.slice(0, NAME_LIMIT - hash.length - 1)}_${hash}`;
-}
 
 /** False also if this user has no privilege in it. */
 export async function hasDatabase(sql: MysqlClient, name: string): Promise<boolean> {

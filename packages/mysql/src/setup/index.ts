@@ -1,2 +1,2 @@
 export { MysqlDatabase } from './database.js';
-export { ownDatabaseOf } from '../catalog/own-database.js';
+export { ownDatabaseOf } from '@strandline/sql';

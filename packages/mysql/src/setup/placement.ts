@@ -1,8 +1,8 @@
 import type { Choice, TableName } from '@strandline/source-kit/setup';
-import type { MysqlClient } from '@strandline/sql';
+import { ownDatabaseOf, type MysqlClient } from '@strandline/sql';
 import { logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
 import { tableType } from '../catalog/definitions.js';
-import { findStartTables, hasDatabase, ownDatabaseOf, STARTS_TABLE } from '../catalog/own-database.js';
+import { findStartTables, hasDatabase, STARTS_TABLE } from '../catalog/own-database.js';
 import type { SetupServer } from './needs.js';
 
 export const STORE_PRIVILEGES = ['create', 'select', 'insert', 'update', 'delete'] as const;

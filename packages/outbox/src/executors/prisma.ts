@@ -12,6 +12,8 @@ export function prismaExecutor(tx: PrismaTransaction, dialect: Dialect): Executo
   return {
     dialect,
     run: async (sql, params) =>
-      sql.startsWith('select ') ? tx.$queryRawUnsafe(sql, ...params) : tx.$executeRawUnsafe(sql, ...params),
+      /^(?:select|with|show|explain)\s/i.test(sql)
+        ? tx.$queryRawUnsafe(sql, ...params)
+        : tx.$executeRawUnsafe(sql, ...params),
   };
 }

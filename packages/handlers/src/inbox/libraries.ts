@@ -1,0 +1,214 @@
+import { EventEmitter } from 'node:events';
+import {
+  knexExecutor,
+  kyselyExecutor,
+  prismaExecutor,
+  sequelizeExecutor,
+  typeormExecutor,
+  type Executor,
+} from '@strandline/outbox';
+import type { Pool, PoolClient } from 'pg';
+import type { InboxAdapter, Library } from './adapter.js';
+import { ignore } from './database.js';
+import { configError } from './errors.js';
+import { has, isPostgresPool } from './pools.js';
+
+/** The argument of a library's executor. */
+type TxOf<Wrap extends (...args: never[]) => Executor> = Parameters<Wrap>[0];
+type Begin<Tx, Options = never> = (work: (tx: Tx) => Promise<void>, options?: Options) => Promise<unknown>;
+
+/** An executor needs its dialect only to place parameters, and these statements have none. */
+const ANY = 'postgres';
+const BOTH = ['postgres', 'mysql'] as const;
+/** Milliseconds: the longest delay of a timer. `handlerTimeout` limits the transaction instead. */
+const NO_LIMIT = 2_147_483_647;
+
+interface Prisma extends TxOf<typeof prismaExecutor> {
+  readonly $connect?: unknown;
+  readonly $transaction: Begin<Prisma, { readonly maxWait: number; readonly timeout: number }>;
+}
+
+function prisma(client: Prisma): Library<Prisma> {
+  if (client.$connect === undefined) throw notShared("Prisma's client");
+  return {
+    transaction: (work) => client.$transaction(work, { maxWait: NO_LIMIT, timeout: NO_LIMIT }),
+    runSql: (tx, sql) => runOnPrisma(tx, sql, []),
+    runBound: runOnPrisma,
+    outside: client,
+    survivesLossOn: BOTH,
+  };
+}
+
+/**
+ * Prisma runs the statements of one tick as a batch. If one fails, such as the last of a failed effect, it skips those behind it
+ * and resolves them with undefined.
+ */
+async function runOnPrisma(tx: Prisma, sql: string, values: readonly string[]): Promise<unknown> {
+  const run = (): Promise<unknown> => prismaExecutor(tx, ANY).run(sql, values);
+  let result = await run();
+  while (result === undefined) result = await run();
+  return result;
+}
+
+interface Typeorm extends TxOf<typeof typeormExecutor> {
+  readonly options: {
+    readonly poolSize?: number;
+    readonly extra?: { readonly max?: number; readonly connectionLimit?: number };
+  };
+  readonly transaction: Begin<TxOf<typeof typeormExecutor>>;
+}
+
+function typeorm(source: Typeorm): Library<TxOf<typeof typeormExecutor>> {
+  const { poolSize, extra } = source.options;
+  return {
+    transaction: (work) => source.transaction(work),
+    runSql: (manager, sql) => typeormExecutor(manager, ANY).run(sql, []),
+    outside: source,
+    survivesLossOn: BOTH,
+    connections: extra?.max ?? extra?.connectionLimit ?? poolSize,
+  };
+}
+
+interface Sequelize extends TxOf<typeof sequelizeExecutor> {
+  readonly config: { readonly pool?: { readonly max?: number } };
+  readonly transaction: Begin<object | null>;
+}
+
+function sequelize(client: Sequelize): Library<object | null> {
+  return {
+    transaction: (work) => client.transaction(work),
+    runSql: (tx, sql) => sequelizeExecutor(client, tx, ANY).run(sql, []),
+    outside: null,
+    connections: client.config.pool?.max ?? 5,
+    endsOnCall: true,
+    survivesLossOn: BOTH,
+  };
+}
+
+interface Kysely extends TxOf<typeof kyselyExecutor> {
+  readonly isTransaction: boolean;
+  transaction(): { readonly execute: Begin<Kysely> };
+  withPlugin(plugin: {
+    transformQuery(query: { readonly node: unknown }): unknown;
+    transformResult(result: { readonly result: unknown }): Promise<unknown>;
+  }): Kysely;
+}
+
+function kysely(db: Kysely): Library<Kysely> {
+  if (db.isTransaction) throw notShared('the Kysely instance');
+  return {
+    transaction: (work) => db.transaction().execute(work),
+    runSql: (trx, sql) => kyselyExecutor(trx, ANY).run(sql, []),
+    outside: db,
+    survivesLossOn: ['mysql'],
+    fence: (trx, check) =>
+      trx.withPlugin({
+        transformQuery({ node }) {
+          check();
+          return node;
+        },
+        transformResult: ({ result }) => Promise.resolve(result),
+      }),
+  };
+}
+
+interface Knex extends TxOf<typeof knexExecutor> {
+  readonly isTransaction?: boolean;
+  readonly client: { readonly config: { readonly pool?: { readonly max?: number } } };
+  readonly transaction: Begin<Knex>;
+}
+
+function knex(db: Knex): Library<Knex> {
+  if (db.isTransaction === true) throw notShared('the Knex instance');
+  return {
+    transaction: (work) => db.transaction(work),
+    runSql: (trx, sql) => knexExecutor(trx, ANY).run(sql, []),
+    outside: db,
+    connections: db.client.config.pool?.max,
+    endsOnCall: true,
+    survivesLossOn: BOTH,
+  };
+}
+
+interface Drizzle {
+  /** The driver's pool or connection. A mysql2/promise pool has its settings in the callback pool inside it. */
+  readonly $client?: DriverPool & { readonly pool?: DriverPool };
+  readonly transaction: Begin<Drizzle>;
+  execute(sql: string): PromiseLike<unknown>;
+}
+
+interface DriverPool {
+  readonly options?: { readonly max?: number };
+  readonly config?: { readonly connectionLimit?: number };
+}
+
+/** Its executor would need Drizzle's `sql` tag, for parameters. */
+function drizzle(db: Drizzle): Library<Drizzle> {
+  const { $client: pool = {} } = db;
+  const limit = pool.options?.max ?? (pool.pool ?? pool).config?.connectionLimit;
+  const isConnection = has(pool, 'function', 'connect', 'query') && !isPostgresPool(pool);
+  if (isConnection || has(db, 'function', 'rollback')) throw notShared('a Drizzle database on a pool');
+  const isWatched = isPostgresPool(pool) && pool instanceof EventEmitter;
+  if (isWatched) dropLostClients(pool);
+  return {
+    transaction: (work) => db.transaction(work),
+    runSql: (tx, sql) => tx.execute(sql),
+    outside: db,
+    connections: limit === 0 ? undefined : limit,
+    survivesLossOn: isWatched ? BOTH : ['mysql'],
+  };
+}
+
+const watchedClients = new WeakSet<object>();
+
+/**
+ * Drizzle does not listen for the error event of a lost connection, which would end the process. If the loss fails its BEGIN,
+ * it also never releases the client, and a few restarts of the server would use up the pool.
+ */
+function dropLostClients(pool: Pool): void {
+  if (pool.listeners('acquire').includes(watchClient)) return;
+  pool.on('error', ignore).on('acquire', watchClient);
+}
+
+function watchClient(client: PoolClient): void {
+  if (watchedClients.has(client)) return;
+  watchedClients.add(client);
+  client.on('error', () => {
+    try {
+      client.release(true);
+      // Its user may still release it, and a second release throws.
+      client.release = ignore;
+    } catch {
+      // It was idle, and the pool has removed it.
+    }
+  });
+}
+
+/** Inside another transaction, or beside others on one connection, a commit of the inbox would not be final. */
+function notShared(instead: string): Error {
+  return configError(`The inbox was given a transaction or a single connection. Pass ${instead}.`);
+}
+
+/**
+ * Recognizes a client by its public methods, because we depend on none of these libraries. Null for any other object.
+ * @throws InboxError `INBOX_CONFIG`
+ */
+export function libraryOf(client: object): Library | null {
+  const offers = (...methods: readonly string[]): boolean => has(client, 'function', ...methods);
+  const recognized = (): object | null => {
+    if (offers('$queryRawUnsafe')) return prisma(client as Prisma);
+    if (!offers('transaction')) return null;
+    if (offers('runSql')) return adapted(client as InboxAdapter<unknown>);
+    if (offers('createQueryRunner')) return typeorm(client as Typeorm);
+    if (offers('getQueryInterface')) return sequelize(client as Sequelize);
+    if (offers('selectFrom', 'executeQuery')) return kysely(client as Kysely);
+    if (offers('raw', 'queryBuilder')) return knex(client as Knex);
+    return offers('execute', 'selectDistinct') ? drizzle(client as Drizzle) : null;
+  };
+  return recognized() as Library | null;
+}
+
+/** A copy, so that no other member of the user's object is taken for one of `Library`. */
+function adapted(adapter: InboxAdapter<unknown>): Library {
+  return { transaction: (work) => adapter.transaction(work), runSql: (tx, sql) => adapter.runSql(tx, sql) };
+}

@@ -1,0 +1,225 @@
+import type { HandlerContext } from '@strandline/core';
+import type { Library } from './adapter.js';
+import { ignore, without, type Found, type InboxConnection, type Records } from './database.js';
+import { InboxEndedError, rolledBackError } from './errors.js';
+import type { OrmAddress } from './orm-address.js';
+import type { Confirmations } from './orm-confirmations.js';
+import type { OrmDialect, OrmSession } from './orm-dialect.js';
+import type { OrmTransaction, OrmTransactions } from './orm-transactions.js';
+import type { InboxTable, Pruning } from './table.js';
+
+/** Milliseconds for which the statement of an aborted effect may run, before another connection is taken to end it. */
+const INTERRUPT_AFTER = 100;
+/** The most connections that one call ends. Beyond that, the server does not let it. */
+const MAX_STALE = 100;
+const ENDING_METHODS = ['commit', 'rollback'] as const;
+
+/** What the connections of one inbox share. */
+export interface OrmParts<Tx> {
+  readonly library: Library<Tx>;
+  readonly transactions: OrmTransactions<Tx>;
+  readonly dialect: OrmDialect;
+  readonly table: InboxTable;
+  /** Null without `detectFailover`. */
+  readonly address: OrmAddress | null;
+  /** Null if the dialect needs none. */
+  readonly confirmations: Confirmations | null;
+}
+
+interface Open<Tx> extends OrmTransaction<Tx> {
+  readonly session: OrmSession;
+}
+
+/**
+ * The inbox's view of one transaction of an ORM. It has a connection only from `record` to the end of that transaction, and can
+ * close it only by asking the server to.
+ */
+export class OrmConnection<Tx> implements InboxConnection<Tx> {
+  readonly pooled = null;
+  readonly needsRestore = false;
+  server: string | null = null;
+  readonly #parts: OrmParts<Tx>;
+  #open: Open<Tx> | null = null;
+  #recording: Promise<unknown> = Promise.resolve();
+  #effect: Promise<unknown> = Promise.resolve();
+  /** One of the records that the transaction has inserted. */
+  #sample: Records | null = null;
+  /** Set while the effect may use the transaction. It undoes what `run` has done to that. */
+  #reclaim: (() => void) | null = null;
+  /** The method of the transaction with which the effect has ended it. */
+  #endedBy: (typeof ENDING_METHODS)[number] | null = null;
+  #isAbandoned = false;
+
+  constructor(parts: OrmParts<Tx>) {
+    this.#parts = parts;
+  }
+
+  record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
+    const recording = this.#record(records, also, ctx);
+    this.#recording = recording;
+    return recording;
+  }
+
+  async #record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
+    const { transactions, dialect, table, address } = this.#parts;
+    for (let ended = 0; ; ended += 1) {
+      const transaction = await transactions.begin();
+      const session = dialect.session(transaction.sql, table.name);
+      this.#open = Object.assign(transaction, { session });
+      if (this.#isAbandoned) throw rolledBackError();
+      const found = await session.record(records, also);
+      if (ended === MAX_STALE || (await address?.isStale(ctx, session)) !== true) {
+        this.server = session.server;
+        const digests = without(records.digests, found.existing).slice(0, 1);
+        this.#sample = digests.length === 0 ? null : { inbox: records.inbox, digests };
+        return found;
+      }
+      await this.#disconnect();
+    }
+  }
+
+  run(effect: (tx: Tx) => unknown): unknown {
+    const { tx, scope, session } = this.#current;
+    const { fence, endsOnCall } = this.#parts.library;
+    this.#reclaim = endsOnCall === true ? this.#intercept(tx as object, session) : ignore;
+    const check = (): void => {
+      if (this.#reclaim === null) throw new Error('The transaction of the inbox has ended.');
+    };
+    // Some libraries start a statement only when its `then` is called, and look for the current transaction at that moment.
+    this.#effect = scope.runInAsyncScope(async () => await effect(fence?.(tx, check) ?? tx));
+    return this.#effect;
+  }
+
+  /**
+   * These methods would commit half an effect, or return the connection to the application with the inbox's settings. Sequelize
+   * calls `rollback` by itself after a deadlock. So the connection is ended first.
+   *
+   * @returns the function that restores them
+   */
+  #intercept(tx: object, session: OrmSession): () => void {
+    const methods = tx as Record<(typeof ENDING_METHODS)[number], (...args: unknown[]) => unknown>;
+    const originals = { commit: methods.commit, rollback: methods.rollback };
+    for (const name of ENDING_METHODS) {
+      methods[name] = async (...args) => {
+        this.#endedBy ??= name;
+        await session.disconnect();
+        return originals[name].apply(tx, args);
+      };
+    }
+    return () => void Object.assign(methods, originals);
+  }
+
+  async commit(): Promise<void> {
+    const { session, end } = this.#current;
+    this.#takeBack();
+    if (this.#endedBy !== null) throw this.#endedBy === 'commit' ? new InboxEndedError() : rolledBackError();
+    await session.beforeCommit();
+    this.#open = null;
+    await end('commit').catch((error: unknown) => {
+      throw session.commitFailure(error);
+    });
+  }
+
+  async confirm(ctx: HandlerContext): Promise<void> {
+    const [sample, { confirmations }] = [this.#sample, this.#parts];
+    if (sample === null || confirmations === null) return;
+    if (await confirmations.isCommitted(sample.inbox, sample.digests[0] ?? '')) return;
+    // That answer may be from a replica or a former primary. Inserting the record again settles it.
+    try {
+      if ((await this.record(sample, undefined, ctx)).existing.length === 0) throw rolledBackError();
+    } finally {
+      await this.restore();
+    }
+  }
+
+  async rollback(): Promise<boolean> {
+    this.#takeBack();
+    if (this.#endedBy !== null) return this.#endedBy === 'commit';
+    return (await this.#open?.session.beforeRollback()) ?? false;
+  }
+
+  async isReadOnly(): Promise<boolean> {
+    return (await this.#open?.session.isReadOnly()) ?? false;
+  }
+
+  /** Lets the ORM roll back, if its transaction is still open. */
+  async restore(): Promise<void> {
+    const open = this.#open;
+    this.#open = null;
+    await open?.end('rollback');
+  }
+
+  prune(pruning: Pruning): Promise<number> {
+    const { transactions, table } = this.#parts;
+    return transactions.within((sql) => table.dialect.prune(sql, table.name, pruning));
+  }
+
+  release(): void {
+    // The ORM has released the connection at the end of its transaction.
+  }
+
+  destroy(): void {
+    void this.#disconnect();
+  }
+
+  /**
+   * After the ORM's ROLLBACK, the next statement of a running effect could commit by itself, or land in another event's
+   * transaction. So its connection is ended. If the library may not cope with that, the inbox only rolls back, and keeps the
+   * connection until the effect has ended or is fenced off. It cannot wait for that if the effect may be waiting for the pool.
+   */
+  abandon(): boolean {
+    this.#isAbandoned = true;
+    if (this.#reclaim === null || this.#open === null) {
+      void this.#recording.catch(ignore).then(() => this.#rollBack());
+      return true;
+    }
+    const { session } = this.#open;
+    const { library, dialect, transactions } = this.#parts;
+    const isFenced = library.fence !== undefined;
+    const isEnded =
+      library.survivesLossOn?.includes(dialect.kind) === true || (!isFenced && transactions.waiting > 0);
+    const timer = setTimeout(() => {
+      transactions
+        .within((sql) => session.interrupt(sql, isEnded ? 'connection' : 'statement'))
+        .catch(ignore);
+    }, INTERRUPT_AFTER);
+    if (!isEnded) this.#takeBack();
+    // An interruption that comes late may fail the rollback itself.
+    const stopped = isEnded
+      ? this.#disconnect()
+      : session
+          .disarm()
+          .catch(() => session.disarm())
+          .catch(ignore);
+    void stopped.then(async () => {
+      clearTimeout(timer);
+      if (isEnded) return;
+      if (!isFenced) await this.#effect.catch(ignore);
+      await this.#rollBack();
+    });
+    return isEnded || isFenced;
+  }
+
+  get #current(): Open<Tx> {
+    if (this.#open === null) throw rolledBackError();
+    return this.#open;
+  }
+
+  #takeBack(): void {
+    this.#reclaim?.();
+    this.#reclaim = null;
+  }
+
+  #rollBack(): Promise<void> {
+    return this.rollback().then(
+      () => this.restore(),
+      () => this.#disconnect(),
+    );
+  }
+
+  async #disconnect(): Promise<void> {
+    await this.#open?.session.disconnect();
+    this.#takeBack();
+    await this.restore();
+  }
+}

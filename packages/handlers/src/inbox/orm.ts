@@ -1,0 +1,82 @@
+import type { Library } from './adapter.js';
+import type { Database, InboxConnection } from './database.js';
+import { configError } from './errors.js';
+import type { ValidOptions } from './options.js';
+import type { OrmAddress } from './orm-address.js';
+import { Confirmations } from './orm-confirmations.js';
+import { OrmConnection, type OrmParts } from './orm-connection.js';
+import { placeTable, type OrmDialect } from './orm-dialect.js';
+import { ormMysql } from './orm-mysql.js';
+import { ORM_POSTGRES, selectCommitted } from './orm-postgres.js';
+import { OrmTransactions } from './orm-transactions.js';
+import type { InboxTable } from './table.js';
+
+/** The default of the drivers under the libraries that do not tell their own. */
+const USUAL_POOL = 10;
+
+/** The database behind an ORM's client. Which kind it is, only the server tells. */
+export class OrmDatabase<Tx> implements Database<Tx> {
+  /** The application's requests use the same pool, and so does the inbox beside its transactions. */
+  readonly needsSpare = true;
+  readonly #library: Library<Tx>;
+  readonly #options: ValidOptions;
+  readonly #address: OrmAddress | null;
+  readonly #transactions: OrmTransactions<Tx>;
+  #parts: OrmParts<Tx> | null = null;
+
+  constructor(library: Library<Tx>, options: ValidOptions, address: OrmAddress | null) {
+    this.#library = library;
+    this.#options = options;
+    this.#address = address;
+    this.#transactions = new OrmTransactions(library);
+  }
+
+  async table(): Promise<InboxTable> {
+    return (this.#parts ?? (await this.#explore())).table;
+  }
+
+  async prepare(): Promise<void> {
+    const parts = await this.#explore();
+    await parts.table.prepare(this.#options.create);
+    this.#parts = parts;
+  }
+
+  async open(): Promise<InboxConnection<Tx>> {
+    return new OrmConnection(this.#parts ?? (await this.#explore()));
+  }
+
+  /** While transactions wait, the pool is evidently no larger than the most that it has served. */
+  get size(): number {
+    const declared = this.#options.connections ?? this.#library.connections ?? USUAL_POOL;
+    return this.waiting > 0 ? Math.min(declared, this.#transactions.peak) : declared;
+  }
+
+  get waiting(): number {
+    return this.#transactions.waiting;
+  }
+
+  async #explore(): Promise<OrmParts<Tx>> {
+    const transactions = this.#transactions;
+    const dialect = await this.#dialect();
+    const table = await placeTable(dialect, transactions.script, this.#options.table);
+    // On MySQL, the check and the commit are one statement.
+    const confirmations =
+      dialect.kind === 'postgres'
+        ? new Confirmations((records) => selectCommitted(transactions.query, table.name, records))
+        : null;
+    return { library: this.#library, transactions, dialect, table, address: this.#address, confirmations };
+  }
+
+  /** Also tries the adapter. One whose statements miss its transaction would commit records without their effects. */
+  #dialect(): Promise<OrmDialect> {
+    return this.#transactions.within(async (sql) => {
+      const [[version = ''] = []] = await sql('SELECT version() AS version');
+      if (version === '') throw configError("The adapter's runSql() did not return the rows of a SELECT.");
+      const dialect = version.startsWith('PostgreSQL') ? ORM_POSTGRES : await ormMysql(sql);
+      if (await dialect.isInTransaction(sql)) return dialect;
+      throw configError(
+        "The adapter's runSql() does not run its statement in the transaction that it is given.",
+      );
+    });
+  }
+}

@@ -1,0 +1,50 @@
+import { causesOf, readThrown } from '@strandline/core';
+import { codeOf, postgresErrorKind } from '@strandline/sql';
+import { isFromServer } from './driver-errors.js';
+import { commitError, InboxEndedError, rolledBackError } from './errors.js';
+
+/*
+ * A commit from inside the effect, such as that of a nested transaction, would keep the records with the first half of the effect.
+ * After a failure or a crash, the retry would then skip the event.
+ *
+ * So the transaction holds a cursor that fails when it is read. COMMIT reads a cursor WITH HOLD to its end, and therefore rolls
+ * back. The inbox closes the cursor just before its own commit, which also shows that the transaction is still the same one.
+ */
+
+/** In two parts, because an ORM's error can quote a statement, and only the server's may have the whole sentence. */
+const REFUSAL = ['an effect must not commit', ' the transaction of its Strandline inbox'];
+const IN_FAILED_TRANSACTION = '25P02';
+const NO_CURSOR = '34000';
+
+export const OPEN_GUARD = `DECLARE strandline_inbox CURSOR WITH HOLD FOR SELECT pg_catalog.current_setting('${REFUSAL.join("' || '")}')`;
+export const CLOSE_GUARD = 'CLOSE strandline_inbox';
+
+/**
+ * Always fails, and aborts the transaction. Part of a failed effect may go on, as in `Promise.all`. Its next statement then
+ * fails too, whereas after a ROLLBACK it would commit by itself.
+ */
+export const TRIP_GUARD = 'FETCH strandline_inbox';
+
+/** Whether the error, or one that it wraps, is that of a commit which the guard has refused. */
+export function isRefusedCommit(error: unknown): boolean {
+  return [error, ...causesOf(error)].some((one) => readThrown(one).message.includes(REFUSAL.join('')));
+}
+
+export function isInFailedTransaction(error: unknown): boolean {
+  return codeOf(error) === IN_FAILED_TRANSACTION;
+}
+
+/** Whether a statement on the guard has run outside a transaction, or in another one. */
+export function isGuardGone(error: unknown): boolean {
+  return codeOf(error) === NO_CURSOR;
+}
+
+/** The error to throw if `CLOSE_GUARD` or the commit behind it has failed. */
+export function commitFailure(error: unknown): unknown {
+  if (!isFromServer(error)) return commitError(error);
+  if (isInFailedTransaction(error)) return rolledBackError(error);
+  if (isGuardGone(error)) return new InboxEndedError(error);
+  // After these, the commit may have happened. Other errors, such as a deferred constraint's, are a refusal.
+  const kind = postgresErrorKind(error);
+  return kind === 'unreachable' || kind === 'server-failure' ? commitError(error) : error;
+}

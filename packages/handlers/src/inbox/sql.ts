@@ -1,0 +1,26 @@
+/** Runs a statement, and returns the cells of its rows as text. A null is empty. */
+export type Sql = (text: string) => Promise<string[][]>;
+
+/** Runs statements that belong together on one connection, and returns the rows of a single one. */
+export type Script = (...statements: readonly string[]) => Promise<string[][]>;
+
+/**
+ * Reads a result in any library's shape: `{ rows }`, `[rows, …]` or `rows`. Cells are taken by position, because an
+ * application may have its library rename columns, so each column needs a name of its own.
+ */
+export function cellsOf(result: unknown): string[][] {
+  const list: unknown = Array.isArray(result) ? result : (result as { readonly rows?: unknown } | null)?.rows;
+  if (!Array.isArray(list)) return [];
+  // With `rowsAsArray`, a row is an array too, but not one of rows.
+  const first: unknown = list[0];
+  const isWrapped = list === result && Array.isArray(first) && first.every(isRow);
+  return (isWrapped ? first : list).filter(isRow).map((row) => Object.values(row).map(textOf));
+}
+
+function isRow(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !(value instanceof Uint8Array);
+}
+
+function textOf(cell: string | number | bigint | boolean | Uint8Array | null): string {
+  return cell instanceof Uint8Array ? Buffer.from(cell).toString() : String(cell ?? '');
+}

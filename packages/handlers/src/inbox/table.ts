@@ -1,0 +1,119 @@
+import type { InboxFacts, TableState } from './diagnose.js';
+import { errorKind, isFromServer } from './driver-errors.js';
+import { schemaError } from './errors.js';
+import type { TableName } from './options.js';
+import type { Script, Sql } from './sql.js';
+
+/** Selects the records to delete, and limits their number. */
+export interface Pruning {
+  readonly inbox: string;
+  /** ISO 8601 UTC with microseconds. */
+  readonly settledBefore: string;
+  /** Milliseconds. */
+  readonly keep: number;
+  readonly limit: number;
+}
+
+/** One database's statements about the inbox table, outside the transactions of events. */
+export interface TableDialect {
+  readonly quote: (table: TableName) => string;
+  readonly literal: (text: string) => string;
+  ddl(table: TableName): string[];
+  /** What is wrong with the table's definition. Null if it is right, and undefined if there is no such table. */
+  problemOf(sql: Sql, table: TableName): Promise<string | null | undefined>;
+  mayCreate(sql: Sql, table: TableName): Promise<'yes' | 'no' | 'unknown'>;
+  /** Those of `PRIVILEGES` that this user does not have. */
+  lacking(sql: Sql, table: TableName): Promise<string[]>;
+  /** A query whose answer is the same for two connections exactly if they reach one table. */
+  identity(table: TableName): string;
+  /** A statement that deletes at most `limit` of the rows that match. */
+  deleteSome(table: string, where: string, limit: number): string;
+  /** Deletes the oldest expired records, and returns their number. */
+  prune(sql: Sql, table: string, pruning: Pruning): Promise<number>;
+}
+
+/** What a table outside the application's schema needs beside its own DDL. */
+export interface Placement {
+  /** Creates the schema, if that may be missing. */
+  readonly before: readonly string[];
+  /** For an administrator who creates the table for the application's user. */
+  readonly grants: readonly string[];
+  /** Set if an ORM's migrations can meet the table: the statements that move it away from them. */
+  readonly move: readonly string[] | null;
+}
+
+const AS_NAMED: Placement = { before: [], grants: [], move: null };
+
+/** The inbox table, as the application's pool or ORM reaches it. */
+export class InboxTable {
+  /** Quoted. */
+  readonly name: string;
+  readonly #table: TableName;
+  readonly #placement: Placement;
+
+  constructor(
+    readonly dialect: TableDialect,
+    readonly sql: Script,
+    table: TableName,
+    placement = AS_NAMED,
+  ) {
+    this.name = dialect.quote(table);
+    this.#table = table;
+    this.#placement = placement;
+  }
+
+  /**
+   * Creates the table if it is missing and `create` is set, and checks its definition.
+   * @throws `INBOX_SCHEMA`
+   */
+  async prepare(create: boolean): Promise<void> {
+    let problem = await this.#problem();
+    if (problem === undefined && create) {
+      // Concurrent creation can fail even with IF NOT EXISTS. The table then exists, so look for it before reporting.
+      const failure = await this.sql(...this.#ddl).then(
+        () => null,
+        (error: unknown) => ({ error }),
+      );
+      if (failure !== null && !isFromServer(failure.error)) throw failure.error;
+      problem = await this.#problem();
+      if (problem === undefined)
+        throw schemaError(`Cannot create the inbox table ${this.name}.`, this.#remedy, failure?.error);
+    }
+    if (problem !== null)
+      throw schemaError(`The inbox table ${this.name} ${problem ?? 'is missing'}.`, this.#remedy);
+  }
+
+  /** Reads the table's state and this user's privileges. Changes nothing. */
+  async inspect(create: boolean): Promise<InboxFacts> {
+    const { move } = this.#placement;
+    return { table: this.name, ddl: this.#remedy, create, move, state: await this.#state() };
+  }
+
+  async identity(): Promise<string> {
+    return String(await this.sql(this.dialect.identity(this.#table)));
+  }
+
+  get #ddl(): string[] {
+    return [...this.#placement.before, ...this.dialect.ddl(this.#table)];
+  }
+
+  get #remedy(): string[] {
+    return [...this.#ddl, ...this.#placement.grants];
+  }
+
+  async #state(): Promise<TableState> {
+    const problem = await this.#problem();
+    if (problem === undefined)
+      return { kind: 'missing', mayCreate: await this.dialect.mayCreate(this.sql, this.#table) };
+    if (problem !== null) return { kind: 'invalid', problem };
+    return { kind: 'present', lacking: await this.dialect.lacking(this.sql, this.#table) };
+  }
+
+  /** A table in a schema that this user may not use counts as missing, as it does on MySQL. The remedy covers both. */
+  #problem(): Promise<string | null | undefined> {
+    return this.dialect.problemOf(this.sql, this.#table).catch((error: unknown) => {
+      if (errorKind(error) === 'privilege' && this.#placement.grants.length > 0) return undefined;
+      throw error;
+    });
+  }
+}
