@@ -31,6 +31,8 @@ function writeExamples(folder: string, page: Page): void {
   const names = new Set<string>();
   for (const { language, text, line } of page.blocks) {
     if (language !== 'ts' && language !== 'typescript') continue;
+    // These need an ORM, so `integration/orm-inbox-app` compiles them.
+    if (text.includes("from './db.ts'")) continue;
     const named = FILE_NAME.exec(text.split('\n', 1).join())?.[1];
     const name = named === undefined || names.has(named) ? `${line}.ts` : named;
     names.add(name);
