@@ -6,10 +6,9 @@ import {
   planPartitions,
   type NewEvent,
 } from '@strandline/outbox';
-import { testDatabase, testMysqlDatabase, type DatabaseKind } from '@strandline/test-kit';
+import { ormPackages, testDatabase, testMysqlDatabase, type DatabaseKind } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { libraries, type App } from './outbox-libraries/libraries.js';
-import { packages } from './outbox-libraries/packages.js';
 
 /** What trips those who put values into statements. */
 const ODD = `it's "quoted" \\ \\' \\0 \`x\` ? ?? $1 $$ :x :y::text @z %s %(n)s \${a} \r\n\t -- /* 🐚 日本 \u2028 */`;
@@ -123,7 +122,7 @@ class MysqlDatabase extends Database {
 
 const parsed = (text: unknown): unknown => (typeof text === 'string' ? JSON.parse(text) : text);
 
-beforeAll(() => packages.install(), 400_000);
+beforeAll(() => ormPackages.install(), 400_000);
 
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('%s', (kind) => {
   let database: Database;

@@ -10,8 +10,7 @@ import {
   typeormExecutor,
   type Executor,
 } from '@strandline/outbox';
-import type { DatabaseKind } from '@strandline/test-kit';
-import { packages } from './packages.js';
+import { ormPackages, type DatabaseKind } from '@strandline/test-kit';
 
 /** An application that has chosen a library. */
 export interface App {
@@ -34,7 +33,7 @@ const ALL = ['postgres', 'mysql', 'mariadb'] as const;
    The libraries are no dependencies of the project, so their types are not here. */
 
 async function load(name: string): Promise<any> {
-  const module = (await packages.import(name)) as any;
+  const module = (await ormPackages.import(name)) as any;
   return 'default' in module && typeof module.default === 'object'
     ? { ...module.default, ...module }
     : module;

@@ -104,10 +104,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     concerns: ['infra/release/', 'test/integration/package/', 'examples/', 'packages/conformance/', ...CLI],
   },
   orms: {
-    about: 'writing events with drivers and ORMs',
-    files: ['outbox-*'],
+    about: 'writing events, and the inbox, with drivers and ORMs',
+    files: ['outbox-*', 'orm-inbox*'],
     concerns: [
       'packages/outbox/',
+      'packages/handlers/src/inbox/',
       'test/integration/outbox-libraries/',
       'docs/guides/',
       'examples/producers/',

@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { NpmPackages } from '@strandline/test-kit';
+import { NpmPackages } from './npm-packages.js';
+import { ROOT } from './programs.js';
 
-const root = path.resolve(import.meta.dirname, '..', '..', '..');
-
-export const packages = new NpmPackages({
-  source: path.join(import.meta.dirname, 'npm'),
-  cache: path.join(root, '.cache', 'outbox-libraries'),
+/** The ORMs and query builders that the tests and the benchmark run on. */
+export const ormPackages = new NpmPackages({
+  source: path.join(ROOT, 'test', 'integration', 'outbox-libraries', 'npm'),
+  cache: path.join(ROOT, '.cache', 'outbox-libraries'),
   afterwards: generatePrismaClients,
 });
 
