@@ -14,6 +14,8 @@ export const GOALS = {
   relayOfDebezium: { rule: '>=', bound: 1.5 },
   /** `inbox`, of the rate of a bare loop with the same transaction. */
   inboxOfLoop: { rule: '>=', bound: 0.9 },
+  /** The same through Prisma or Drizzle. */
+  ormInboxOfLoop: { rule: '>=', bound: 0.85 },
   /** MiB by which the peak memory of exactly-once batches grows at ten times the backlog. */
   batchMemory: { rule: '<', bound: 50 },
   /** MiB by which a broker relay's peak memory grows at ten times the backlog. */

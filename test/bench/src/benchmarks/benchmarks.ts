@@ -6,6 +6,7 @@ import {
   generatedPart,
   headlinePart,
   inboxPart,
+  ormInboxPart,
   webhookPart,
 } from '../real-work/parts.js';
 import type { Benchmark } from './benchmark.js';
@@ -90,6 +91,13 @@ const PARTS = {
     commits: 'durable',
     rounds: 2,
     run: inboxPart,
+  },
+  'orm-inbox': {
+    about: 'the same through Prisma and through Drizzle',
+    commits: 'durable',
+    rounds: 2,
+    seconds: 900,
+    run: ormInboxPart,
   },
   'batch-memory': {
     about: 'the peak memory of exactly-once batches at ten times the backlog',

@@ -30,8 +30,13 @@ export interface QueueLane {
   readonly queue: 'graphile-worker' | 'pg-boss';
 }
 
+export type Orm = 'prisma' | 'drizzle';
+
 /** One way to do the work of a backlog. */
-export type Lane = PipelineLane | BareLane | QueueLane;
+export type Lane = (PipelineLane | BareLane | QueueLane) & {
+  /** Runs the transactions of `inbox` and `loop` through this, and not on the driver's pool. */
+  readonly orm?: Orm;
+};
 
 export interface RealWorkSettings extends ReaderSettings {
   readonly offsets: OffsetsSettings;

@@ -1,3 +1,4 @@
+import { ormPackages } from '@strandline/test-kit';
 import type { Stage } from '../benchmarks/stage.js';
 import { GOALS } from '../goals.js';
 import { installPackages, versionOf } from '../peers/queues/packages.js';
@@ -114,6 +115,29 @@ export async function inboxPart(stage: Stage): Promise<Figure[]> {
     ...rate('`inbox`', inbox),
     ratio('of the bare loop', inbox, loop, GOALS.inboxOfLoop),
   ];
+}
+
+export async function ormInboxPart(stage: Stage): Promise<Figure[]> {
+  await ormPackages.install((text) => {
+    stage.progress(`the ORMs: ${text}`);
+  });
+  const figures: Figure[] = [];
+  for (const [orm, title] of [
+    ['prisma', 'Prisma'],
+    ['drizzle', 'Drizzle'],
+  ] as const) {
+    const { loop, inbox } = await compare(stage, {
+      name: `inbox_${orm}`,
+      rows: Math.round(stage.rows * INBOX_SHARE),
+      lanes: { loop: { kind: 'loop', orm }, inbox: { kind: 'inbox', orm } },
+    });
+    figures.push(
+      ...rate(`${title}: bare loop`, loop),
+      ...rate(`${title}: \`inbox\``, inbox),
+      ratio('of the bare loop', inbox, loop, GOALS.ormInboxOfLoop),
+    );
+  }
+  return figures;
 }
 
 export async function webhookPart(stage: Stage): Promise<Figure[]> {
