@@ -38,15 +38,19 @@ export const CI = {
     'integration/prepared-failover',
     // The history's port, on which replay, verify and pruning rely
     'conformance/history-store',
-    // The automatic repair, and a failover of each source
-    'integration/on-gap',
+    // Promise 7, beside an effect's ordinary mistakes
+    'integration/inbox-mistakes',
+    // A failover of each source, with the automatic repair
     'integration/failover-postgres',
     'integration/failover-mysql',
     // What earlier releases stored, and one install of the tarball
     'integration/upgrade-*',
     'integration/package-install',
-    // The long unit suites
-    'packages/*',
+    // The long unit suites, except that of outages
+    'packages/core/*',
+    'packages/kafka/*',
+    'packages/pipeline/test/delivery/dead-letters/*',
+    'packages/pipeline/test/delivery/origins/*',
   ],
   /**
    * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on MySQL with at least one release, and the
