@@ -101,17 +101,35 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
     await expect(handle(event, context())).rejects.toMatchObject(ENDED);
   });
 
-  test('commits nothing of a branch that goes on after its effect has failed', async () => {
+  test.each(['SELECT 1', '/* not plain */ SELECT 1'])(
+    'commits nothing of a branch that goes on after its effect has failed, behind %s',
+    async (first) => {
+      await using db = await InboxDatabase.create(kind);
+      let branch: Promise<unknown> = Promise.resolve();
+      const handle = db.handler(async (tx, given, ctx) => {
+        await tx.run(first);
+        branch = (async () => {
+          for (let n = 0; n < 20; n += 1) await add(tx, given, ctx);
+        })();
+        return Promise.all([branch, Promise.reject(new Error('no'))]);
+      });
+      await expect(handle(event, context())).rejects.toThrow('no');
+      await branch.catch(() => undefined);
+      expect(await db.counter('k')).toBe(0);
+    },
+  );
+
+  test.runIf(kind !== 'postgres')('refuses the statement of a branch that resumes later', async () => {
     await using db = await InboxDatabase.create(kind);
+    const resumed = gate();
     let branch: Promise<unknown> = Promise.resolve();
     const handle = db.handler((tx, given, ctx) => {
-      branch = (async () => {
-        for (let n = 0; n < 20; n += 1) await add(tx, given, ctx);
-      })();
+      branch = resumed.promise.then(() => add(tx, given, ctx));
       return Promise.all([branch, Promise.reject(new Error('no'))]);
     });
     await expect(handle(event, context())).rejects.toThrow('no');
-    await branch.catch(() => undefined);
+    resumed.open();
+    await expect(branch).rejects.toThrow('has ended');
     expect(await db.counter('k')).toBe(0);
   });
 

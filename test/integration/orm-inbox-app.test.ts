@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
+import type { Finding } from '@strandline/core';
 import {
   startMysql,
   startPostgres,
@@ -145,12 +146,10 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
       folder.write('strandline.config.ts', `import { handle } from './handle.ts';\n${changed}`);
       const env = { REDIS_URL: redisUrl, ...parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8')) };
 
-      const inboxCheck = async (): Promise<{ result: string; remedy: string | null } | undefined> => {
+      const inboxCheck = async (): Promise<Finding | undefined> => {
         const { output } = await run(folder, STRANDLINE, ['doctor', '--json'], env);
-        const { findings } = JSON.parse(output) as {
-          findings: { check: string; result: string; remedy: string | null }[];
-        };
-        return findings.find(({ check }) => check === 'inbox-table');
+        const { pipelines } = JSON.parse(output) as { pipelines: { findings: Finding[] }[] };
+        return pipelines[0]?.findings.find(({ check }) => check === 'inbox-table');
       };
       await runSql(admin, ...((await inboxCheck())?.remedy?.split(';').filter(Boolean) ?? []));
       expect(await inboxCheck()).toMatchObject({ result: 'pass' });

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import type { HandlerParts } from '@strandline/core';
 import { createOutbox, insertEvent } from '@strandline/outbox';
@@ -35,6 +36,24 @@ async function createDatabase(kind: DatabaseKind): Promise<InboxDatabase> {
 async function dropDatabase(db: InboxDatabase): Promise<void> {
   if (!db.isPostgres) await db.run(`DROP DATABASE IF EXISTS ${ownSchemaOf(db)}`);
   await db[Symbol.asyncDispose]();
+}
+
+/** The part of cls-hooked that Sequelize uses. */
+function useCls({ client }: OrmApp): Disposable {
+  const storage = new AsyncLocalStorage<Map<string, unknown>>();
+  const Sequelize = client.constructor as unknown as { useCLS(namespace: object): void };
+  Sequelize.useCLS({
+    bind: (work: () => unknown) => AsyncResource.bind(work),
+    run: (work: () => unknown) => storage.run(new Map(), work),
+    get: (name: string) => storage.getStore()?.get(name),
+    set: (name: string, value: unknown) => storage.getStore()?.set(name, value),
+  });
+  return {
+    [Symbol.dispose]() {
+      Reflect.deleteProperty(Sequelize, '_cls');
+      storage.disable();
+    },
+  };
 }
 
 describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, orm] as const)))(
@@ -110,6 +129,41 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       await handle(event, retry);
       expect(await rowsOf(event)).toEqual([1, 2]);
     });
+
+    test('a branch that resumes after its effect has failed commits nothing', async () => {
+      const [event, resumed] = [next(), gate()];
+      let branch: Promise<unknown> = Promise.resolve();
+      const handle = twoSteps((tx) => {
+        branch = resumed.promise.then(() => app.pay(tx, event.key, 9));
+        return Promise.all([branch, Promise.reject(new Error('no'))]);
+      });
+      await expect(handle(event, context())).rejects.toThrow('no');
+      resumed.open();
+      await failureOf(branch);
+      expect(await rowsOf(event)).toEqual([]);
+    });
+
+    test.runIf(orm === 'sequelize').each(['a timeout', 'a swallowed deadlock'])(
+      'with useCLS, an effect is in the transaction, and writes nothing after %s',
+      async (fault) => {
+        using _ = useCls(app);
+        const [event, timeout] = [next(), new AbortController()];
+        const implicit = undefined as never;
+        const handle = app.inbox(async (_tx, { key }, { attempt }) => {
+          await app.pay(implicit, key, 1);
+          if (attempt === 1 && fault === 'a timeout') {
+            timeout.abort(TIMEOUT);
+            await outside(() => handle(event, retry));
+          } else if (attempt === 1)
+            await deadlock(db, { run: (sql) => app.run(implicit, sql) }).catch(() => undefined);
+          await app.pay(implicit, key, 2);
+        });
+        const outside = AsyncResource.bind((work: () => Promise<void>) => work());
+        await failureOf(handle(event, context({ signal: timeout.signal })));
+        await handle(event, retry);
+        expect(await rowsOf(event)).toEqual([1, 2]);
+      },
+    );
 
     test.each([
       ['in its transaction', (tx: Tx, work: (tx: Tx) => Promise<void>) => work(tx)],
@@ -210,6 +264,23 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       },
     );
 
+    test('an effect that fails does not cost its connection', async () => {
+      await using small = await openApp(orm, db.url, { connections: 1 });
+      const session = async (): Promise<unknown> => {
+        const id = db.isPostgres ? 'pg_backend_pid()' : 'CONNECTION_ID()';
+        return /session \d+/.exec(
+          JSON.stringify(await small.runAlone(`SELECT CONCAT('session ', ${id}) AS id`)),
+        )?.[0];
+      };
+      const before = await session();
+      for (const step of [
+        () => Promise.reject(new Error('no')),
+        (tx: Tx) => small.run(tx, 'SELECT nothing_of_that_name'),
+      ])
+        await failureOf(twoSteps(step, small)(next(), context()));
+      expect(await session()).toBe(before ?? 'a session');
+    });
+
     test('the application gets its connection back as it was', async () => {
       await using small = await openApp(orm, db.url, { connections: 1 });
       const key = next().key;
@@ -259,6 +330,33 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect([await call, await rowsOf(event)]).toEqual([TIMEOUT, [1, 2]]);
     });
 
+    test.runIf(orm !== 'kysely').each(['fails', 'times out'])(
+      'an effect that %s beside an unfinished nested transaction leaves none open',
+      async (fault) => {
+        await using small = await openApp(orm, db.url, { connections: 1 });
+        const [event, timeout, begun, resumed] = [next(), new AbortController(), gate(), gate()];
+        let branch: Promise<unknown> = Promise.resolve();
+        const handle = twoSteps(async (tx) => {
+          branch = small
+            .nested(tx, () => {
+              begun.open();
+              return resumed.promise;
+            })
+            .catch(() => undefined);
+          await begun.promise;
+          if (fault === 'times out') timeout.abort(TIMEOUT);
+          throw new Error('no');
+        }, small);
+        await failureOf(handle(event, context({ signal: timeout.signal })));
+        await small.runAlone(`INSERT INTO payments (order_id, cents) VALUES ('${event.key}', 0)`);
+        expect(await rowsOf(event)).toEqual([0]);
+        resumed.open();
+        await branch;
+        await handle(event, retry);
+        expect(await rowsOf(event)).toEqual([0, 1, 2]);
+      },
+    );
+
     test('a timeout ends a statement that waits for a lock', async () => {
       await using deaf = await openApp(orm, db.url, { isDeaf: true });
       const lock = `UPDATE counters SET n = n + 1 WHERE k = 'a'`;
@@ -292,6 +390,32 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       );
       expect(await Promise.all(events.map(rowsOf))).toEqual(events.map(() => [1]));
     });
+
+    test.runIf(orm === 'prisma' || orm === 'kysely' || orm === 'adapter')(
+      'a pool that is smaller than assumed is named, and then keeps a connection free',
+      async () => {
+        await using small = await openApp(orm, db.url, { connections: 2 });
+        const [events, timeout, both] = [[next(), next(), next()], new AbortController(), gate()];
+        let begun = 0;
+        const handle = small.inbox(async (tx, { key }) => {
+          if ((begun += 1) === 2) both.open();
+          await both.promise;
+          await small.runAlone('SELECT 1');
+          await small.pay(tx, key, 1);
+        });
+        const stuck = Promise.all(
+          events.map((event) => failureOf(handle(event, context({ signal: timeout.signal })))),
+        );
+        await both.promise;
+        const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 1_000);
+        timeout.abort(TIMEOUT);
+        clock.mockRestore();
+        const exhausted = { code: 'INBOX_POOL_EXHAUSTED' };
+        expect(await stuck).toMatchObject([exhausted, exhausted, TIMEOUT]);
+        await Promise.all(events.map((event) => handle(event, retry)));
+        expect(await Promise.all(events.map(rowsOf))).toEqual([[1], [1], [1]]);
+      },
+    );
 
     test('batchInbox and routeEffect apply each event once, around one that fails', async () => {
       const [{ key: a }, { key: b }] = [next(), next()];
@@ -368,6 +492,15 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
 
       await db.handler(() => undefined, options)(next(), context());
       await expect(open()(event, context())).rejects.toThrow('There are two inbox tables');
+    });
+
+    test.runIf(kind === 'postgres')("it finds a pool's records outside its own search path", async () => {
+      const [event, options, effect] = [next(), { table: 'of_public' }, vi.fn<() => void>()];
+      await db.handler(() => undefined, options)(event, context());
+      await using small = await openApp(orm, db.url, { connections: 1 });
+      await small.runAlone('SET search_path = elsewhere');
+      await small.inbox(effect, options)(event, context());
+      expect(effect).not.toHaveBeenCalled();
     });
 
     test('a read-only connection defers the event, and is replaced', async () => {

@@ -6,8 +6,6 @@ export interface InboxAdapter<Tx> {
   runSql(tx: Tx, sql: string): PromiseLike<unknown>;
 }
 
-export type OrmKind = 'postgres' | 'mysql';
-
 /** An adapter, with what the inbox knows beyond that of the libraries that it recognizes. */
 export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
   /** The size of its pool. */
@@ -19,11 +17,14 @@ export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
   /** Whether `tx.commit()` and `tx.rollback()` return the connection to the pool at once. */
   readonly endsOnCall?: true;
   /**
-   * The databases on which it is known to cope with a connection that is ended under a running effect. Kysely leaves pg's error
-   * event unhandled, which ends the process. Postgres.js 3 sends the effect's next statement on a new connection.
+   * How the pool gets its connection back from an effect that has timed out, so that no further statement of it commits.
+   *
+   * - `release`: by the ORM's rollback, after which `tx` or its fence refuses statements.
+   * - `disconnect`: by ending it on the server, because the library would still send them.
+   * - Neither: only when the effect has ended. Postgres.js 3, for one, would send them on a new connection.
    */
-  readonly survivesLossOn?: readonly OrmKind[];
-  /** Returns a view of `tx` that calls `check` before each statement. */
+  readonly atTimeout?: 'release' | 'disconnect' | undefined;
+  /** Returns a view of `tx` that calls `check` before each statement, if `tx` itself stays usable after its end. */
   readonly fence?: (tx: Tx, check: () => void) => Tx;
 }
 

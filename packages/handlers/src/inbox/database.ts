@@ -106,6 +106,11 @@ export function sideTimedOut(): Error {
   return new Error('The server did not answer in time.');
 }
 
+/** For a statement that an effect sends after its call has ended. */
+export function transactionOver(): Error {
+  return new Error('The transaction of the inbox has ended.');
+}
+
 /** For error events, and for failures of a clean-up. The next query of a broken connection fails with the same error. */
 export function ignore(): void {
   // Nothing to do.

@@ -145,7 +145,7 @@ function checkEffect(effect: unknown): void {
     );
   if ('diagnose' in effect)
     throw configError(
-      'The inbox was given a handler, such as a webhook or another inbox, in place of an effect. Call it from a function that takes (tx, event, ctx).',
+      'The inbox was given a handler, such as a webhook or another inbox, in place of an effect. An effect takes (tx, event, ctx). Call that handler after the inbox.',
     );
 }
 

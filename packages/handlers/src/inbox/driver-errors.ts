@@ -1,4 +1,4 @@
-import { causesOf, StrandlineError } from '@strandline/core';
+import { causesOf, readThrown, StrandlineError } from '@strandline/core';
 import {
   codeOf,
   errnoOf,
@@ -61,7 +61,7 @@ export function unwrapped(error: unknown, statement = ''): unknown {
 export function serverErrorIn(error: unknown): unknown {
   let next = error;
   for (let depth = 0; depth < DEPTH && !(next instanceof StrandlineError); depth += 1) {
-    if (isFromServer(next)) return next;
+    if (readThrown(next).isError && isFromServer(next)) return next;
     const { cause, original, driverError, meta, originalCode, originalMessage, state } = fieldsOf(next);
     // Prisma keeps only a description: that of its driver adapter, or before version 7 the engine's in `meta`.
     const { driverAdapterError, code, message } = fieldsOf(meta);

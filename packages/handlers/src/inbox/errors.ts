@@ -51,7 +51,7 @@ export class InboxEndedError extends PermanentError {
   constructor(cause?: unknown, afterwards = 'Check the data before you retry.') {
     super(
       'The inbox effect ended its transaction, so part of its work may be committed. Remove COMMIT, ROLLBACK and statements that commit implicitly, such as CREATE TABLE, from the effect. ' +
-        `To use an ORM, pass its client to inbox() in place of the pool. ${afterwards}`,
+        `If an ORM on a pool's tx sends them, pass its client to inbox(). ${afterwards}`,
       { cause },
     );
   }

@@ -19,7 +19,6 @@ type Begin<Tx, Options = never> = (work: (tx: Tx) => Promise<void>, options?: Op
 
 /** An executor needs its dialect only to place parameters, and these statements have none. */
 const ANY = 'postgres';
-const BOTH = ['postgres', 'mysql'] as const;
 /** Milliseconds: the longest delay of a timer. `handlerTimeout` limits the transaction instead. */
 const NO_LIMIT = 2_147_483_647;
 
@@ -35,7 +34,7 @@ function prisma(client: Prisma): Library<Prisma> {
     runSql: (tx, sql) => runOnPrisma(tx, sql, []),
     runBound: runOnPrisma,
     outside: client,
-    survivesLossOn: BOTH,
+    atTimeout: 'release',
   };
 }
 
@@ -55,33 +54,74 @@ interface Typeorm extends TxOf<typeof typeormExecutor> {
     readonly poolSize?: number;
     readonly extra?: { readonly max?: number; readonly connectionLimit?: number };
   };
-  readonly transaction: Begin<TxOf<typeof typeormExecutor>>;
+  createQueryRunner(): {
+    readonly manager: { readonly transaction: Begin<TxOf<typeof typeormExecutor>> };
+    readonly isTransactionActive: boolean;
+    query(sql: string): Promise<unknown>;
+    release(): Promise<void>;
+  };
+}
+
+/**
+ * If a nested transaction has not ended, or its rollback has failed, TypeORM ends only that one. It would then return the
+ * connection to the pool with the inbox's transaction open.
+ */
+async function beginOnTypeorm(
+  source: Typeorm,
+  work: (manager: TxOf<typeof typeormExecutor>) => Promise<void>,
+): Promise<void> {
+  const runner = source.createQueryRunner();
+  try {
+    await runner.manager.transaction(work);
+  } finally {
+    if (runner.isTransactionActive) await runner.query('ROLLBACK').catch(ignore);
+    await runner.release();
+  }
 }
 
 function typeorm(source: Typeorm): Library<TxOf<typeof typeormExecutor>> {
   const { poolSize, extra } = source.options;
   return {
-    transaction: (work) => source.transaction(work),
+    transaction: (work) => beginOnTypeorm(source, work),
     runSql: (manager, sql) => typeormExecutor(manager, ANY).run(sql, []),
     outside: source,
-    survivesLossOn: BOTH,
+    atTimeout: 'disconnect',
     connections: extra?.max ?? extra?.connectionLimit ?? poolSize,
   };
 }
 
 interface Sequelize extends TxOf<typeof sequelizeExecutor> {
   readonly config: { readonly pool?: { readonly max?: number } };
-  readonly transaction: Begin<object | null>;
+  readonly transaction: Begin<{ rollback(): Promise<unknown> }>;
+}
+
+/**
+ * With `useCLS`, a rollback removes the transaction from the async context in which it runs. Further statements of the effect would
+ * then commit by themselves. So it runs in the context from before the transaction, and they find a finished one, and fail.
+ */
+function beginOnSequelize(client: Sequelize, work: (tx: object) => Promise<void>): Promise<unknown> {
+  let start: (rollback: () => Promise<unknown>) => void = ignore;
+  const rolledBack = new Promise<() => Promise<unknown>>((resolve) => {
+    start = resolve;
+  }).then((rollback) => rollback());
+  return client.transaction((tx) => {
+    const rollback = tx.rollback.bind(tx);
+    tx.rollback = () => {
+      start(rollback);
+      return rolledBack;
+    };
+    return work(tx);
+  });
 }
 
 function sequelize(client: Sequelize): Library<object | null> {
   return {
-    transaction: (work) => client.transaction(work),
+    transaction: (work) => beginOnSequelize(client, work),
     runSql: (tx, sql) => sequelizeExecutor(client, tx, ANY).run(sql, []),
     outside: null,
     connections: client.config.pool?.max ?? 5,
     endsOnCall: true,
-    survivesLossOn: BOTH,
+    atTimeout: 'release',
   };
 }
 
@@ -100,7 +140,7 @@ function kysely(db: Kysely): Library<Kysely> {
     transaction: (work) => db.transaction().execute(work),
     runSql: (trx, sql) => kyselyExecutor(trx, ANY).run(sql, []),
     outside: db,
-    survivesLossOn: ['mysql'],
+    atTimeout: 'release',
     fence: (trx, check) =>
       trx.withPlugin({
         transformQuery({ node }) {
@@ -126,7 +166,7 @@ function knex(db: Knex): Library<Knex> {
     outside: db,
     connections: db.client.config.pool?.max,
     endsOnCall: true,
-    survivesLossOn: BOTH,
+    atTimeout: 'release',
   };
 }
 
@@ -155,7 +195,15 @@ function drizzle(db: Drizzle): Library<Drizzle> {
     runSql: (tx, sql) => tx.execute(sql),
     outside: db,
     connections: limit === 0 ? undefined : limit,
-    survivesLossOn: isWatched ? BOTH : ['mysql'],
+    atTimeout: isWatched || has(pool, 'function', 'getConnection') ? 'disconnect' : undefined,
+    // It does not cover a nested transaction, or a query that was built earlier.
+    fence: (tx, check) =>
+      new Proxy(tx, {
+        get(target, name): unknown {
+          check();
+          return Reflect.get(target, name);
+        },
+      }),
   };
 }
 

@@ -1,5 +1,6 @@
 import { errnoOf } from '@strandline/sql';
 import type { PoolConnection, ResultSetHeader } from 'mysql2/promise';
+import { transactionOver } from './database.js';
 
 /** RELEASE names a savepoint that no longer exists. */
 const NO_SAVEPOINT = 1305;
@@ -46,6 +47,7 @@ export class MysqlSavepoint {
   #running = 0;
   /** Whether one of those has failed. */
   #hasFailed = false;
+  #isClosed = false;
   /** True while the wrapper's own `query` or `execute` is on the stack. */
   #isSending = false;
   #marks: () => readonly string[] = () => [];
@@ -71,11 +73,6 @@ export class MysqlSavepoint {
         return connection;
       },
     });
-  }
-
-  /** Whether a statement of the effect may still be running. */
-  get isBusy(): boolean {
-    return this.#running > 0;
   }
 
   /**
@@ -111,8 +108,15 @@ export class MysqlSavepoint {
     this.#stateAtSavepoint = null;
   }
 
+  /** Refuses further statements. Part of a failed effect may go on, as in `Promise.all`, and would commit them by themselves. */
+  close(): void {
+    this.cancel();
+    this.#isClosed = true;
+  }
+
   #watched(send: Send): Send {
     return (statement, values) => {
+      if (this.#isClosed) return Promise.reject(transactionOver());
       if (this.#isWatching && (this.#running > 0 || !isPlain(statement))) this.#set();
       let result: Promise<unknown>;
       this.#isSending = true;

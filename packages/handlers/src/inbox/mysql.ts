@@ -103,7 +103,8 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
     this.#mayMark = mayMark;
     this.#session = {
       table,
-      sql: sqlOn(tx),
+      // A wrapper of its own, because the effect's is closed after a failure.
+      sql: (text) => sqlOn(this.driverConnection.promise())(text),
       send: (text) => send(this.driverConnection, text),
       restart: 'ROLLBACK',
       now: 'UTC_TIMESTAMP(6)',
@@ -156,10 +157,8 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
 
   /** If the effect has committed, the next attempt finds the mark. */
   async rollback(): Promise<boolean> {
-    // As in `Promise.all`, part of a failed effect may go on. Its next statement would be committed by `restore`.
-    if (this.#savepoint.isBusy) throw new Error('The effect still uses the connection.');
-    this.#savepoint.cancel();
-    await this.tx.query('ROLLBACK');
+    this.#savepoint.close();
+    await this.#session.send('ROLLBACK');
     return false;
   }
 

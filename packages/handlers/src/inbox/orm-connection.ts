@@ -1,6 +1,13 @@
 import type { HandlerContext } from '@strandline/core';
 import type { Library } from './adapter.js';
-import { ignore, without, type Found, type InboxConnection, type Records } from './database.js';
+import {
+  ignore,
+  transactionOver,
+  without,
+  type Found,
+  type InboxConnection,
+  type Records,
+} from './database.js';
 import { InboxEndedError, rolledBackError } from './errors.js';
 import type { OrmAddress } from './orm-address.js';
 import type { Confirmations } from './orm-confirmations.js';
@@ -83,7 +90,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     const { fence, endsOnCall } = this.#parts.library;
     this.#reclaim = endsOnCall === true ? this.#intercept(tx as object, session) : ignore;
     const check = (): void => {
-      if (this.#reclaim === null) throw new Error('The transaction of the inbox has ended.');
+      if (this.#reclaim === null) throw transactionOver();
     };
     // Some libraries start a statement only when its `then` is called, and look for the current transaction at that moment.
     this.#effect = scope.runInAsyncScope(async () => await effect(fence?.(tx, check) ?? tx));
@@ -164,8 +171,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
 
   /**
    * After the ORM's ROLLBACK, the next statement of a running effect could commit by itself, or land in another event's
-   * transaction. So its connection is ended. If the library may not cope with that, the inbox only rolls back, and keeps the
-   * connection until the effect has ended or is fenced off. It cannot wait for that if the effect may be waiting for the pool.
+   * transaction. `Library.atTimeout` says what prevents that. The inbox cannot wait for an effect that may be waiting for the pool.
    */
   abandon(): boolean {
     this.#isAbandoned = true;
@@ -174,10 +180,9 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
       return true;
     }
     const { session } = this.#open;
-    const { library, dialect, transactions } = this.#parts;
-    const isFenced = library.fence !== undefined;
-    const isEnded =
-      library.survivesLossOn?.includes(dialect.kind) === true || (!isFenced && transactions.waiting > 0);
+    const { library, transactions } = this.#parts;
+    const how = library.atTimeout ?? (transactions.waiting > 0 ? 'disconnect' : 'wait');
+    const isEnded = how === 'disconnect';
     const timer = setTimeout(() => {
       transactions
         .within((sql) => session.interrupt(sql, isEnded ? 'connection' : 'statement'))
@@ -194,10 +199,10 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     void stopped.then(async () => {
       clearTimeout(timer);
       if (isEnded) return;
-      if (!isFenced) await this.#effect.catch(ignore);
+      if (how === 'wait') await this.#effect.catch(ignore);
       await this.#rollBack();
     });
-    return isEnded || isFenced;
+    return how !== 'wait';
   }
 
   get #current(): Open<Tx> {

@@ -1,4 +1,3 @@
-import type { OrmKind } from './adapter.js';
 import type { Found, Records } from './database.js';
 import { twoTablesError } from './errors.js';
 import type { TableName } from './options.js';
@@ -8,7 +7,7 @@ import { InboxTable, type TableDialect } from './table.js';
 
 /** What the inbox does in an ORM's transaction on one kind of database. It has nothing but SQL for that. */
 export interface OrmDialect {
-  readonly kind: OrmKind;
+  readonly kind: 'postgres' | 'mysql';
   readonly table: TableDialect;
   isInTransaction(sql: Sql): Promise<boolean>;
   schemas(sql: Sql, table: TableName): Promise<Schemas>;
@@ -20,7 +19,7 @@ export interface OrmDialect {
 
 /** Where a table of this name is, and could be. */
 export interface Schemas {
-  /** The schema in which the bare name finds a table; null if there is none. */
+  /** The schema in which a pool finds a table of the bare name; null if there is none. */
   readonly visible: string | null;
   /** The table's schema if it has one, and otherwise Strandline's own. */
   readonly target: string;

@@ -128,8 +128,9 @@ class MysqlSession implements OrmSession {
     try {
       for (const digest of firstsOf(this.#inserted)) await this.#sql(deleteMark(table, inbox, digest));
       // If the record is gone, the value is invalid, and the statement fails without committing.
-      await this.#restore(`COALESCE((SELECT ${this.#autocommit} FROM ${table}
+      await this.#sql(`SET ${this.#readOnly} = 0, autocommit = COALESCE((SELECT ${this.#autocommit} FROM ${table}
         WHERE inbox = ${literal(inbox)} AND event = x'${digests[0] ?? ''}' AND recorded_at = ${now}), 2)`);
+      this.#autocommit = null;
     } catch (error) {
       if (errnoOf(error) !== WRONG_VALUE && errnoOf(error) !== READ_ONLY_TRANSACTION)
         throw this.commitFailure(error);
@@ -146,11 +147,20 @@ class MysqlSession implements OrmSession {
     return isContention(kind) || kind === 'read-only' || kind === 'privilege' ? cause : commitError(cause);
   }
 
-  /** If the effect has committed, the next attempt finds the mark. */
+  /**
+   * Part of a failed effect may go on, as in `Promise.all`. So the settings are restored in steps, between which no write is
+   * possible, and the last leaves a read-only transaction to the ORM. If the effect has committed, the next attempt finds the mark.
+   */
   async beforeRollback(): Promise<boolean> {
     if (this.#autocommit === null) return false;
-    await this.#sql('ROLLBACK');
-    await this.#restore(this.#autocommit);
+    const steps = [
+      'ROLLBACK',
+      `SET autocommit = ${this.#autocommit}`,
+      'ROLLBACK AND CHAIN',
+      `SET ${this.#readOnly} = 0`,
+    ];
+    for (const statement of steps) await this.#sql(statement);
+    this.#autocommit = null;
     return false;
   }
 
@@ -171,11 +181,6 @@ class MysqlSession implements OrmSession {
     const [server] = await identify(other);
     if (server === this.server)
       await other(`KILL ${what === 'statement' ? 'QUERY' : 'CONNECTION'} ${String(this.#id)}`);
-  }
-
-  async #restore(autocommit: string): Promise<void> {
-    await this.#sql(`SET ${this.#readOnly} = 0, autocommit = ${autocommit}`);
-    this.#autocommit = null;
   }
 }
 

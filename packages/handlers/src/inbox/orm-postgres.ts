@@ -14,7 +14,7 @@ import {
   TRIP_GUARD,
 } from './postgres-guard.js';
 import { selectRelated } from './postgres-records.js';
-import { POSTGRES_TABLE, regclassOf } from './postgres-table.js';
+import { POSTGRES_TABLE } from './postgres-table.js';
 import type { Sql } from './sql.js';
 
 /** The schema that `init` creates. */
@@ -39,10 +39,11 @@ export const ORM_POSTGRES: OrmDialect = {
 
   async schemas(sql, { schema, name }) {
     const target = schema ?? OWN_SCHEMA;
-    // The catalog shows a table also to a user who may not use its schema.
+    // The catalog shows a table also to a user who may not use its schema. A pool had the default search path, if the ORM has another.
     const [[visible = '', targetExists, targetHasTable, user = ''] = []] = await sql(`SELECT
       (SELECT nspname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-        WHERE c.oid = ${regclassOf({ schema: null, name })}) AS visible,
+        WHERE relname = ${postgresLiteral(name)} AND (pg_table_is_visible(c.oid) OR nspname IN (current_user, 'public'))
+        ORDER BY pg_table_is_visible(c.oid) DESC, nspname = 'public' LIMIT 1) AS visible,
       (to_regnamespace(${postgresLiteral(quoteName(target))}) IS NOT NULL)::text AS target,
       EXISTS (SELECT FROM pg_class WHERE relnamespace = to_regnamespace(${postgresLiteral(quoteName(target))})
         AND relname = ${postgresLiteral(name)})::text AS present,

@@ -16,7 +16,7 @@ const DESCRIBE = `SELECT
   FROM pg_class c WHERE c.relkind IN ('r', 'p')`;
 
 /** An expression that is null if there is no such table. */
-export function regclassOf(table: TableName): string {
+function regclassOf(table: TableName): string {
   return `to_regclass(${postgresLiteral(quoteTable(table))})`;
 }
 
