@@ -47,7 +47,7 @@ export function suggestsReadOnly(error: unknown): boolean {
 }
 
 /** What a driver would have thrown for one of the inbox's own statements. An ORM's message may quote the whole statement. */
-export function unwrapped(error: unknown, statement = ''): unknown {
+export function unwrapped(error: unknown, statement = ''): Error {
   if (error instanceof StrandlineError) return error;
   // Knex puts it in front of the driver's own message.
   if (error instanceof Error && error.message.startsWith(`${statement} - `))
@@ -58,10 +58,10 @@ export function unwrapped(error: unknown, statement = ''): unknown {
 }
 
 /** The server's error: Drizzle has it as `cause`, Sequelize as `original`, and TypeORM as `driverError`. */
-export function serverErrorIn(error: unknown): unknown {
+function serverErrorIn(error: unknown): Error | null {
   let next = error;
   for (let depth = 0; depth < DEPTH && !(next instanceof StrandlineError); depth += 1) {
-    if (readThrown(next).isError && isFromServer(next)) return next;
+    if (readThrown(next).isError && isFromServer(next)) return next as Error;
     const { cause, original, driverError, meta, originalCode, originalMessage, state } = fieldsOf(next);
     // Prisma keeps only a description: that of its driver adapter, or before version 7 the engine's in `meta`.
     const { driverAdapterError, code, message } = fieldsOf(meta);

@@ -13,6 +13,7 @@ import type { OrmAddress } from './orm-address.js';
 import type { Confirmations } from './orm-confirmations.js';
 import type { OrmDialect, OrmSession } from './orm-dialect.js';
 import type { OrmTransaction, OrmTransactions } from './orm-transactions.js';
+import type { Sql } from './sql.js';
 import type { InboxTable, Pruning } from './table.js';
 
 /** Milliseconds for which the statement of an aborted effect may run, before another connection is taken to end it. */
@@ -179,30 +180,43 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
       void this.#recording.catch(ignore).then(() => this.#rollBack());
       return true;
     }
-    const { session } = this.#open;
     const { library, transactions } = this.#parts;
     const how = library.atTimeout ?? (transactions.waiting > 0 ? 'disconnect' : 'wait');
-    const isEnded = how === 'disconnect';
-    const timer = setTimeout(() => {
-      transactions
-        .within((sql) => session.interrupt(sql, isEnded ? 'connection' : 'statement'))
-        .catch(ignore);
-    }, INTERRUPT_AFTER);
-    if (!isEnded) this.#takeBack();
-    // An interruption that comes late may fail the rollback itself.
-    const stopped = isEnded
-      ? this.#disconnect()
-      : session
-          .disarm()
-          .catch(() => session.disarm())
-          .catch(ignore);
-    void stopped.then(async () => {
-      clearTimeout(timer);
-      if (isEnded) return;
-      if (how === 'wait') await this.#effect.catch(ignore);
-      await this.#rollBack();
-    });
+    void this.#stopEffect(this.#open.session, how);
     return how !== 'wait';
+  }
+
+  /** Never rejects. */
+  async #stopEffect(session: OrmSession, how: 'release' | 'disconnect' | 'wait'): Promise<void> {
+    const stopInterrupting = this.#interruptSoon(session, how === 'disconnect' ? 'connection' : 'statement');
+    if (how === 'disconnect') await this.#disconnect();
+    else {
+      this.#takeBack();
+      // An interruption that comes late may fail the rollback itself.
+      await session
+        .disarm()
+        .catch(() => session.disarm())
+        .catch(ignore);
+    }
+    await stopInterrupting();
+    if (how === 'wait') await this.#effect.catch(ignore);
+    await this.#rollBack();
+  }
+
+  /**
+   * Takes another connection to end a statement that keeps running.
+   * @returns a function that resolves once no interruption can come any more, and hit the connection's next user
+   */
+  #interruptSoon(session: OrmSession, what: 'statement' | 'connection'): () => Promise<void> {
+    let interruption: Promise<void> | null = null;
+    const interrupt = (sql: Sql): Promise<void> => (interruption ??= session.interrupt(sql, what));
+    const timer = setTimeout(() => {
+      this.#parts.transactions.within(interrupt).catch(ignore);
+    }, INTERRUPT_AFTER);
+    return () => {
+      clearTimeout(timer);
+      return (interruption ??= Promise.resolve()).catch(ignore);
+    };
   }
 
   get #current(): Open<Tx> {
