@@ -91,7 +91,7 @@ describe('the parts that a change concerns', () => {
     ['packages/core/test/helper.ts', []],
     ['test/integration/deleted.test.ts', []],
     ['test/integration/chaos.test.ts', ['chaos']],
-    ['test/integration/on-gap.test.ts', ['variants']],
+    ['test/integration/verify-answers.test.ts', ['variants']],
     ['test/chaos/src/plan.ts', ['chaos']],
     ['packages/kafka/src/relay/index.ts', ['chaos', 'kafka']],
     ['packages/core/src/index.ts', parts],
