@@ -24,7 +24,11 @@ const fixtures = 'test/kit/test/*fixture*.test.ts';
  * Files that need a process of their own. They register contexts that follow promises, and in the second such file of a
  * process those are lost at the first await.
  */
-const alone = ['packages/outbox/test/trace.test.ts', 'packages/telemetry/test/tracing/tracing.test.ts'];
+const alone = [
+  'packages/strandline/test/call-context.test.ts',
+  'packages/outbox/test/trace.test.ts',
+  'packages/telemetry/test/tracing/tracing.test.ts',
+];
 
 /** Unit suites that play thousands of keys or schedules. They are a third of the unit suites' time. */
 const longUnits = [

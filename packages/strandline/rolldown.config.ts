@@ -13,7 +13,10 @@ const SOURCES = path.join(import.meta.dirname, 'src');
 /** The modules that locate a file from their own URL: the path that each has, and the one that leads there from `dist`. */
 const LOCATIONS: Readonly<Record<string, readonly [string, string]>> = {
   'pipeline/dist/delivery/threads/thread.js': ["'@strandline/pipeline/thread'", "'./thread.js'"],
-  'pipeline/dist/support/user-modules.js': ["'../../../../package.json'", "'../../../package.json'"],
+  'pipeline/dist/support/modules/user-modules.js': [
+    "'../../../../../package.json'",
+    "'../../../package.json'",
+  ],
 };
 
 const relocate: Plugin = {

@@ -14,7 +14,7 @@ const ARROWS: Readonly<Record<string, string>> = {
   conformance: 'stores core',
   admin: 'pipeline core',
   telemetry: 'pipeline core',
-  pipeline: 'core',
+  pipeline: 'core outbox',
   postgres: 'source-kit sql core',
   mysql: 'source-kit sql core',
   kafka: 'source-kit core',

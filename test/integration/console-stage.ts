@@ -44,6 +44,8 @@ export class ConsoleStage implements AsyncDisposable {
   readonly refused = new Set<string>();
   /** Keys whose handler does not end before this does. */
   readonly slow = new Map<string, Promise<void>>();
+  /** The keys that `onReplayStart` was called for. Only the pipeline `totals` has that hook. */
+  readonly cleared: (string | undefined)[] = [];
   /** Every key fails. */
   isDown = false;
   readonly pipeline: Pipeline;
@@ -76,6 +78,7 @@ export class ConsoleStage implements AsyncDisposable {
       window: { bytes: 256 * 1024 * 1024 },
       log: this.log,
       handle: (event, ctx) => this.#handle(event, ctx),
+      ...(name === 'totals' && { onReplayStart: ({ key }) => this.cleared.push(key) }),
     });
     this.#opened.push({ [Symbol.asyncDispose]: () => pipeline.stop() });
     return pipeline;

@@ -1,3 +1,7 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { mountAdmin } from 'strandline/admin';
 import { testBrowser, waitUntil, type TestBrowser } from '@strandline/test-kit';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -204,6 +208,44 @@ describe('the console in an outage', () => {
     await panel(page, 'Stuck keys').waitFor({ ...SOON, state: 'detached' });
     expect(await opened.faults.all()).toEqual([]);
   });
+});
+
+test('a mounted console shows the plan of a rebuild, and clears nothing until it is confirmed', async () => {
+  await using own = await ConsoleStage.open('postgres');
+  const pipeline = own.define('totals');
+  await pipeline.start();
+  const admin = await mountAdmin({
+    pipelines: [pipeline],
+    token: 'secret',
+    path: '/ops/events',
+    log: own.log,
+  });
+  const server = createServer(admin.handle).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  await own.outbox.insert([{ key: 'a' }, { key: 'b' }, { key: 'a' }]);
+  await waitUntil('they are handled', () => own.handled.length === 3);
+
+  const origin = `http://127.0.0.1:${String((server.address() as AddressInfo).port)}`;
+  await using opened = await openConsole(browser, origin, 'ops/events#/totals/replays');
+  const { page } = opened;
+  await page.getByLabel('Token').fill('secret');
+  await page.keyboard.press('Enter');
+  await page.getByLabel('Key to rebuild').fill('a');
+  await button(page, 'Show the plan').click();
+  await dialog(page).getByText('onReplayStart clears 1 of 1 key.').waitFor(SOON);
+  await dialog(page).getByText('The live handler then gets 2 events.').waitFor();
+  await page.keyboard.press('Escape');
+  await page.getByLabel('Clear and rebuild').selectOption('all');
+  await button(page, 'Show the plan').click();
+  await dialog(page).getByText('The live handler then gets 3 events.').waitFor(SOON);
+  expect([own.cleared, own.handled.length]).toEqual([[], 3]);
+
+  await button(dialog(page), 'Rebuild').click();
+  await waitUntil('it is rebuilt', () => own.handled.length === 6);
+  expect(own.cleared).toEqual([undefined]);
+  // The page is still open and polling.
+  admin.stop();
+  await once(server.close(), 'close');
 });
 
 describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {

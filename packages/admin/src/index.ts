@@ -1,4 +1,5 @@
 export { parseAddress, type Address } from './address.js';
+export type { AppOptions } from './admin-app.js';
 export { AdminServer, type AdminOptions } from './admin-server.js';
 export type {
   AuditResponse,
@@ -24,5 +25,6 @@ export type {
 export { AdminError, type AdminErrorCode } from './errors.js';
 export type { PipelineHealth } from './health/verdict.js';
 export type { Sample } from './live/history.js';
+export { mounted, type MountedAdmin } from './mounted.js';
 export type { Page, PageFile } from './page/page.js';
 export { consolePage } from './page/console-page.js';

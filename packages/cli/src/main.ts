@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { reserveForCommand } from '@strandline/pipeline/starts';
 import { Command, CommanderError } from 'commander';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp } from './process/exit-codes.js';
@@ -35,7 +36,10 @@ const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promis
 ];
 
 /** Runs the command with the arguments after its name; resolves with the exit code. */
-export async function main(args: readonly string[], streams: Streams = processStreams()): Promise<number> {
+export async function main(args: readonly string[], given?: Streams): Promise<number> {
+  // A caller that brings its own streams shares the process, and may run pipelines beside the command.
+  if (given === undefined) reserveForCommand('all');
+  const streams = given ?? processStreams();
   // Commander does not wait for its writes, so the help and the version are printed afterwards.
   let answer = '';
   const program = createProgram(streams, (text) => (answer += text));

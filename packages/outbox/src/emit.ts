@@ -7,6 +7,13 @@ import { keyTexts } from './key.js';
 import { limitsSchema, parsed, traceSchema, type InsertOptions } from './options.js';
 import { headersText, payloadParam, typeText } from './parts.js';
 import { idText } from './row.js';
+import {
+  checkSchema,
+  schemasSchema,
+  type EventOf,
+  type EventSchemas,
+  type SchemaOptions,
+} from './schemas.js';
 
 export interface EmitOptions extends Pick<InsertOptions, 'limits' | 'trace'> {
   /** Must match the source's `messages: { prefix }`. */
@@ -17,6 +24,7 @@ const schema = z.strictObject({
   prefix: z.string().regex(/^[^\0]{1,255}$/, 'must be a string of 1 to 255 characters'),
   limits: limitsSchema,
   trace: traceSchema,
+  schemas: schemasSchema,
 });
 
 /**
@@ -26,11 +34,16 @@ const schema = z.strictObject({
  * @returns the event id.
  * @throws OutboxError before any statement is sent. Errors of the database library pass through unchanged.
  */
-export async function emitEvent(executor: Executor, event: NewEvent, options: EmitOptions): Promise<string> {
+export async function emitEvent<Schemas extends EventSchemas | undefined = undefined>(
+  executor: Executor,
+  given: NoInfer<EventOf<Schemas>>,
+  options: EmitOptions & SchemaOptions<Schemas>,
+): Promise<string> {
+  const event = given as NewEvent;
   checkExecutor(executor);
   if (executor.dialect !== 'postgres')
     throw configError('emitEvent requires Postgres.', 'Use insertEvent on MySQL and MariaDB.');
-  const { prefix, limits, trace } = parsed(schema, options);
+  const { prefix, limits, trace, schemas } = parsed(schema, options);
   const [key = ''] = keyTexts(event.key, 1, limits.key);
   if (event.columns !== undefined)
     throw eventError(
@@ -41,6 +54,7 @@ export async function emitEvent(executor: Executor, event: NewEvent, options: Em
   const id = idText(event.id, key);
   const type = event.type === undefined ? null : typeText(event.type, limits, key);
   const payload = payloadParam(event.payload, 'json', limits, key) as string | null;
+  if (schemas !== undefined) await checkSchema(schemas, event, payload, true);
   const headers = headersText(event.headers, await traceOf(trace ?? 'active'), limits, key);
   const fields = [
     `"id":${JSON.stringify(id)}`,

@@ -9,7 +9,7 @@ export type OutboxErrorCode =
   | 'OUTBOX_EVENT'
   /** The key is missing, too long, or would not be read back unchanged. Pass a key that meets the rule in the message. */
   | 'OUTBOX_KEY'
-  /** Part of the payload would be lost or changed in the configured format. Correct the payload or `payloadFormat`. */
+  /** Part of the payload would be lost or changed in the configured format, or it does not match its schema. Correct the payload or `payloadFormat`. */
   | 'OUTBOX_PAYLOAD'
   /** The payload exceeds `limits.payload`. Store the data elsewhere and send a reference, or raise the limit. */
   | 'OUTBOX_PAYLOAD_TOO_LARGE'

@@ -3,6 +3,7 @@ import type { NewEvent } from './event.js';
 import { checkExecutor, type Executor } from './executor.js';
 import { validate, type InsertOptions, type OutboxColumns, type ValidOptions } from './options.js';
 import { rowOf } from './row.js';
+import { checkSchema, type EventOf, type EventSchemas, type SchemaOptions } from './schemas.js';
 import { checkSameColumns, insertStatements } from './statements.js';
 import { validTrace, type TraceContext } from './trace-context.js';
 
@@ -15,11 +16,15 @@ export type WithId = InsertOptions & { readonly columns?: OutboxColumns & { read
  * @returns the event id that the handler will see, or null if the database generates ids.
  * @throws OutboxError before any statement is sent. Errors of the database library pass through unchanged.
  */
-export async function insertEvent(executor: Executor, event: NewEvent, options?: WithId): Promise<string>;
-export async function insertEvent(
+export async function insertEvent<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  event: NewEvent,
-  options: InsertOptions,
+  event: NoInfer<EventOf<Schemas>>,
+  options?: WithId & SchemaOptions<Schemas>,
+): Promise<string>;
+export async function insertEvent<Schemas extends EventSchemas | undefined = undefined>(
+  executor: Executor,
+  event: NoInfer<EventOf<Schemas>>,
+  options: InsertOptions & SchemaOptions<Schemas>,
 ): Promise<string | null>;
 export async function insertEvent(
   executor: Executor,
@@ -37,15 +42,15 @@ export async function insertEvent(
  * @returns the ids, in the order of the events.
  * @throws as `insertEvent`. If any event is invalid, none is written.
  */
-export async function insertEvents(
+export async function insertEvents<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  events: readonly NewEvent[],
-  options?: WithId,
+  events: readonly NoInfer<EventOf<Schemas>>[],
+  options?: WithId & SchemaOptions<Schemas>,
 ): Promise<string[]>;
-export async function insertEvents(
+export async function insertEvents<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  events: readonly NewEvent[],
-  options: InsertOptions,
+  events: readonly NoInfer<EventOf<Schemas>>[],
+  options: InsertOptions & SchemaOptions<Schemas>,
 ): Promise<(string | null)[]>;
 export async function insertEvents(
   executor: Executor,
@@ -57,6 +62,15 @@ export async function insertEvents(
   const trace = await traceOf(valid.trace);
   const rows = events.map((event) => rowOf(event, valid, trace, executor.dialect));
   checkSameColumns(rows);
+  const { schemas, columns, payloadFormat } = valid;
+  if (schemas !== undefined)
+    for (const [index, event] of events.entries())
+      await checkSchema(
+        schemas,
+        event,
+        rows[index]?.cells.get(columns.payload ?? '') ?? null,
+        payloadFormat === 'json',
+      );
   for (const { sql, params } of insertStatements(executor, valid, rows)) await executor.run(sql, params);
   return rows.map(({ id }) => id);
 }

@@ -3,6 +3,7 @@ import { closest, distance } from 'fastest-levenshtein';
 import { z } from 'zod';
 import { tableName, type TableName } from './dialect.js';
 import { configError } from './errors.js';
+import { schemasSchema, type EventSchemas } from './schemas.js';
 import type { GivenTrace } from './trace-context.js';
 
 /** Maps event fields to the columns of an existing table. A field without a column is not written. */
@@ -71,6 +72,7 @@ export interface ValidOptions {
   readonly payloadFormat: PayloadFormat;
   readonly limits: Readonly<Record<keyof EventLimits, number>>;
   readonly trace: GivenTrace | false | 'active';
+  readonly schemas?: EventSchemas | undefined;
 }
 
 const MIB = 1024 * 1024;
@@ -126,6 +128,7 @@ const schema = z.strictObject({
   payloadFormat: z.enum(['json', 'text', 'bytes']).default('json'),
   limits: limitsSchema,
   trace: traceSchema,
+  schemas: schemasSchema,
 });
 
 /** @throws OutboxError `OUTBOX_CONFIG` */

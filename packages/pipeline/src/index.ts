@@ -6,6 +6,8 @@ export type {
   Handler,
   LogKeys,
   PipelineOptions,
+  LoadedHandlers,
+  LoadHandlers,
   ReplayStart,
   ThreadedPipelineOptions,
 } from './config/options.js';
@@ -109,4 +111,4 @@ export { idempotencyKey } from './delivery/engine/idempotency-key.js';
 export { isOtherLog } from './delivery/history/spans.js';
 export { InvalidEventError } from './api/routing/errors.js';
 export { route, routeEffect } from './api/routing/route.js';
-export type { RouteOptions, Router, Routes, TypedEvent } from './api/routing/types.js';
+export type { CompleteRoutes, RouteOptions, Router, Routes, TypedEvent } from './api/routing/types.js';

@@ -129,3 +129,30 @@ test('a handler can return a call of its own pipeline', () => {
     return [single, batched];
   }).returns.toEqualTypeOf<Pipeline[]>();
 });
+
+test('loaded handlers infer their parameters', () => {
+  expectTypeOf(() => [
+    definePipeline({
+      ...common,
+      load: () => ({
+        handle: (event) => expectTypeOf(event).toEqualTypeOf<OutboxEvent>(),
+        onReplayStart: ({ key }) => expectTypeOf(key).toEqualTypeOf<string | undefined>(),
+      }),
+    }),
+    definePipeline({
+      ...common,
+      batch: { max: 10 },
+      load: () => ({ handle: (events) => expectTypeOf(events).toEqualTypeOf<Batch>() }),
+    }),
+    definePipeline({ ...common, load: () => Promise.resolve({ handle: inbox(pool, () => undefined) }) }),
+    // @ts-expect-error A handler of single events cannot take batches.
+    definePipeline({ ...common, batch: { max: 10 }, load: () => ({ handle: inbox(pool, () => undefined) }) }),
+    definePipeline({
+      ...common,
+      handle: () => undefined,
+      ...(common.name !== '' && { onReplayStart: ({ key }) => key, handlers: { other: ({ id }) => id } }),
+    }),
+    // @ts-expect-error There is no handler.
+    definePipeline(common),
+  ]).returns.toEqualTypeOf<Pipeline[]>();
+});

@@ -27,7 +27,13 @@ function section(name: string, ...types: string[]): Section {
 }
 
 const SECTIONS: readonly Section[] = [
-  section('definePipeline', 'PipelineOptions', 'BatchPipelineOptions', 'ThreadedPipelineOptions'),
+  section(
+    'definePipeline',
+    'PipelineOptions',
+    'BatchPipelineOptions',
+    'ThreadedPipelineOptions',
+    'LoadingPipelineOptions',
+  ),
   group('batch', 'BatchOptions'),
   group('retry', 'RetryOptions'),
   group('breaker', 'BreakerOptions'),
@@ -38,7 +44,7 @@ const SECTIONS: readonly Section[] = [
   group('threads', 'ThreadsOptions'),
   { ...section('event', 'OutboxEvent'), prefix: 'event.', isArgument: true, note: EVENT_NOTE },
   { ...section('ctx', 'BatchContext'), prefix: 'ctx.', isArgument: true },
-  section('route and routeEffect', 'RouteOptions'),
+  section('route and routeEffect', 'RouteOptions', 'SchemaMap'),
   section('postgres', 'PostgresOptions'),
   section('mysql', 'MysqlSourceOptions'),
   {
@@ -66,6 +72,7 @@ const SECTIONS: readonly Section[] = [
   section('relayRabbitmq', 'RelayRabbitmqOptions'),
   section('relayNats', 'RelayNatsOptions'),
   section('startAdmin', 'AdminSettings'),
+  section('mountAdmin', 'MountSettings'),
   section('prometheusMetrics', 'PrometheusMetricsOptions'),
   section('openTelemetryMetrics', 'OpenTelemetryMetricsOptions'),
   section('tracing', 'TracingOptions'),
@@ -78,7 +85,7 @@ const SECTIONS: readonly Section[] = [
   section('pipeline.prune', 'PruneRequest'),
   section('pipeline.destroy', 'DestroyOptions'),
   {
-    ...section('insertEvent and insertEvents', 'InsertOptions'),
+    ...section('insertEvent and insertEvents', 'InsertOptions', 'SchemaOptions'),
     note: 'This and the following are in `@strandline/outbox`.',
   },
   { heading: '### The new event', types: ['NewEvent'] },

@@ -15,7 +15,10 @@ import { usePolled } from '../state/polled.ts';
 import { withButtons } from '../text/buttons.ts';
 import { amount, bytes, count, percent, rate } from '../text/numbers.ts';
 import { ago, clock, span } from '../text/times.ts';
+import { RebuildForm } from './rebuild-form.tsx';
 import { ReplayForm } from './replay-form.tsx';
+
+const LISTED_KEYS = 10;
 
 export function ReplaysView({ pipeline }: { readonly pipeline: PipelineResponse }): JSX.Element {
   const { name } = pipeline;
@@ -114,6 +117,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineResponse 
           </div>
         )}
       </Panel>
+      {!readOnly.value && <RebuildForm pipeline={name} />}
       {!readOnly.value && (
         <ReplayForm
           key={from ?? ''}
@@ -143,6 +147,8 @@ function ReplayRow({
     passedOver,
     heldKeys,
     omissions,
+    incompleteKeys = [],
+    unsettledKeys = [],
     tableOrder,
     retries,
     progress,
@@ -181,6 +187,17 @@ function ReplayRow({
       {omissions.length > 0 && (
         <p class="why">
           This replay is incomplete. <UntrustedText text={omissions.join(' ')} />
+        </p>
+      )}
+      {incompleteKeys.slice(0, LISTED_KEYS).map(({ key, reason }) => (
+        <p class="why" key={key}>
+          <UntrustedText text={`Key ${key} is incomplete. ${reason}`} />
+        </p>
+      ))}
+      {unsettledKeys.length > 0 && (
+        <p class="why">
+          Rebuilt up to an event that has failed:{' '}
+          <UntrustedText text={unsettledKeys.slice(0, LISTED_KEYS).join(', ')} />
         </p>
       )}
       {error !== null && (

@@ -43,6 +43,13 @@ export class ReplayList {
 
 export function viewOf({ replay, error }: StartedReplay): z.infer<typeof replaySchema> {
   const status = replay.status();
-  const incompleteKeys = status.keyCounts && replay.summary().incompleteKeys?.slice(0, LISTED_KEYS);
-  return { ...status, ...(incompleteKeys && { incompleteKeys }), error };
+  const summary = replay.summary();
+  const incompleteKeys = status.keyCounts && summary.incompleteKeys?.slice(0, LISTED_KEYS);
+  const unsettledKeys = summary.unsettledKeys?.slice(0, LISTED_KEYS);
+  return {
+    ...status,
+    ...(incompleteKeys && { incompleteKeys }),
+    ...(unsettledKeys && { unsettledKeys }),
+    error,
+  };
 }

@@ -21,6 +21,17 @@ const point = z
   ])
   .openapi('LogPlace');
 
+/** The fields that a replay and a rebuild share. */
+const selection = {
+  key: keyText.optional(),
+  keys: z.array(keyText).optional(),
+  keysChangedSince: point.optional(),
+  handler: z.string().max(200).optional(),
+  as: z.string().max(50).optional(),
+  restart: z.boolean().optional(),
+  dryRun: z.boolean().optional(),
+};
+
 const timesSchema = z
   .array(z.object({ typed: z.string(), instant: z.string(), zone: z.string() }))
   .describe('How each time in the request was interpreted. The default zone is that of the server process.');
@@ -43,14 +54,8 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
     body: {
       from: point.or(z.literal('earliest')),
       to: point.or(z.literal('now')).optional(),
-      key: keyText.optional(),
-      keys: z.array(keyText).optional(),
-      keysChangedSince: point.optional(),
+      ...selection,
       type: z.string().max(1_024).optional(),
-      handler: z.string().max(200).optional(),
-      as: z.string().max(50).optional(),
-      restart: z.boolean().optional(),
-      dryRun: z.boolean().optional(),
       allowIncomplete: z.boolean().optional(),
       fromTable: z.boolean().optional(),
     },
@@ -64,6 +69,29 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
         ...(input.keysChangedSince && { keysChangedSince: pinTime<never>(input.keysChangedSince, times) }),
       };
       return { ...viewOf(replays.add(pipeline.name, await pipeline.replay({ ...input, ...range }))), times };
+    },
+  });
+  addChange(api, deps, {
+    path: '/rebuilds',
+    tag,
+    summary: 'Start a rebuild in this process; the result of a dry run is its plan',
+    action: 'rebuild.start',
+    body: selection,
+    response: replaySchema.extend({
+      times: timesSchema,
+      continues: z
+        .boolean()
+        .describe('An unfinished replay has this name. Without restart, the rebuild continues it.'),
+    }),
+    description: 'The running rebuild. It is listed and stopped as a replay is.',
+    run: async (pipeline, input) => {
+      const times: z.infer<typeof timesSchema> = [];
+      const since = input.keysChangedSince && {
+        keysChangedSince: pinTime<never>(input.keysChangedSince, times),
+      };
+      const saved = await pipeline.offsets.load(input.as ?? `${pipeline.name}-replay`);
+      const started = replays.add(pipeline.name, await pipeline.rebuild({ ...input, ...since }));
+      return { ...viewOf(started), times, continues: saved !== null && input.restart !== true };
     },
   });
   addChange(api, deps, {

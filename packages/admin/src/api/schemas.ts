@@ -287,6 +287,11 @@ export const replaySchema = z
       .readonly()
       .optional()
       .describe('The first 1,000'),
+    unsettledKeys: z
+      .array(text)
+      .readonly()
+      .optional()
+      .describe('The first 1,000 keys that are rebuilt up to an event that has failed'),
     heldKeys: number,
     retries: number,
     progress: number.nullable(),

@@ -49,6 +49,7 @@ export class LiveStream {
   stop(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
+    for (const reader of this.#readers) reader.disconnect();
     this.#readers.clear();
   }
 

@@ -1,9 +1,19 @@
-import { AdminServer, consolePage, parseAddress, type Address } from '@strandline/admin';
+import {
+  AdminServer,
+  consolePage,
+  mounted,
+  parseAddress,
+  type Address,
+  type AppOptions,
+  type MountedAdmin,
+} from '@strandline/admin';
 import { requireDuration, type Duration, type Logger } from '@strandline/core';
 import { env, type Pipeline } from '@strandline/pipeline';
 import { prometheusMetrics } from '@strandline/telemetry/metrics';
 import { examine } from '../inspect/examine.js';
 import { createLog, parseLevel } from '../output/log.js';
+
+export type { MountedAdmin };
 
 export interface AdminSettings {
   /** The pipelines to report on and control. */
@@ -41,22 +51,38 @@ export interface Admin extends AsyncDisposable {
  * Serves the console, API, metrics and health checks for pipelines in this process. Call it before starting them, so
  * that all latencies are recorded. Throws `ADMIN_CONFIG` or `ADMIN_LISTEN`.
  */
-export async function startAdmin({ address, stalledAfter, ...settings }: AdminSettings): Promise<Admin> {
-  const { pipelines } = settings;
-  const token = settings.token ?? env('STRANDLINE_ADMIN_TOKEN', '');
-  const waitToken = settings.waitToken ?? env('STRANDLINE_WAIT_TOKEN', '');
-  const server = new AdminServer({
-    ...settings,
-    ...(stalledAfter === undefined ? {} : { stalledAfter: requireDuration(stalledAfter, 'stalledAfter') }),
-    log: settings.log ?? createLog(parseLevel(process.env['LOG_LEVEL'] ?? '')),
-    address: typeof address === 'string' ? parseAddress(address) : address,
-    token: token === '' ? undefined : token,
-    waitToken: waitToken === '' ? undefined : waitToken,
-    metrics: prometheusMetrics({ pipelines }),
-    page: await consolePage(),
-    examine: async (pipeline) => (await examine(pipeline)).findings,
-  });
+export async function startAdmin({ address, ...settings }: AdminSettings): Promise<Admin> {
+  const parsed = typeof address === 'string' ? parseAddress(address) : address;
+  const server = new AdminServer({ ...(await optionsOf(settings)), address: parsed });
   const url = await server.start();
   const stop = (): Promise<void> => server.stop();
   return { url, hasConsole: server.hasApi, stop, [Symbol.asyncDispose]: stop };
+}
+
+export interface MountSettings extends Omit<AdminSettings, 'address'> {
+  /** The whole path under which the routes are served. Default `/strandline`. */
+  readonly path?: string;
+}
+
+/** Like `startAdmin`, for the application's own HTTP server. The console and API need a token. Throws `ADMIN_CONFIG`. */
+export async function mountAdmin({
+  path = '/strandline',
+  ...settings
+}: MountSettings): Promise<MountedAdmin> {
+  return mounted(await optionsOf(settings), path);
+}
+
+async function optionsOf({ stalledAfter, ...settings }: Omit<AdminSettings, 'address'>): Promise<AppOptions> {
+  const token = settings.token ?? env('STRANDLINE_ADMIN_TOKEN', '');
+  const waitToken = settings.waitToken ?? env('STRANDLINE_WAIT_TOKEN', '');
+  return {
+    ...settings,
+    ...(stalledAfter === undefined ? {} : { stalledAfter: requireDuration(stalledAfter, 'stalledAfter') }),
+    log: settings.log ?? createLog(parseLevel(process.env['LOG_LEVEL'] ?? '')),
+    token: token === '' ? undefined : token,
+    waitToken: waitToken === '' ? undefined : waitToken,
+    metrics: prometheusMetrics({ pipelines: settings.pipelines }),
+    page: await consolePage(),
+    examine: async (pipeline) => (await examine(pipeline)).findings,
+  };
 }

@@ -42,7 +42,7 @@ import { tableText } from './table-text.js';
 import { terminalAsker, type Asker } from './asker.js';
 import { checksText, filesText, foundText, nextText, passwordText, stepsText } from './text.js';
 import { isLoginOf, isUrlOf, textOf, variablesOf, type Variables } from './variables.js';
-import { ignoreOffsets, writeConfig, writeEnvFile } from './write-files.js';
+import { excludeFromBuild, ignoreOffsets, writeConfig, writeEnvFile } from './write-files.js';
 
 /**
  * Inspects the database, decides the config, writes the files, runs the approved statements and checks the result.
@@ -85,6 +85,11 @@ export async function init(
   const files = writeFiles(options, out, planned.config.text, envName, variables);
   searchConfig(process.cwd(), (message) => streams.stderr.write(`strandline: ${message}\n`));
   const ignored = ignoredOffsets(decision, files);
+  const tsconfig = files.config === 'written' ? excludeFromBuild(path.resolve(out.name)) : null;
+  if (tsconfig !== null)
+    streams.stderr.write(
+      `strandline: added ${path.basename(out.name)} to "exclude" in ${tsconfig}, so that your build keeps its layout\n`,
+    );
 
   const done = new Set<Step>();
   const reportWith = (checks: Checks | null): InitReport => {

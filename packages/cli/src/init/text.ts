@@ -85,7 +85,7 @@ function historyText({ payloads }: { readonly payloads: boolean }, colors: Ansis
   return `
 ${colors.bold('History')}  on, for replay and verify. It keeps each event for 7 days on this server.
   It costs about 25 to 75 bytes an event (0.6 GB at a million events a day) and one bulk insert before each offset commit.
-  ${payloads ? 'Payloads are kept too, and add their size, because rows of this table get deleted.' : 'Replays read the outbox rows: if those are deleted sooner, set history.payloads in the config.'}
+  ${payloads ? 'Payloads are kept too, and add their size, because a replay may not find the rows in the table.' : 'Replays read the outbox rows: if those are deleted sooner, set history.payloads in the config.'}
 `;
 }
 

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { commentOut } from '../config/dotenv.js';
+import { exclusionOf } from './build-config.js';
 import { withIgnored, withVariables, type Variable } from './env-text.js';
 import { replaceFile } from './replace-file.js';
 import { bytesOf, textOf } from './variables.js';
@@ -47,6 +48,13 @@ export function ignoreOffsets(project: string, directory: string): boolean {
   // The leading slash spares source folders of the same name.
   ignore(project, `/${names.join('/').replaceAll(/[*?[\\]/g, '\\$&')}/`);
   return true;
+}
+
+/** Returns the name of the tsconfig that was changed, or null. Throws `CLI_INIT_FILE`. */
+export function excludeFromBuild(config: string): string | null {
+  const exclusion = exclusionOf(config);
+  if (exclusion !== null) replaceFile(exclusion.file, edited(exclusion.file, exclusion.text));
+  return exclusion && path.basename(exclusion.file);
 }
 
 function ignore(folder: string, pattern: string): void {

@@ -33,7 +33,15 @@ export async function supervise({ pipelines, stop, log }: Supervision): Promise<
     stopAll();
   });
 
-  const runs = pipelines.map((pipeline) => ({ pipeline, started: pipeline.start() }));
+  const runs = pipelines.map((pipeline) => ({
+    pipeline,
+    // A config that boots the application may have started it.
+    started: ['starting', 'running', 'standby'].includes(
+      (pipeline.status() as { state: string } | undefined)?.state ?? '',
+    )
+      ? Promise.resolve()
+      : pipeline.start(),
+  }));
   const up = Promise.all(runs.map(({ started }) => started));
   up.then(
     () => {

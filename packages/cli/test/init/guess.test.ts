@@ -30,6 +30,7 @@ const EXPECTED: readonly Expected[] = [
   ['djangoPattern', ['id', null, 'destination', 'body'], 'headers'],
   ['ecto', ['id', ['stream_id'], 'name', 'data'], 'metadata'],
   ['wolverine', ['id', null, 'message_type', 'body']],
+  ['nest', ['seq', ['key'], 'topic', 'payload'], 'headers'],
   ['kafka', ['id', ['key'], 'topic', 'value'], 'headers'],
   ['prisma', ['id', ['aggregateId'], 'eventType', 'payload']],
   ['upper', ['ID', ['AGGREGATE_ID'], 'EVENT_TYPE', 'PAYLOAD']],

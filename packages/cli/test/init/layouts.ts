@@ -97,6 +97,11 @@ export const LAYOUTS = {
     `id uuid; owner_id integer; destination character varying; deliver_by timestamp with time zone null; body bytea;
      attempts integer null; message_type character varying`,
   ),
+  nest: table(
+    'messages',
+    `seq bigint; id text; topic text; payload jsonb null; headers jsonb; key text null; created_at bigint; available_at bigint;
+     attempts integer; last_error text null; history jsonb; lease_owner text null; lease_until bigint null`,
+  ),
   kafka: table(
     'kafka_outbox',
     'id bigint; topic text; key text; value bytea; headers jsonb; created_at timestamp with time zone',

@@ -17,7 +17,7 @@ const outbox = (columns: string, facts: Partial<TableFacts> = {}): TableFacts =>
   table('outbox', columns, facts);
 const SERIAL = outbox('id bigint; created_at timestamp');
 const DELETED = { writes: { inserted: 9, updated: 0, deleted: 9 } };
-const DEBEZIUM = 'id uuid; aggregateid text; created_at timestamp';
+const DEBEZIUM = 'id uuid; aggregatetype text; aggregateid text; type text; created_at timestamp';
 
 test.each([
   ['an integer id', [SERIAL], 'id', undefined],
@@ -29,6 +29,12 @@ test.each([
     ['recorded_at'],
   ],
   ["Debezium's layout with rows", [outbox(DEBEZIUM, { sample: [{ id: '1' }] })], 'created_at', undefined],
+  [
+    'a new, empty table',
+    [outbox('id uuid; aggregateType text; aggregateId text; type text; createdAt timestamp', { sample: [] })],
+    'createdAt',
+    undefined,
+  ],
   ['a table that init creates', [], 'created_at', undefined],
 ] as const)('init chooses repair for %s', (_, tables, column, snapshotOrder) => {
   const chosen = chooseOnGap(CHOICE, tables);
@@ -42,10 +48,12 @@ test.each([
   ['get deleted', [SERIAL, { ...SERIAL, ...DELETED }], {}],
   ['get deleted', [{ ...SERIAL, hasDeletes: true }], {}],
   ['Wolverine deletes', [LAYOUTS.wolverine], {}],
+  ['@nestjs/outbox deletes', [LAYOUTS.nest], {}],
   ['MassTransit deletes', [LAYOUTS.massTransit], {}],
   ["Debezium's layout", [outbox(DEBEZIUM, { sample: [] })], {}],
 ] as const)('init leaves the default, and says: %s', (reason, tables, choice) => {
   const { action, explanation, deletesRows } = chooseOnGap({ ...CHOICE, ...choice }, tables);
   expect([action, deletesRows]).toEqual(['stop', /delete|Debezium/.test(reason)]);
   expect(explanation.join(' ')).toContain(reason);
+  expect(explanation.join(' ').includes("onGap: 'repair'")).toBe(deletesRows);
 });

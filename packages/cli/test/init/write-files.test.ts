@@ -11,7 +11,7 @@ import {
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { textOf } from '../../src/init/variables.js';
-import { ignoreOffsets, writeConfig, writeEnvFile } from '../../src/init/write-files.js';
+import { excludeFromBuild, ignoreOffsets, writeConfig, writeEnvFile } from '../../src/init/write-files.js';
 import { SAVED_AS } from '../saved-as.js';
 import { tempFolder } from '../temp-folder.js';
 
@@ -123,5 +123,45 @@ describe('the directory of offsets', () => {
   test.each(['.', '../offsets', '/var/lib/strandline'])('%s is not listed', (directory) => {
     using folder = tempFolder({});
     expect([ignoreOffsets(folder.folder, directory), readdirSync(folder.folder)]).toEqual([false, []]);
+  });
+});
+
+describe("the project's build", () => {
+  const CONFIG = 'strandline.config.ts';
+  const emitting = (more: object = {}, options: object = {}): string =>
+    JSON.stringify({ compilerOptions: { outDir: 'dist', ...options }, ...more });
+
+  test("excludes the config, in the build's own file and with its comments kept", () => {
+    const text = (list: string): string =>
+      `{\r\n  // Nest\r\n  "extends": "./tsconfig", "exclude": [${list}],\r\n}\r\n`;
+    using folder = tempFolder({ 'tsconfig.json': emitting(), 'tsconfig.build.json': text('"test"') });
+    expect(excludeFromBuild(folder.file(CONFIG))).toBe('tsconfig.build.json');
+    expect(readFileSync(folder.file('tsconfig.build.json'), 'utf8')).toBe(text(`"test","${CONFIG}"`));
+    expect(excludeFromBuild(folder.file(CONFIG))).toBeNull();
+  });
+
+  test.each([
+    ['the default', emitting(), ['node_modules', 'dist']],
+    ['the default beside a wide include', emitting({ include: ['**/*.ts'] }), ['node_modules', 'dist']],
+    ['an inherited list', emitting({ extends: './base/tsconfig.json' }), ['**/*.spec.ts']],
+  ])('keeps %s', (_, tsconfig, kept) => {
+    using folder = tempFolder({
+      'tsconfig.json': tsconfig,
+      'base/tsconfig.json': '{ "exclude": ["../**/*.spec.ts"] }',
+    });
+    expect(excludeFromBuild(folder.file(CONFIG))).toBe('tsconfig.json');
+    expect(JSON.parse(textOf(folder.file('tsconfig.json')))).toMatchObject({ exclude: [...kept, CONFIG] });
+  });
+
+  test.each([
+    ['includes only src', emitting({ include: ['src'] }), CONFIG],
+    ['lists its files', emitting({ files: ['src/main.ts'] }), CONFIG],
+    ['only checks types', emitting({}, { noEmit: true }), CONFIG],
+    ['has no outDir', '{}', CONFIG],
+    ['compiles no JavaScript', emitting(), 'strandline.config.mjs'],
+  ])('is left alone if it %s', (_, tsconfig, config) => {
+    using folder = tempFolder({ 'tsconfig.json': tsconfig });
+    expect(excludeFromBuild(folder.file(config))).toBeNull();
+    expect(textOf(folder.file('tsconfig.json'))).toBe(tsconfig);
   });
 });

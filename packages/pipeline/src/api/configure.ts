@@ -1,17 +1,20 @@
-import { invariant, RateLimiter, type HandlerParts } from '@strandline/core';
+import { invariant, RateLimiter } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { PipelineFilter } from '../config/filter.js';
-import type { AnyPipelineOptions, Handler } from '../config/options.js';
+import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from '../config/options.js';
 import { isPartitioned, parseOptions } from '../config/schema.js';
 import { warnIfStub } from '../config/stub-handler.js';
+import { UserCode } from '../config/user-code.js';
 import { AggregateLog } from '../delivery/partitions/aggregate-log.js';
 import { ThreadPool } from '../delivery/threads/pool.js';
+import { CallOrigin } from '../support/call-origin.js';
 import { withOwnEvents } from '../support/own-events.js';
 
 /** Parses the options, then builds their adapters: a thread pool for handler modules, one log for a partitioned source. */
-export function configure(options: AnyPipelineOptions): PipelineConfig {
+export function configure(options: AnyPipelineOptions | LoadingPipelineOptions): PipelineConfig {
   const parsed = parseOptions(options);
-  const { source, threads, handlerTimeout, batch, deadLetters, log, prune } = parsed;
+  const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
+  const { retryable } = retry;
   const pool = threads && new ThreadPool({ threads, handlerTimeout, batch });
   const callable = (given: Handler | URL): Handler => {
     if (!(given instanceof URL)) return given;
@@ -21,12 +24,17 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
   const handlers = Object.fromEntries(
     Object.entries(parsed.handlers).map(([name, given]) => [name, callable(given)]),
   );
-  const handle = callable(parsed.handle);
+  const origin = new CallOrigin();
+  const handle = parsed.handle && callable(parsed.handle);
+  const onReplayStart = 'onReplayStart' in options ? options.onReplayStart?.bind(options) : undefined;
+  const given = handle === undefined ? parsed.load : { handle, handlers, onReplayStart };
+  invariant(given !== undefined, 'the options have no handler');
+  const code = new UserCode(given, origin);
   // Bound, so that `this` works in it. A bound function has no properties, so the parts come from the originals.
-  const bound = warnIfStub(handle).bind(options);
+  const bound = handle === undefined ? code.handle : warnIfStub(handle).bind(options);
   // A thread decodes its own events.
   const isolated = parsed.handle instanceof URL ? bound : withOwnEvents(bound);
-  const filter = parsed.filter && new PipelineFilter(parsed.filter);
+  const filter = parsed.filter && new PipelineFilter(parsed.filter, origin);
   const store = parsed.history && deadLetters?.history?.('required');
   // Declares the table, so that `migrate` and `doctor` cover it.
   if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
@@ -40,18 +48,15 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
     handle: filter?.guard(isolated) ?? isolated,
     filter,
-    liveHandler: handle,
-    onReplayStart: options.onReplayStart?.bind(options),
-    handlers,
-    handlerParts: [...new Set([handle, ...Object.values(handlers)])].filter(hasParts),
+    retry: retryable
+      ? { ...retry, retryable: (error: unknown) => origin.run(() => retryable(error)) }
+      : retry,
+    code,
+    origin,
     batch,
     deadLetters,
     log,
     history: store && parsed.history && Object.freeze({ ...parsed.history, store }),
     prune: prune && Object.freeze(prune),
   });
-}
-
-function hasParts(handler: Handler): handler is Handler & HandlerParts {
-  return ['open', 'diagnose', 'resources', 'close'].some((part) => part in handler);
 }

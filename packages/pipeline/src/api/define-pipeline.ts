@@ -43,6 +43,7 @@ import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
 import { PartitionedRunner } from '../runners/partitioned-runner.js';
 import type { Runner } from '../runners/runner.js';
+import { hasTwin, isReserved, startedPipelines } from '../runners/starts.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { InstanceReporter, type InstanceView } from '../status/instance-reporter.js';
 import type { KeyView } from '../status/key-view.js';
@@ -60,9 +61,12 @@ import { configure } from './configure.js';
 import type { PipelineDefinition } from './definition.js';
 import type { Pipeline } from './pipeline.js';
 
+const STARTED_TWICE =
+  'this pipeline was started twice in one process, and the first copy keeps delivering with its own code. After a hot reload, stop it before you start the new one: await globalThis.pipeline?.stop(); globalThis.pipeline = pipeline';
+
 /** Creates a pipeline without starting it. Throws `PIPELINE_CONFIG` for invalid options. */
 export function definePipeline(options: PipelineDefinition): Pipeline {
-  return pipelineOf(configure(options));
+  return pipelineOf(configure(options as Parameters<typeof configure>[0]));
 }
 
 export function pipelineOf(config: PipelineConfig): Pipeline {
@@ -173,7 +177,7 @@ class PipelineFacade implements Pipeline {
   }
 
   get handlerParts(): readonly HandlerParts[] {
-    return this.#config.handlerParts;
+    return this.#config.code.parts;
   }
 
   get log(): Logger {
@@ -184,8 +188,14 @@ class PipelineFacade implements Pipeline {
     return this.#lifecycle.finished;
   }
 
-  start(): Promise<void> {
-    return this.#lifecycle.start(() => {
+  async start(): Promise<void> {
+    if (isReserved(this.name)) {
+      this.#log.info({}, 'start() is ignored, because this process is a strandline command');
+      return;
+    }
+    await this.#lifecycle.start(() => {
+      this.#config.origin.capture();
+      startedPipelines().add(this.#context);
       if (this.#config.onGap === 'repair' && this.#config.history === undefined)
         this.#log.warn({}, "onGap: 'repair' has no effect without history: a gap will stop the pipeline");
       this.#state.start();
@@ -193,11 +203,16 @@ class PipelineFacade implements Pipeline {
       this.#replays.recover();
       return this.#runner.run();
     });
+    // Two pipelines of one name on different databases both run, and are no mistake.
+    const isShared = this.#lifecycle.state === 'standby' || this.#config.partitioned !== undefined;
+    if (isShared && hasTwin(this.#context)) this.#log.warn({}, STARTED_TWICE);
   }
 
   stop(): Promise<void> {
     const insideHandler =
-      this.#replays.insideHandler || this.#runner.sessions().some(({ dispatcher }) => dispatcher.calling);
+      this.#config.code.isClosing ||
+      this.#replays.insideHandler ||
+      this.#runner.sessions().some(({ dispatcher }) => dispatcher.calling);
     void this.#replays.close();
     return this.#lifecycle.stop({ wait: !insideHandler });
   }
@@ -326,6 +341,7 @@ class PipelineFacade implements Pipeline {
 
   async #close(): Promise<void> {
     const { state } = this.#lifecycle;
+    startedPipelines().delete(this.#context);
     this.#waiters.close();
     const isReachable = await this.#reporter.end(state === 'failed' ? 'failed' : 'left');
     await this.#replays.close();

@@ -1,18 +1,35 @@
-import type { AnyPipelineOptions, BatchPipelineOptions, ThreadedPipelineOptions } from '../config/options.js';
+import type { BatchContext } from '@strandline/core';
+import type {
+  BatchHandler,
+  LoadingPipelineOptions,
+  AnyPipelineOptions,
+  BatchPipelineOptions,
+  ThreadedPipelineOptions,
+} from '../config/options.js';
 
 /**
- * The parameter of `definePipeline`. It accepts the same values as `AnyPipelineOptions`, and also gives an inline batch
+ * The parameter of `definePipeline`. It accepts the same values as `AnyPipelineOptions`, or `load`, and also gives an inline batch
  * handler its parameter types.
  *
  * TypeScript types an inline function from a union only after narrowing the union to one signature. It narrows by
  * properties that are absent or have a literal value, and `batch: { … }` is neither. Overloads or a type parameter would
  * work, but would reject `const pipeline = definePipeline({ handle: () => pipeline.stop() })` as circular.
  *
- * So two members claim that `valueOf` is absent. No value matches them, because every object inherits it, but no object
+ * So three members claim that `valueOf` is absent. No value matches them, because every object inherits it, but no object
  * literal mentions it either, and so TypeScript narrows to them. Without `batch` and `threads` it has ruled them out
  * before. It takes the properties to narrow by from the union's first member: `& Named` only sorts the others last.
  */
-export type PipelineDefinition = InlineBatchOptions | InlineThreadedOptions | (AnyPipelineOptions & Named);
+export type PipelineDefinition =
+  | InlineBatchOptions
+  | InlineThreadedOptions
+  | InlineLoadingOptions
+  | ((AnyPipelineOptions | LoadingOptions) & Named);
+
+type LoadingOptions = (LoadingPipelineOptions & { readonly batch?: undefined }) | BatchLoadingOptions;
+
+interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchContext>> {
+  readonly batch: BatchPipelineOptions['batch'];
+}
 
 interface Named {
   readonly name: string;
@@ -20,6 +37,12 @@ interface Named {
 
 // `batch` and `threads` are repeated because properties narrow in their order, and inherited ones come last.
 interface InlineBatchOptions extends BatchPipelineOptions {
+  readonly batch: BatchPipelineOptions['batch'];
+  readonly threads?: undefined;
+  readonly valueOf?: undefined;
+}
+
+interface InlineLoadingOptions extends BatchLoadingOptions {
   readonly batch: BatchPipelineOptions['batch'];
   readonly threads?: undefined;
   readonly valueOf?: undefined;

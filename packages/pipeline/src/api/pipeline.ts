@@ -37,13 +37,14 @@ export interface Pipeline extends AsyncDisposable {
   /** The source that the pipeline reads. */
   readonly source: Source;
   readonly offsets: OffsetStore;
-  /** The lifecycle hooks and `strandline doctor` checks of its handlers. */
+  /** The lifecycle hooks and `strandline doctor` checks of its handlers. Empty until `load` has supplied them. */
   readonly handlerParts: readonly HandlerParts[];
   /** The pipeline's logger. It adds the pipeline's name, and formats keys according to `logKeys`. */
   readonly log: Logger;
   /**
    * Resolves when the pipeline is delivering events, or is standing by for another owner. Rejects with a
-   * StrandlineError if it cannot start.
+   * StrandlineError if it cannot start. Handlers, filters and hooks begin in the async context of this call. It does nothing
+   * in a `strandline` command, whose config may boot the application.
    */
   start(): Promise<void>;
   /**

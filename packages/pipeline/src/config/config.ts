@@ -1,22 +1,26 @@
 import {
   partOf,
-  type HandlerParts,
   type PartitionedSource,
   type RateLimiter,
   type ReplayRun,
   type Source,
 } from '@strandline/core';
+import type { CallOrigin } from '../support/call-origin.js';
 import type { PipelineFilter } from './filter.js';
 import type { HistoryConfig } from './history.js';
-import type { BatchHandler, Handler, ReplayStart } from './options.js';
+import type { BatchHandler, Handler } from './options.js';
 import type { ParsedOptions } from './schema.js';
 import type { ThreadsStatus } from './threads.js';
+import type { UserCode } from './user-code.js';
 
 /**
  * The validated options with every default filled in. An option that is used as it was parsed gets its type from the
  * schema, and needs no entry in this file.
  */
-export type PipelineConfig = Readonly<Omit<ParsedOptions, keyof BuiltConfig>> & BuiltConfig;
+export type PipelineConfig = Readonly<
+  Omit<ParsedOptions, keyof BuiltConfig | 'handlers' | 'onReplayStart' | 'load'>
+> &
+  BuiltConfig;
 
 /** The fields that are built from the options, and replace any option of the same name. */
 interface BuiltConfig {
@@ -33,14 +37,10 @@ interface BuiltConfig {
   /** The thread pool; undefined if handlers run on the main thread. */
   readonly threads: { status(): ThreadsStatus; readonly threadOf?: (key: string) => number } | undefined;
   readonly handle: Handler | BatchHandler;
-  /** The function that `handle` is bound from, by which a replay recognizes the live handler. */
-  readonly liveHandler?: unknown;
+  readonly code: UserCode;
+  readonly origin: CallOrigin;
   /** Set in the copy of the config that runs a replay. */
   readonly replayRun?: ReplayRun | null;
-  readonly handlers: Readonly<Record<string, Handler | BatchHandler>>;
-  /** The lifecycle hooks of the handlers, once for each handler. */
-  readonly handlerParts: readonly HandlerParts[];
-  readonly onReplayStart: ((start: ReplayStart) => unknown) | undefined;
   readonly history?: HistoryConfig | undefined;
 }
 

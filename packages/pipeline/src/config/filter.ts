@@ -7,6 +7,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { z } from 'zod';
+import type { CallOrigin } from '../support/call-origin.js';
 import { PipelineError } from '../support/errors.js';
 
 /** Selects the events that a pipeline handles: a synchronous function, or a list of event types. */
@@ -14,7 +15,7 @@ export type FilterOption = ((event: OutboxEvent) => boolean) | { readonly types:
 
 /** Limits what a filter can read of an event. */
 type View = (event: OutboxEvent) => OutboxEvent;
-type Predicate = (event: OutboxEvent, view: View) => unknown;
+type Predicate = (event: OutboxEvent, view: View, origin: CallOrigin) => unknown;
 type Handle = (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => unknown;
 
 export const filterSchema: z.ZodType<Predicate> = z
@@ -28,7 +29,8 @@ export const filterSchema: z.ZodType<Predicate> = z
     'must be a synchronous function or { types: [ … ] }',
   )
   .transform((given): Predicate => {
-    if (typeof given === 'function') return (event, view) => given(view(copyEvent(event)));
+    if (typeof given === 'function')
+      return (event, view, origin) => origin.run(() => given(view(copyEvent(event))));
     const wanted = new Set<string | null>(given.types);
     return (event, view) => wanted.has(view(event).type);
   });
@@ -41,9 +43,11 @@ export const filterSchema: z.ZodType<Predicate> = z
  */
 export class PipelineFilter {
   readonly #predicate: Predicate;
+  readonly #origin: CallOrigin;
   readonly #accepted = new WeakSet<OutboxEvent>();
 
-  constructor(predicate: Predicate) {
+  constructor(predicate: Predicate, origin: CallOrigin) {
+    this.#origin = origin;
     this.#predicate = predicate;
   }
 
@@ -75,7 +79,7 @@ export class PipelineFilter {
 
   #accepts(event: OutboxEvent): boolean {
     if (this.#accepted.has(event)) return true;
-    const result = this.#predicate(event, isUndeliverable(event) ? reliablePartOf : whole);
+    const result = this.#predicate(event, isUndeliverable(event) ? reliablePartOf : whole, this.#origin);
     if (result === true) this.#accepted.add(event);
     if (typeof result === 'boolean') return result;
     // The promise is not awaited, so its rejection would end the process.

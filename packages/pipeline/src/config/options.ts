@@ -3,6 +3,7 @@ import type {
   DeadLetterStore,
   Duration,
   HandlerContext,
+  HandlerDiagnosisRequest,
   DeadLetterLimits,
   Logger,
   OffsetStore,
@@ -215,7 +216,7 @@ export interface PipelineOptions extends CommonOptions {
   readonly batch?: undefined;
   /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, Handler>>;
-  /** Called with `(event, ctx)`. The event is settled when the call succeeds, and retried when it throws. */
+  /** Called with `(event, ctx)`. The event is settled when the call succeeds, and retried when it throws. Required without `load`. */
   handle(event: OutboxEvent, ctx: HandlerContext): unknown;
 }
 
@@ -241,6 +242,27 @@ export interface ThreadedPipelineOptions extends CommonOptions {
   readonly handlers?: Readonly<Record<string, URL>>;
   /** With `threads`, it is the URL of a module whose default export is the handler: `new URL('./handler.js', import.meta.url)`. */
   readonly handle: URL;
+}
+
+/** What `load` returns: the options of the same names, and a clean-up. Each is called as a method. */
+export interface LoadedHandlers<Handle = Handler> extends Pick<CommonOptions, 'onReplayStart'> {
+  readonly handle: Handle;
+  readonly handlers?: Readonly<Record<string, Handle>>;
+  /** Called once, when the pipeline or the command stops, after the last handler call. */
+  close?(): unknown;
+}
+
+export type LoadHandlers<Handle = Handler> = (
+  request: HandlerDiagnosisRequest,
+) => LoadedHandlers<Handle> | PromiseLike<LoadedHandlers<Handle>>;
+
+export interface LoadingPipelineOptions<Handle = Handler> extends Omit<CommonOptions, 'onReplayStart'> {
+  readonly threads?: undefined;
+  /**
+   * Replaces `handle`, `handlers` and `onReplayStart`: a function that returns them, and optionally `close`. Only a start, a
+   * replay, a rebuild, a repair and `destroy` call it, so other commands work without the application.
+   */
+  readonly load: LoadHandlers<Handle>;
 }
 
 export type AnyPipelineOptions = PipelineOptions | BatchPipelineOptions | ThreadedPipelineOptions;

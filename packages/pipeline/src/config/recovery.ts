@@ -26,7 +26,10 @@ export interface RecoveryConfig {
 const DEFAULT_DELAYS = { initialDelay: 30_000, maxDelay: 900_000 };
 
 /** @param options valid options as the user wrote them, without defaults */
-export function recoveryOf(options: AnyPipelineOptions, schedule: ParkingSchedule | null): RecoveryConfig {
+export function recoveryOf(
+  options: Omit<AnyPipelineOptions, 'handle'>,
+  schedule: ParkingSchedule | null,
+): RecoveryConfig {
   const { deadLetters, maxPerKey, overflow, onFailure, parking } = options;
   const keepsPolicy = onFailure !== 'skip' || deadLetters?.skipFailed !== undefined;
   return {
@@ -37,7 +40,7 @@ export function recoveryOf(options: AnyPipelineOptions, schedule: ParkingSchedul
 }
 
 function slowRetryOf(
-  { onFailure, retry }: AnyPipelineOptions,
+  { onFailure, retry }: Omit<AnyPipelineOptions, 'handle'>,
   schedule: ParkingSchedule | null | undefined,
 ): SlowRetry | null {
   if (schedule === null) return null;

@@ -13,7 +13,13 @@ import { batchConcurrency, batchSchema } from './batch.js';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
 import { filterSchema } from './filter.js';
 import { historySchema } from './history.js';
-import type { AnyPipelineOptions, FailurePolicy, Handler } from './options.js';
+import type {
+  AnyPipelineOptions,
+  FailurePolicy,
+  Handler,
+  LoadHandlers,
+  LoadingPipelineOptions,
+} from './options.js';
 import { pruneSchema } from './prune.js';
 import { recoveryOf, type RecoveryConfig } from './recovery.js';
 import { startFromSchema } from './start-from.js';
@@ -72,7 +78,7 @@ export const pipelineName = z
   .string('must name the pipeline')
   .regex(/^[a-z0-9][a-z0-9_-]{0,49}$/, 'must be 1 to 50 of a-z, 0-9, - and _');
 
-const functionSchema = z.custom<Handler>((value) => typeof value === 'function', 'must be a function');
+export const functionSchema = z.custom<Handler>((value) => typeof value === 'function', 'must be a function');
 
 const moduleOrFunction = z.custom<Handler | URL>(
   (value) => typeof value === 'function' || value instanceof URL,
@@ -127,7 +133,8 @@ const schema = z
     batch: batchSchema.optional(),
     threads: threadsSchema.optional(),
     filter: filterSchema.optional(),
-    handle: moduleOrFunction,
+    handle: moduleOrFunction.optional(),
+    load: z.custom<LoadHandlers>((value) => typeof value === 'function', 'must be a function').optional(),
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionSchema.optional(),
     onPartialReplay: z.enum(['warn', 'refuse']).default('warn'),
@@ -176,17 +183,31 @@ const schema = z
     path: ['onUndeliverable'],
     error: 'needs deadLetters: deadLetters({ … }) to store the events',
   })
+  .refine(({ handle, load }) => (handle ?? load) !== undefined, {
+    path: ['handle'],
+    error: 'must be a function, or with threads the URL of a module',
+    // Reported together with any other mistake.
+    when: ({ value }) => typeof value === 'object' && value !== null,
+  })
+  .refine(
+    ({ load, handle, handlers, onReplayStart, threads }) =>
+      load === undefined || (handle ?? onReplayStart ?? threads ?? Object.keys(handlers)[0]) === undefined,
+    {
+      path: ['load'],
+      error: 'returns handle, handlers and onReplayStart, so it excludes those options and threads',
+    },
+  )
   .superRefine(({ threads, handle, handlers }, ctx) => {
     const check = (handler: Handler | URL, path: string[]): void => {
       const message = handlerProblem(handler, threads !== undefined);
       if (message !== null) ctx.addIssue({ code: 'custom', path, message });
     };
-    check(handle, ['handle']);
+    if (handle !== undefined) check(handle, ['handle']);
     for (const [name, handler] of Object.entries(handlers)) check(handler, ['handlers', name]);
   });
 
 /** A thread can only load a handler from a file: functions cannot be sent to it. */
-function handlerProblem(handler: Handler | URL, isThreaded: boolean): string | null {
+export function handlerProblem(handler: Handler | URL, isThreaded: boolean): string | null {
   if (routerKindOf(handler) === 'routeEffect')
     return 'is a routeEffect(), which needs a transaction: write inbox(client, routeEffect(…)), or use route()';
   if (!isThreaded)
@@ -203,7 +224,7 @@ export type ParsedOptions = Omit<z.output<typeof schema>, 'breaker'> &
   BreakerConfig & { concurrency: number; onFailure: FailurePolicy; recovery: RecoveryConfig };
 
 /** Validates options and fills in defaults. It constructs nothing. Throws `PIPELINE_CONFIG`. */
-export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
+export function parseOptions(options: AnyPipelineOptions | LoadingPipelineOptions): ParsedOptions {
   const remedy = 'Correct the options of definePipeline({ … }).';
   const parsed = validated(schema, options, 'pipeline', 'PIPELINE_CONFIG', remedy);
   // Keys are hashed to threads, so with a low concurrency some threads would be idle.

@@ -53,11 +53,27 @@ const TEMPORARY_FILES: Check<PipelineFacts> = {
   },
 };
 
+const UNLOADED: Check<PipelineFacts> = {
+  /** With `load`, reports that the handler's own checks were left out. */
+  check: 'pipeline-load',
+  why: 'This command does not boot the application, so it cannot check an inbox or a destination.',
+  judge: (): Verdict =>
+    warn(
+      'the handler comes from load, and is not checked',
+      "Run the checks on the console's health page, in the process that has the handler.",
+    ),
+};
+
 /** The checks that need only the options and this process. */
 export function diagnosePipeline({
   window,
   history,
-}: Pick<PipelineConfig, 'window' | 'history'>): readonly Finding[] {
+  code,
+}: Pick<PipelineConfig, 'window' | 'history' | 'code'>): readonly Finding[] {
   const facts = { windowBytes: window.bytes, heapLimit: getHeapStatistics().heap_size_limit };
-  return findingsOf([...PIPELINE_CHECKS, ...(history === undefined ? [] : [TEMPORARY_FILES])], facts);
+  const optional = [
+    ...(history === undefined ? [] : [TEMPORARY_FILES]),
+    ...(code.current === null ? [UNLOADED] : []),
+  ];
+  return findingsOf([...PIPELINE_CHECKS, ...optional], facts);
 }

@@ -49,6 +49,7 @@ export class Replays {
     this.#openWork = openWork;
     this.#live = live;
     const resume = async (options: ReplayOptions, more: Partial<ReplayRequest>): Promise<void> => {
+      if (this.#mustLoad(options)) await this.#load();
       const request = { ...parseReplayOptions(options, config), ...more };
       // The replay logs its own failure.
       (await this.#start(request, true)).finished.then(
@@ -69,13 +70,28 @@ export class Replays {
   }
 
   async start(options: ReplayOptions): Promise<Replay> {
+    if (this.#mustLoad(options)) await this.#load();
     const request = parseReplayOptions(options, this.#config);
     refusePartial(request);
     return this.#start(request, false);
   }
 
   async rebuild(options: RebuildOptions): Promise<Replay> {
+    if (this.#mustLoad(options)) await this.#load();
     return this.#start(parseRebuildOptions(options, this.#config), false);
+  }
+
+  /** The hook and the named handlers decide what the options mean. */
+  #mustLoad(options: RebuildOptions | undefined): boolean {
+    return this.#config.code.current === null && options?.dryRun !== true && !this.#isClosing();
+  }
+
+  #load(): Promise<void> {
+    return this.#config.code.load({
+      pipeline: this.#config.name,
+      signal: this.#closing.signal,
+      log: this.#log,
+    });
   }
 
   async #start(request: ReplayRequest, isRecovery: boolean): Promise<Replay> {
@@ -110,6 +126,7 @@ export class Replays {
 
   /** Opens the range as a dry run does, and reads no event. */
   async preview(options: ReplayOptions): Promise<ReplayPreview> {
+    if (this.#mustLoad(options)) await this.#load();
     const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
     if (this.#isClosing()) throw this.#closed();
     const log = this.#log.child({ replay: request.name });

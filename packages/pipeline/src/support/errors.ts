@@ -64,6 +64,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_BATCH'
   /** `filter` returned something other than a boolean. Make it synchronous and return true or false, then retry the event. */
   | 'PIPELINE_FILTER'
+  /** The function `load` threw or rejected. Correct the cause, such as a missing variable of the application. */
+  | 'PIPELINE_LOAD'
   /** An event was undeliverable, and its row cannot be read again. Skip its dead letter. */
   | 'PIPELINE_UNDELIVERABLE'
   /**

@@ -1,7 +1,7 @@
 // The entry `@strandline/pipeline/stderr`. The command loads it before anything else, so it imports no library.
 import { writeSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { LineQueue } from './line-queue.js';
+import { LineQueue, MAX_WAITING } from './line-queue.js';
 
 const STDERR = 2;
 const SHARED: unique symbol = Symbol.for('strandline.stderr');
@@ -20,7 +20,8 @@ export function stderrQueue(): StderrQueue {
 
 function createQueue(): LineQueue {
   const queue = new LineQueue({
-    write: writeWithoutBlocking,
+    write: (bytes) =>
+      Object.hasOwn(process.stderr, 'write') ? writeToHost(bytes) : writeWithoutBlocking(bytes),
     sleep: (milliseconds) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds),
     notice(dropped) {
       const origin = { time: Date.now(), pid: process.pid, hostname: hostname(), name: 'strandline' };
@@ -32,6 +33,18 @@ function createQueue(): LineQueue {
     queue.drain();
   });
   return queue;
+}
+
+/** For a host that collects logs by replacing `process.stderr.write`, as PM2 does in cluster mode. It may pass them on. */
+function writeToHost(bytes: Buffer): number {
+  const { stderr } = process;
+  if (stderr.writableLength > MAX_WAITING)
+    throw Object.assign(new Error('stderr is full'), { code: 'EAGAIN' });
+  stderr.write(bytes.toString(), 'utf8', (error) => {
+    // The stream emits the error next, which would end the process.
+    if (error && stderr.listenerCount('error') === 0) stderr.once('error', () => undefined);
+  });
+  return bytes.length;
 }
 
 interface StdioStream {

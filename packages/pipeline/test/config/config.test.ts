@@ -37,15 +37,16 @@ describe('threads', () => {
   const threaded = { ...good, threads: 2, handle: module };
 
   it('create one handler for each module, with its lifecycle hooks', () => {
-    const { threads, handle, handlers, handlerParts } = configure({
+    const { threads, handle, code } = configure({
       ...threaded,
       handlers: { same: module, other: new URL('./other.js', import.meta.url) },
     });
     expect(threads?.status()).toEqual({ count: 2, alive: 0, replaced: 0 });
+    const handlers = code.current?.handlers ?? {};
     expect([handle, handlers['same'], handlers['other']].map((each) => typeof each)).toEqual(
       Array(3).fill('function'),
     );
-    expect(handlerParts).toHaveLength(2);
+    expect(code.parts).toHaveLength(2);
   });
 
   it.each([

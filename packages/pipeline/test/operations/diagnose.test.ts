@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { UserCode } from '../../src/config/user-code.js';
+import { CallOrigin } from '../../src/support/call-origin.js';
 import { findingsOf } from '@strandline/core';
 import { diagnosePipeline, PIPELINE_CHECKS } from '../../src/operations/diagnose.js';
 
@@ -14,6 +16,12 @@ it.each([
 });
 
 it('checks against the heap limit of this process', () => {
-  expect(diagnosePipeline({ window: { events: 1, bytes: 1 } })).toMatchObject([{ result: 'pass' }]);
-  expect(diagnosePipeline({ window: { events: 1, bytes: 2 ** 50 } })).toMatchObject([{ result: 'warn' }]);
+  const code = new UserCode(
+    { handle: () => undefined, handlers: {}, onReplayStart: undefined },
+    new CallOrigin(),
+  );
+  expect(diagnosePipeline({ code, window: { events: 1, bytes: 1 } })).toMatchObject([{ result: 'pass' }]);
+  expect(diagnosePipeline({ code, window: { events: 1, bytes: 2 ** 50 } })).toMatchObject([
+    { result: 'warn' },
+  ]);
 });

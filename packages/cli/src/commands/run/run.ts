@@ -1,6 +1,7 @@
 import { parseAddress, type Address } from '@strandline/admin/address';
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
+import { reserveForCommand } from '@strandline/pipeline/starts';
 import { stderrQueue } from '@strandline/pipeline/stderr';
 import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes } from '../../process/exit-codes.js';
@@ -36,6 +37,8 @@ export async function run(options: RunOptions): Promise<number> {
   exitOnCrash();
 
   const log = createLog(level);
+  // The config may start pipelines that it does not export.
+  reserveForCommand([]);
   const found = await readConfig(config, report, (message) => {
     log.warn(message);
   });
@@ -51,7 +54,13 @@ export async function run(options: RunOptions): Promise<number> {
   }
 
   try {
-    const failures = await serve(pipelines, address, options, log);
+    const failures = await serve(
+      pipelines,
+      address,
+      options,
+      log,
+      found.pipelines.map(({ name }) => name),
+    );
     for (const { pipeline, error } of failures) report(error, `pipeline ${pipeline}`);
     return failures.length === 0 ? exitCodes.stopped : exitCodes.fault;
   } catch (error) {
@@ -71,9 +80,15 @@ async function serve(
   address: Address | undefined,
   { stalledAfter, readOnly }: RunOptions,
   log: Logger,
+  exported: readonly string[],
 ): Promise<readonly Failure[]> {
   const stop = untilStopped();
-  if (address === undefined) return supervise({ pipelines, stop, log });
+  const start = (): Promise<readonly Failure[]> => {
+    const ended = supervise({ pipelines, stop, log });
+    reserveForCommand(exported);
+    return ended;
+  };
+  if (address === undefined) return start();
   const { startAdmin } = await import('../../admin/start-admin.js');
   await using admin = await startAdmin({ pipelines, address, log, stalledAfter, readOnly });
   log.info(
@@ -82,5 +97,5 @@ async function serve(
       ? 'serving the console, API, metrics and health checks'
       : 'serving metrics and health checks; set STRANDLINE_ADMIN_TOKEN to enable the console and API',
   );
-  return await supervise({ pipelines, stop, log });
+  return await start();
 }

@@ -32,6 +32,13 @@ const LAYOUTS: readonly (readonly [
   ['Spring Modulith', /^eventpublication$/, PRESETS['spring-modulith']],
   ['Symfony Messenger', /messages$/, PRESETS['symfony-messenger'], 'queue_name'],
   ['Watermill', /^watermill/, PRESETS.watermill],
+  [
+    '@nestjs/outbox',
+    /messages$/,
+    { id: 'id', key: 'key', type: 'topic', payload: 'payload', headers: 'headers' },
+    'seq',
+    'lease_owner',
+  ],
   ['ABP', /eventoutbox$/, { id: 'Id', type: 'EventName', payload: 'EventData' }, 'ExtraProperties'],
   // MessageType only says whether it is a command or an event.
   ['Brighter', /outbox/, { id: 'MessageId', type: 'Topic', payload: 'Body', headers: 'HeaderBag' }],

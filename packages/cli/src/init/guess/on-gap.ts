@@ -20,6 +20,7 @@ const ACROSS_TABLES =
 
 /** Their relays delete a row, or its payload, once it is sent. CAP does so a day later. */
 const DELETING_FRAMEWORKS: ReadonlySet<string> = new Set([
+  '@nestjs/outbox',
   'ABP',
   'CAP',
   'Laravel queue',
@@ -33,14 +34,22 @@ const DELETING_FRAMEWORKS: ReadonlySet<string> = new Set([
   'Wolverine',
 ]);
 
+const DEBEZIUM_COLUMNS = ['aggregatetype', 'aggregateid', 'type'];
+
 /** @param tables those that the pipeline reads, the sampled one first; empty if the table is still to be created */
 export function chooseOnGap(choice: Choice, tables: readonly TableFacts[]): GapChoice {
   if (!choice.deadLetters) return stop('a repair needs the history');
   const [table] = tables;
   if (table === undefined) return repair(choice.snapshotOrder ?? ['created_at'], false);
   const deletion = tables.map(deletionSign).find((sign) => sign !== null);
-  if (deletion !== undefined)
-    return { ...stop(`${deletion}, and a repair needs the rows`), deletesRows: true };
+  if (deletion !== undefined) {
+    const { explanation } = stop(`${deletion}, and a repair needs the rows`);
+    return {
+      action: 'stop',
+      deletesRows: true,
+      explanation: [...explanation, "If your rows are kept, add onGap: 'repair' to the config."],
+    };
+  }
   const order = choice.snapshotOrder ?? guessSnapshotOrder(table, choice.mapping.id);
   if (order === null) return stop('no column gives the order of the rows');
   const id = fieldOf(choice.mapping.id).column;
@@ -56,9 +65,10 @@ function deletionSign(table: TableFacts): string | null {
   if ((table.writes?.deleted ?? 0) > 0 || table.hasDeletes === true) return 'rows of this table get deleted';
   const framework = knownLayout(table)?.framework ?? '';
   if (DELETING_FRAMEWORKS.has(framework)) return `${framework} deletes the messages that it has sent`;
-  const isDebezium = table.columns.some(({ name }) => name.toLowerCase() === 'aggregateid');
+  // Only Debezium's own spelling is a sign: many applications have an `aggregateId`, and keep their rows.
+  const isDebezium = DEBEZIUM_COLUMNS.every((column) => table.columns.some(({ name }) => name === column));
   return isDebezium && table.sample?.length === 0
-    ? "an empty table in Debezium's layout usually has its rows deleted at once"
+    ? "this empty table has Debezium's layout, whose writers often delete each row at once"
     : null;
 }
 

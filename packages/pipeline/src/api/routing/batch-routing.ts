@@ -9,6 +9,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import { inOwnContext } from '../../support/call-origin.js';
 import type { RouteTable } from './route-table.js';
 
 /** Only the context of a batch has `fail`. */
@@ -89,7 +90,7 @@ export class BatchRouting {
   #route(event: OutboxEvent): Promise<void> {
     this.#started += 1;
     this.#delay = null;
-    return this.#dispatch(event, this.#contextOf(event));
+    return inOwnContext(() => this.#dispatch(event, this.#contextOf(event)));
   }
 
   /** Whether other events have used part of the call's time, apart from the last `except` that were started. */

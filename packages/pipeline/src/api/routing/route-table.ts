@@ -15,8 +15,8 @@ import { invalidPayload, unknownType } from './errors.js';
 export type Target = ((...args: readonly unknown[]) => unknown) & HandlerParts;
 
 interface Route {
-  readonly schema?: StandardSchemaV1;
-  readonly handle: Target;
+  readonly schema?: StandardSchemaV1 | undefined;
+  readonly handle: Target | 'ignore';
 }
 
 const target = z.custom<Target>((value) => typeof value === 'function', 'must be a function');
@@ -26,19 +26,34 @@ const standardSchema = z.custom<StandardSchemaV1>(
   'must be a Standard Schema, such as a zod or valibot schema',
 );
 
-const schema = z.strictObject({
-  routes: z.record(
-    z.string(),
-    z.union(
-      [
-        target.transform((handle): Route => ({ handle })),
-        z.strictObject({ schema: standardSchema, handle: target }),
-      ],
-      'must be a function, or { schema, handle } with a Standard Schema such as a zod or valibot schema',
+const schema = z
+  .strictObject({
+    routes: z.record(
+      z.string(),
+      z.union(
+        [
+          target.transform((handle): Route => ({ handle })),
+          z.literal('ignore').transform((handle): Route => ({ handle })),
+          z.strictObject({ schema: standardSchema, handle: target }),
+        ],
+        'must be a function, or { schema, handle } with a Standard Schema such as a zod or valibot schema',
+      ),
     ),
-  ),
-  unknown: z.union([z.enum(['fail', 'ignore']), target], "must be 'fail', 'ignore' or a function"),
-});
+    unknown: z.union([z.enum(['fail', 'ignore']), target], "must be 'fail', 'ignore' or a function"),
+    schemas: z.record(z.string(), standardSchema).optional(),
+  })
+  .superRefine(({ routes, schemas }, ctx) => {
+    if (schemas === undefined) return;
+    const refuse = (type: string, message: string): void => {
+      ctx.addIssue({ code: 'custom', path: ['routes', type], message });
+    };
+    for (const type of Object.keys(schemas))
+      if (!Object.hasOwn(routes, type))
+        refuse(type, "must be a function or 'ignore', because schemas has this type");
+    for (const [type, route] of Object.entries(routes))
+      if (!Object.hasOwn(schemas, type) || route.schema !== undefined)
+        refuse(type, 'must have its schema in schemas');
+  });
 
 /** Finds an event's handler and validates its payload. */
 export class RouteTable {
@@ -50,19 +65,24 @@ export class RouteTable {
   constructor(subject: string, routes: unknown, options: object) {
     const remedy = `Correct the arguments of ${subject}(routes, { unknown }).`;
     const parsed = validated(schema, { ...options, routes }, subject, 'PIPELINE_CONFIG', remedy);
-    this.#routes = new Map(Object.entries(parsed.routes));
+    this.#routes = new Map(
+      Object.entries(parsed.routes).map(([type, route]) => [
+        type,
+        { schema: parsed.schemas?.[type], ...route },
+      ]),
+    );
     this.#unknown = parsed.unknown;
   }
 
   /** Each handler once. */
   get targets(): readonly Target[] {
     const routed = [...this.#routes.values()].map(({ handle }) => handle);
-    return [...new Set(typeof this.#unknown === 'function' ? [...routed, this.#unknown] : routed)];
+    return [...new Set([...routed, this.#unknown])].filter((handle) => typeof handle === 'function');
   }
 
   /** False for an event that is ignored, which is recorded on the context. */
   accepts(event: OutboxEvent, ctx: HandlerContext): boolean {
-    if (this.#unknown !== 'ignore' || this.#routes.has(event.type)) return true;
+    if ((this.#routes.get(event.type)?.handle ?? this.#unknown) !== 'ignore') return true;
     callRecordOf(ctx)?.markIgnored(event);
     return false;
   }

@@ -2,7 +2,7 @@ import { keepingOrder, markAsRouter, type HandlerParts } from '@strandline/core'
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
 import { effectAsHandler, routeAsEffect } from './errors.js';
 import { RouteTable } from './route-table.js';
-import type { RouteOptions, Router, Routes } from './types.js';
+import type { CompleteRoutes, RouteOptions, Router, Routes, SchemaMap } from './types.js';
 
 /**
  * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload
@@ -10,7 +10,12 @@ import type { RouteOptions, Router, Routes } from './types.js';
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
-export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): Router {
+export function route<Schemas>(routes: NoInfer<CompleteRoutes<Schemas>>, options: SchemaMap<Schemas>): Router;
+export function route<Schemas>(
+  routes: Routes<Schemas>,
+  options: RouteOptions & { readonly schemas?: undefined },
+): Router;
+export function route(routes: unknown, options: RouteOptions): Router {
   const table = new RouteTable('route', routes, options);
   const router: Router = async (input, ctx: Context) => {
     const dispatch: Dispatch = keepingOrder((event, own) =>
@@ -30,9 +35,14 @@ export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): 
  * @throws PipelineError `PIPELINE_CONFIG`
  */
 export function routeEffect<Schemas, Tx>(
+  routes: CompleteRoutes<NoInfer<Schemas>, [tx: Tx]>,
+  options: SchemaMap<Schemas, [tx: Tx]>,
+): Router<[tx: Tx]>;
+export function routeEffect<Schemas, Tx>(
   routes: Routes<Schemas, [tx: Tx]>,
-  options: RouteOptions<[tx: Tx]>,
-): Router<[tx: Tx]> {
+  options: RouteOptions<[tx: Tx]> & { readonly schemas?: undefined },
+): Router<[tx: Tx]>;
+export function routeEffect<Tx>(routes: unknown, options: RouteOptions<[tx: Tx]>): Router<[tx: Tx]> {
   const table = new RouteTable('routeEffect', routes, options);
   const router: Router<[tx: Tx]> = async (tx, input, ctx: Context) => {
     const dispatch: Dispatch = keepingOrder((event, own) =>

@@ -24,6 +24,18 @@ export type Routes<Schemas, Before extends readonly unknown[] = []> = {
     | RouteHandler<Before, TypedEvent<unknown, Type & string>>;
 };
 
+/** For every type of a map of schemas, a handler or `'ignore'`. */
+export type CompleteRoutes<Schemas, Before extends readonly unknown[] = []> = {
+  readonly [Type in keyof Schemas]-?:
+    | 'ignore'
+    | RouteHandler<Before, TypedEvent<PayloadOf<Schemas[Type]>, Type & string>>;
+};
+
+export interface SchemaMap<Schemas, Before extends readonly unknown[] = []> extends RouteOptions<Before> {
+  /** The Standard Schema of each event type, as `insertEvent` takes them. Every type then needs a route, or `'ignore'`. */
+  readonly schemas: Schemas & Readonly<Record<string, StandardSchemaV1>>;
+}
+
 export interface RouteOptions<Before extends readonly unknown[] = []> {
   /**
    * The policy for an event whose type has no route, or that has no type. `fail`: it fails permanently with

@@ -1,4 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
+import { inOwnContext } from '../../support/call-origin.js';
 import { BatchCallContext, succeededIn } from './batch-context.js';
 import { handleOnly, NOT_CALLED, type AnyHandler } from './handlers.js';
 
@@ -24,7 +25,8 @@ export async function callInParts<Kind>(
     begin(kind);
     let cause: unknown = null;
     try {
-      if ((await handleOnly(handle, [...part], [input, ctx])) === NOT_CALLED) cause = NOT_CALLED;
+      const result = inOwnContext(() => Promise.resolve(handleOnly(handle, [...part], [input, ctx])));
+      if ((await result) === NOT_CALLED) cause = NOT_CALLED;
     } catch (error) {
       if (isFirst) throw error;
       cause = error;

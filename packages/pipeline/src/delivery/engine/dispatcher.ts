@@ -1,5 +1,6 @@
 import type { Batch, CrossKeyBatches, OutboxEvent, Strand } from '@strandline/core';
 import type { BatchHandler, Handler } from '../../config/options.js';
+import type { CallOrigin } from '../../support/call-origin.js';
 import { Condition } from '../../support/promises.js';
 import { CallWatch } from '../../telemetry/call-watch.js';
 import { BatchCallContext } from './batch-context.js';
@@ -21,6 +22,7 @@ export class Dispatcher {
   calling = false;
   readonly #context: SessionContext;
   readonly #handle: AnyHandler;
+  readonly #origin: CallOrigin;
   readonly #mayCall: () => boolean;
   readonly #outcomes: Outcomes;
   readonly #batchOutcomes: BatchOutcomes;
@@ -46,6 +48,7 @@ export class Dispatcher {
     this.#context = context;
     this.gate = context.gate;
     this.#handle = handle as AnyHandler;
+    this.#origin = config.origin.orCurrent();
     this.#mayCall = mayCall;
     this.#outcomes = new Outcomes(context, exhausted, dispatch);
     this.#batchOutcomes = new BatchOutcomes(context, this.#outcomes);
@@ -154,13 +157,20 @@ export class Dispatcher {
     ctx.call = this.gate.begin();
     const input = events ?? event;
     const watch = strand.origin === 'table' ? this.#storedWatch : this.#watch;
-    const watched = watch.begin(event, attempt, events, wall);
-    ctx.watched = watched;
     let value: unknown;
     let threw = false;
     this.calling = true;
     try {
-      value = watched === null ? this.#handle(input, ctx) : watched.run(() => this.#handle(input, ctx));
+      value = this.#origin.run(() => {
+        // A listener may set the call's context too.
+        const watched = watch.begin(event, attempt, events, wall);
+        ctx.watched = watched;
+        const result =
+          watched === null ? this.#handle(input, ctx) : watched.run(() => this.#handle(input, ctx));
+        // An ORM's query begins only in its `then`. This is free for a native promise, and keeps any other from settling twice,
+        // synchronously, or by a throw.
+        return isThenable(result) ? Promise.resolve(result) : result;
+      });
     } catch (error) {
       value = error;
       threw = true;

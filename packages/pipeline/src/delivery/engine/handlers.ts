@@ -30,20 +30,21 @@ export function refusingUndeliverable(handle: AnyHandler): AnyHandler {
   };
 }
 
-/** Opens the handlers' resources, such as threads. Idempotent. */
+/** Loads the handlers and opens their resources, such as threads. Idempotent. */
 export async function openHandlers(
-  { name: pipeline, handlerParts }: PipelineConfig,
+  { name: pipeline, code, origin }: PipelineConfig,
   log: Logger,
   signal: AbortSignal,
 ): Promise<void> {
-  await Promise.all(handlerParts.map(async (part) => part.open?.({ pipeline, log, signal })));
+  if (code.current === null) await code.load({ pipeline, log, signal });
+  await Promise.all(code.parts.map(async (part) => origin.run(() => part.open?.({ pipeline, log, signal }))));
 }
 
 /** Never rejects: a fault in user code must not keep the stores open. */
-export async function closeHandlers({ handlerParts }: PipelineConfig, log: Logger): Promise<void> {
-  for (const part of handlerParts) {
+export async function closeHandlers({ code, origin }: PipelineConfig, log: Logger): Promise<void> {
+  for (const part of [...code.parts, code]) {
     try {
-      await part.close?.();
+      await origin.run(() => part.close?.());
     } catch (error) {
       log.warn({ err: errorFields(error) }, 'a handler failed to close');
     }

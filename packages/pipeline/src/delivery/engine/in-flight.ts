@@ -101,8 +101,7 @@ export class InFlight {
     slot.sweeps = 0;
     slot.startedAt = startedAt;
     this.#busy.add(slot);
-    // Free for a native promise. Keeps any other thenable from settling twice, synchronously, or by a throw.
-    void Promise.resolve(result).then(slot.fulfilled, slot.rejected);
+    void result.then(slot.fulfilled, slot.rejected);
   }
 
   abort(reason: unknown): void {

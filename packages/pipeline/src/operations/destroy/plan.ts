@@ -45,7 +45,9 @@ export async function planRemoval(
     ...others.map(nameOf),
     ...replays.flatMap((one) => (one.shared ? [one.name] : [])),
   ]);
-  for (const handler of config.handlerParts)
+  // An inbox's records must go too, or a new pipeline of this name would skip their events.
+  await config.code.load({ pipeline: name, signal, log });
+  for (const handler of config.code.parts)
     resources.push(
       ...((await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? []),
     );

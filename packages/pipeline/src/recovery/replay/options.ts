@@ -146,8 +146,12 @@ const schema = z.strictObject({
   fromTable: z.boolean().default(false),
 });
 
-/** Throws `REPLAY_CONFIG` with field, value and rule. */
-export function parseReplayOptions(options: ReplayOptions, config: PipelineConfig): ReplayRequest {
+/** Throws `REPLAY_CONFIG` with field, value and rule. The handlers must be loaded, except for a dry run. */
+export function parseReplayOptions(
+  options: ReplayOptions,
+  config: PipelineConfig,
+  hasHook = config.code.current?.onReplayStart !== undefined,
+): ReplayRequest {
   const remedy = 'Correct the replay options.';
   const parsed = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
   const { key, type, handler, as, keys: listed, keysChangedSince: since, ...rest } = parsed;
@@ -167,9 +171,10 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
     );
   }
   const isPartial = rest.from !== 'earliest' || rest.to !== 'now' || type !== undefined;
-  const hasHook = config.onReplayStart !== undefined;
   const isStrict = hasHook && config.onPartialReplay === 'refuse';
   if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
+  const { current } = config.code;
+  const chosen = typeof handler === 'string' ? current?.handlers[handler] : handler;
   return {
     ...rest,
     filter: { key, type },
@@ -180,9 +185,7 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     handlerName: typeof handler === 'string' ? handler : '',
-    isLive:
-      handler === undefined ||
-      (typeof handler === 'string' ? config.handlers[handler] : handler) === config.liveHandler,
+    isLive: handler === undefined || (current !== null && chosen === current.handle),
   };
 }
 
@@ -211,7 +214,8 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
       'A rebuild selects its keys in one way.',
       'Use at most one of key, keys and keysChangedSince.',
     );
-  if (config.onReplayStart === undefined)
+  const { current } = config.code;
+  if (current !== null && current.onReplayStart === undefined)
     throw new PipelineError(
       'REPLAY_CONFIG',
       `The pipeline ${config.name} has no onReplayStart, so a rebuild could not clear its projection.`,
@@ -226,7 +230,7 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
   if (keys?.length === 0) throw noKeys();
   const selection = key === undefined ? {} : { key: undefined, keys: [key] };
   const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
-  return { ...parseReplayOptions(replay, config), isStrict: true };
+  return { ...parseReplayOptions(replay, config, true), isStrict: true };
 }
 
 function noKeys(): PipelineError {
@@ -255,11 +259,14 @@ function replayName(pipeline: string, as: string | undefined): string {
 }
 
 function handlerFor(
-  { handle, handlers }: PipelineConfig,
+  { handle, code: { current } }: PipelineConfig,
   chosen: string | Handler | undefined,
 ): Handler | BatchHandler {
   if (chosen === undefined) return handle;
   if (typeof chosen === 'function') return withOwnEvents(chosen);
+  // A dry run loads no handler, and calls none.
+  if (current === null) return handle;
+  const { handlers } = current;
   const handler = Object.hasOwn(handlers, chosen) ? handlers[chosen] : undefined;
   if (handler !== undefined) return withOwnEvents(handler.bind(handlers));
   const names = Object.keys(handlers);

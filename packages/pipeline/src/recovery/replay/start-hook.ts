@@ -35,7 +35,7 @@ export function warningsOf({ clears, isPartial, keys }: ReplayRequest): string[]
  * @param wait decides how long the hook is awaited
  */
 export async function callStartHook(
-  { onReplayStart }: PipelineConfig,
+  { code, origin }: PipelineConfig,
   { name, filter, handlerName, isLive, keys, clears }: ReplayRequest,
   call: Call,
   wait: (hook: Promise<unknown>) => Promise<unknown> = (hook) => hook,
@@ -51,7 +51,9 @@ export async function callStartHook(
   try {
     await wait(
       new Promise((resolve) => {
-        resolve(onReplayStart?.(start));
+        origin.orCurrent().run(() => {
+          resolve(code.current?.onReplayStart?.(start));
+        });
       }),
     );
   } catch (cause) {

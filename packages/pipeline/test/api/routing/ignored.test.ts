@@ -1,5 +1,6 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
+import { CallOrigin } from '../../../src/support/call-origin.js';
 import { PipelineFilter } from '../../../src/config/filter.js';
 import { BatchCallContext } from '../../../src/delivery/engine/batch-context.js';
 import { handlerScope, CallContext } from '../../../src/delivery/engine/handler-context.js';
@@ -18,7 +19,10 @@ describe.each<[string, Router]>([
   ['a router', ofType('a')],
   ['routeEffect', (input, ctx) => routeEffect({ a: () => undefined }, IGNORE)(null, input, ctx)],
   ['a router inside another', route({}, { unknown: ofType('a') })],
-  ['a filter', new PipelineFilter(({ type }) => type === 'a').guard(() => Promise.resolve())],
+  [
+    'a filter',
+    new PipelineFilter(({ type }) => type === 'a', new CallOrigin()).guard(() => Promise.resolve()),
+  ],
   [
     'a router of copies',
     (input, ctx) => ofType('a')('key' in input ? copyOf(input) : input.map(copyOf), ctx),

@@ -1,4 +1,5 @@
 import type { Logger } from '@strandline/core';
+import { CallOrigin } from '../../../support/call-origin.js';
 import { BatchCallContext } from '../../engine/batch-context.js';
 import { CallContext, isThenable, type HandlerScope } from '../../engine/handler-context.js';
 import { SharedState } from '../shared-state.js';
@@ -31,6 +32,7 @@ export class CallRunner {
   readonly #running = new Map<number, CallContext>();
   /** Calls that were aborted before they started, and are therefore skipped. */
   readonly #aborted = new Set<number>();
+  readonly #origin = new CallOrigin().capture();
   #working = false;
 
   constructor(options: CallRunnerOptions) {
@@ -101,9 +103,11 @@ export class CallRunner {
     shared.write(SharedState.BEGUN, id);
     shared.write(SharedState.CALLING, id);
     try {
-      const result = withinTrace(call.trace, () => handler(input, ctx));
-      if (isThenable(result)) this.#await(id, ctx, result);
-      else this.#succeeded(id, ctx);
+      this.#origin.run(() => {
+        const result = withinTrace(call.trace, () => handler(input, ctx));
+        if (isThenable(result)) this.#await(id, ctx, result);
+        else this.#succeeded(id, ctx);
+      });
     } catch (error) {
       this.#failed(id, ctx, error);
     } finally {

@@ -1,4 +1,6 @@
+import { fileURLToPath } from 'node:url';
 import type { HandlerContext, HandlerParts } from '@strandline/core';
+import { importUserModule, isMisreadByNode } from '../../../support/modules/user-modules.js';
 
 /** A handler as its module exports it, of single events or of batches. */
 export type LoadedHandler = ((given: unknown, ctx: HandlerContext) => unknown) & HandlerParts;
@@ -25,21 +27,21 @@ export async function loadHandler(url: string): Promise<LoadedHandler> {
 
 /** Node goes first, which is faster and honors the process's own loaders. What it cannot load is loaded like a config. */
 async function importHandler(url: string): Promise<unknown> {
+  const file = fileURLToPath(url);
   try {
-    return await import(url);
+    if (!isMisreadByNode(file)) return await import(url);
   } catch (error) {
-    if (!url.startsWith('file:') || !isBeyondNode(url, error)) throw error;
-    const { importUserModule } = await import('../../../support/user-modules.js');
-    const loaded = await importUserModule(url);
-    return typeof loaded === 'function' ? { default: loaded } : loaded;
+    if (!isBeyondNode(url, error)) throw error;
   }
+  const loaded = await importUserModule(file);
+  return typeof loaded === 'function' ? { default: loaded } : loaded;
 }
 
 /** Whether Node failed to resolve or parse a module. A module that has thrown must not run a second time. */
 function isBeyondNode(url: string, error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if (LOADER_CODES.has(String((error as NodeJS.ErrnoException).code))) return true;
-  // Type stripping rejects an import of a type without `type`, and `import` in a CommonJS project.
+  // Type stripping rejects decorators, an import of a type without `type`, and `import` in a CommonJS project.
   return error instanceof SyntaxError && /\.[cm]?ts$/.test(new URL(url).pathname);
 }
 

@@ -1,0 +1,135 @@
+import { getRequestListener } from '@hono/node-server';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { bodyLimit } from 'hono/body-limit';
+import { Hono } from 'hono';
+import type { Finding, Logger } from '@strandline/core';
+import type { Pipeline } from '@strandline/pipeline';
+import { createApi, routeNotFound, errorHandler } from './api/api.js';
+import type { ApiDependencies } from './api/route-helpers.js';
+import { pipelineView } from './api/pipelines.js';
+import { AuditLog } from './audit/audit-log.js';
+import { AdminError } from './errors.js';
+import { checkTokens, type AccessRules } from './guard/access.js';
+import { guard } from './guard/guard.js';
+import { healthRoutes } from './health/routes.js';
+import { HealthWatch } from './health/watch.js';
+import { History } from './live/history.js';
+import { LiveStream } from './live/stream.js';
+import { type Page, pageRoutes } from './page/page.js';
+
+export interface AppOptions {
+  readonly pipelines: readonly Pipeline[];
+  readonly log: Logger;
+  /**
+   * The bearer token that API requests must send. Without a token, a non-loopback address serves only health and
+   * metrics. It must be printable ASCII without spaces, or the constructor throws `ADMIN_CONFIG`.
+   */
+  readonly token?: string | undefined;
+  /** A second token, which is valid only for waiting for an event. That route is then served on any address. */
+  readonly waitToken?: string | undefined;
+  /** Refuses all requests that change state. */
+  readonly readOnly?: boolean;
+  /** Milliseconds after which a stall, a run of failures or a growing backlog fails `/healthz`. Default 60,000. */
+  readonly stalledAfter?: number;
+  /** Renders the response to `/metrics`. */
+  readonly metrics?: { render(): Promise<{ readonly contentType: string; readonly body: string }> };
+  /** Runs the checks of `strandline doctor` on a pipeline. */
+  readonly examine?: (pipeline: Pipeline) => Promise<readonly Finding[]>;
+  /** The console's files. If omitted, no console is served. */
+  readonly page?: Page;
+}
+
+/** Keys and positions are the largest fields of a request, and each of their characters may be escaped. */
+const MAX_BODY_BYTES = 1_024 * 1_024;
+
+/** The routes that report on the pipelines of this process and let operators control them. */
+export class AdminApp {
+  /** False without a token, unless only this machine can connect. Only health and metrics are served then. */
+  readonly hasApi: boolean;
+  readonly listener: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
+  readonly #log: Logger;
+  readonly #watch: HealthWatch;
+  readonly #history: History;
+  readonly #live: LiveStream;
+
+  constructor(options: AppOptions, loopback: boolean) {
+    const { pipelines, log, stalledAfter, examine = null } = options;
+    this.#log = log;
+    checkTokens({ admin: options.token, wait: options.waitToken });
+    this.hasApi = loopback || options.token !== undefined;
+    this.#watch = new HealthWatch(pipelines, stalledAfter);
+    const health: ApiDependencies['health'] = (pipeline) => this.#watch.health(pipeline);
+    this.#history = new History(pipelines, log);
+    const history = this.#history;
+    const deps: ApiDependencies = { pipelines, health, history, audit: new AuditLog(), log, examine };
+    this.#live = new LiveStream(
+      () => ({
+        at: new Date().toISOString(),
+        pipelines: pipelines.map((pipeline) => pipelineView(pipeline, deps)),
+      }),
+      log,
+    );
+    // The library would replace the global `Request` and `Response` of the application around it.
+    this.listener = getRequestListener(this.#app(options, deps, loopback).fetch, {
+      overrideGlobalObjects: false,
+    });
+  }
+
+  /** Begins to sample the pipelines. */
+  start(): void {
+    this.#watch.start();
+    if (this.hasApi) this.#history.start();
+  }
+
+  /** Also ends the live streams, which would keep a server from closing. Idempotent. */
+  stop(): void {
+    this.#watch.stop();
+    this.#history.stop();
+    this.#live.stop();
+  }
+
+  #app(
+    { token, waitToken, readOnly = false, metrics, page }: AppOptions,
+    deps: ApiDependencies,
+    loopback: boolean,
+  ): Hono {
+    const app = new Hono();
+    app.notFound((context) => context.json(routeNotFound(), 404));
+    app.onError(errorHandler(this.#log));
+    app.route(
+      '/',
+      healthRoutes(() => deps.pipelines.map(deps.health)),
+    );
+    // Metrics contain no keys or payloads, so scraping needs no token.
+    if (metrics !== undefined) {
+      app.get('/metrics', async (context) => {
+        const { contentType, body } = await metrics.render();
+        return context.body(body, 200, { 'content-type': contentType, 'cache-control': 'no-store' });
+      });
+    }
+    if (!this.hasApi && waitToken === undefined) return app;
+    if (this.hasApi && page !== undefined) app.route('/', pageRoutes(page));
+    const rules: AccessRules = { loopback, token: token ?? null, waitToken, readOnly };
+    app.use('/api/*', guard(rules, this.#log));
+    app.use(
+      '/api/*',
+      bodyLimit({
+        maxSize: MAX_BODY_BYTES,
+        onError: () => {
+          throw tooLarge();
+        },
+      }),
+    );
+    app.get('/api/v1/live', (context) => this.#live.respond(context));
+    app.route('/api/v1', createApi(deps, readOnly));
+    return app;
+  }
+}
+
+function tooLarge(): AdminError {
+  return new AdminError(
+    'ADMIN_TOO_LARGE',
+    `The request body exceeds ${String(MAX_BODY_BYTES)} bytes.`,
+    'Send a smaller body. /api/v1/openapi.json lists the limit of each field.',
+  );
+}

@@ -1,0 +1,281 @@
+import { execFile } from 'node:child_process';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { importUserModule } from '@strandline/pipeline/modules';
+import { describe, expect, test, vi } from 'vitest';
+import { tempFolder } from './temp-folder.js';
+
+type Files = Readonly<Record<string, string>>;
+
+const tsconfig = (compilerOptions: object, more: object = {}): string =>
+  JSON.stringify({ compilerOptions, ...more });
+
+/** The default export of `c.ts`. */
+async function loaded(files: Files): Promise<unknown> {
+  using temp = tempFolder(files);
+  return ((await importUserModule(temp.file('c.ts'))) as { default: unknown }).default;
+}
+
+const LEGACY = { experimentalDecorators: true };
+const FIELDS = `class Base { id = 'base' } class Row extends Base { id!: string }; export default new Row().id ?? 'reset';`;
+const DECORATED = `const seen: string[] = []; const Column = () => (_: object, name: string) => { seen.push(name) };
+  class Row { @Column() a!: number; @Column() b?: string; @Column() c = 3 }
+  const row = new Row(); row.a = 1; export default [seen.join(''), row.a, row.c];`;
+
+describe('imports', () => {
+  const A = { 'src/a.ts': `export default 'src'` };
+  const importing = (name: string): Files => ({ 'c.ts': `import a from '${name}'; export default a;` });
+
+  test.each<[string, Files]>([
+    [
+      'an alias',
+      { ...importing('@/a'), 'tsconfig.json': tsconfig({ paths: { '@/*': ['./none/*', './src/*'] } }) },
+    ],
+    [
+      'an alias with the ending of its build',
+      { ...importing('@/a.js'), 'tsconfig.json': tsconfig({ paths: { '@/*': ['./src/*'] } }) },
+    ],
+    [
+      'the longest alias',
+      {
+        ...importing('@/x/a'),
+        'x/a.ts': 'export default 1',
+        'tsconfig.json': tsconfig({ paths: { '@/*': ['./*'], '@/x/*': ['./src/*'] } }),
+      },
+    ],
+    ['baseUrl', { ...importing('src/a'), 'tsconfig.json': tsconfig({ baseUrl: '.' }) }],
+    [
+      'an alias in import()',
+      {
+        'c.ts': `export default (await import('~a')).default`,
+        'tsconfig.json': tsconfig({ paths: { '~a': ['./src/a.ts'] } }),
+      },
+    ],
+    [
+      'an alias in a re-export',
+      { 'c.ts': `export { default } from '~a'`, 'tsconfig.json': tsconfig({ paths: { '~a': ['./src/a'] } }) },
+    ],
+    [
+      'the aliases of a base with comments, whose own base is missing',
+      {
+        ...importing('@/a'),
+        'tsconfig.json': tsconfig({}, { extends: ['./none.json', './config/base'] }),
+        'config/base.json': `{ // shared\n "extends": "@tsconfig/missing", "compilerOptions": { "paths": { "@/*": ["../src/*"], }, }, }`,
+      },
+    ],
+    [
+      'the aliases of an installed base',
+      {
+        ...importing('@/a'),
+        'tsconfig.json': tsconfig({}, { extends: '@acme/base' }),
+        'node_modules/@acme/base/tsconfig.json': tsconfig({ paths: { '@/*': ['${configDir}/src/*'] } }),
+      },
+    ],
+    [
+      'the aliases of the file that a tsconfig without sources refers to',
+      {
+        ...importing('@/a'),
+        'tsconfig.json': tsconfig(
+          { paths: { '@/*': ['./src/*'] } },
+          { files: [], references: [{ path: './tsconfig.app.json' }] },
+        ),
+        'tsconfig.app.json': tsconfig({}, { extends: './tsconfig.json' }),
+      },
+    ],
+    [
+      "each package's own aliases",
+      {
+        ...importing('./lib/index'),
+        'tsconfig.json': tsconfig({ paths: { '@/*': ['./wrong/*'] } }),
+        'wrong/a.ts': 'export default 1',
+        'lib/index.ts': `export { default } from '@/a'`,
+        'lib/tsconfig.json': tsconfig({ paths: { '@/*': ['../src/*'] } }),
+      },
+    ],
+    [
+      'an installed package before an alias of its name',
+      {
+        ...importing('redis'),
+        'redis.ts': 'export default 1',
+        'node_modules/redis/index.js': `module.exports = 'src'`,
+        'tsconfig.json': tsconfig({ baseUrl: '.', paths: { redis: ['./redis.ts'] } }),
+      },
+    ],
+    [
+      'a relative path beside a tsconfig that extends itself',
+      { ...importing('./src/a'), 'tsconfig.json': tsconfig({}, { extends: './tsconfig.json' }) },
+    ],
+    [
+      'a relative path beside a broken tsconfig',
+      { ...importing('./src/a'), 'tsconfig.json': '{ "extends": 1, "compilerOptions": [' },
+    ],
+    [
+      'a relative path beside options of the wrong type',
+      {
+        'c.ts': `import 'fs'; export { default } from './src/a'`,
+        'tsconfig.json': tsconfig({ target: 1, paths: { '*': 'x' } }),
+      },
+    ],
+  ])('follow %s', async (_, files) => {
+    expect(await loaded({ ...A, ...files })).toBe('src');
+  });
+
+  test("of a CommonJS library have the names and the default export that the project's build gets", async () => {
+    const files = {
+      'node_modules/dash/index.js': `module.exports = Object.assign(() => 1, { merge: 2 })`,
+      'node_modules/compiled/index.js': `exports.__esModule = true; exports.default = 3`,
+      'c.ts': `import dash, { merge } from 'dash'; import three from 'compiled'; export default [dash(), merge, three];`,
+      'tsconfig.json': '{}',
+    };
+    expect(await loaded(files)).toEqual([1, 2, 3]);
+    expect(await loaded({ ...files, 'package.json': '{ "type": "module" }' })).toMatchObject([
+      1,
+      2,
+      { default: 3 },
+    ]);
+  });
+});
+
+describe('classes', () => {
+  test.each([
+    [{ target: 'ES2021' }, 'base'],
+    [{ target: 'ES2022' }, 'reset'],
+    [{ target: 'ES2022', useDefineForClassFields: false }, 'base'],
+    [{ target: 'es6', useDefineForClassFields: true }, 'reset'],
+    [{}, 'reset'],
+  ])('have the fields of %o', async (options, id) => {
+    expect(await loaded({ 'c.ts': FIELDS, 'tsconfig.json': tsconfig(options) })).toBe(id);
+  });
+
+  test.each<[string, Files]>([
+    ['an old target', { 'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2021' }) }],
+    ['a new target', { 'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2023' }) }],
+    ['a missing base', { 'tsconfig.json': tsconfig({}, { extends: '@tsconfig/missing' }) }],
+    ['no tsconfig', {}],
+  ])('can have decorated fields with %s', async (_, files) => {
+    expect(await loaded({ 'c.ts': DECORATED, ...files })).toEqual(['abc', 1, 3]);
+  });
+
+  test('have the metadata that TypeScript records, also for imported and circular types', async () => {
+    const files = {
+      'types.ts': `export enum Text { A = 'a' } export enum Count { A } export interface Shape {} export class Service {}`,
+      'other.ts': `import { Row } from './row'; export class Other { @((..._: unknown[]) => {}) row!: Row }`,
+      'row.ts': `import { Text, Count, Shape, Service } from './types'; import { Other } from './other';
+        const d = (..._: unknown[]) => {};
+        @d export class Row {
+          constructor(@d service: Service, shape: Shape) {}
+          @d text!: Text; @d count!: Count; @d at?: Date; @d name!: string | null; @d other!: Other;
+        }`,
+      'c.ts': `import ${JSON.stringify(createRequire(import.meta.url).resolve('reflect-metadata'))}; import { Row } from './row';
+        const types = ['text', 'count', 'at', 'name', 'other'].map((name) => Reflect.getMetadata('design:type', Row.prototype, name));
+        export default [...Reflect.getMetadata('design:paramtypes', Row) ?? [], ...types].map((type) => type?.name).join();`,
+    };
+    const withOptions = (options: object): Promise<unknown> =>
+      loaded({ ...files, 'tsconfig.json': tsconfig({ ...LEGACY, ...options }) });
+    expect(await withOptions({ emitDecoratorMetadata: true })).toBe(
+      'Service,Object,String,Number,Date,String,Other',
+    );
+    expect(await withOptions({ emitDecoratorMetadata: true, strict: true })).toContain('Date,Object');
+    expect(await withOptions({})).toBe(',,,,');
+  });
+
+  test('keep the legacy decorators that worked, with a warning, where no compiler for standard ones is installed', async () => {
+    using warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    expect(await loaded({ 'c.ts': DECORATED, 'tsconfig.json': '{}' })).toEqual(['abc', 1, 3]);
+    expect(warning.mock.calls).toMatchObject([
+      [expect.stringContaining('tsx'), { code: 'STRANDLINE_DECORATORS' }],
+    ]);
+  });
+
+  test('keep their lines in a stack trace', async () => {
+    const source = `interface Unused {\n  a: 1;\n}\nconst d = (..._: unknown[]) => {};\n\nclass Row {\n  @d a = 1;\n  // why\n  @d\n  fail(): unknown {\n    const text = \`a\nb\`;\n\n    return new Error(text).stack;\n  }\n}\nexport default new Row().fail();`;
+    expect(await loaded({ 'c.ts': source })).toMatch(/Row\.fail \(.*c\.ts:14:/);
+  });
+
+  test('with a syntax error are reported with its line', async () => {
+    await expect(loaded({ 'c.ts': `\n@d class A {{` })).rejects.toThrow(/Unexpected token[^]*c\.ts:2:/);
+  });
+});
+
+test.each([
+  [{ jsx: 'react-jsx', jsxImportSource: 'mail' }, 'mail b'],
+  [{ jsx: 'preserve' }, 'react b'],
+  [{ jsx: 'react', jsxFactory: 'h' }, 'h b'],
+])('JSX follows %o', async (options, text) => {
+  const runtime = (name: string): Files => ({
+    [`node_modules/${name}/jsx-runtime.js`]: `exports.jsx = (tag) => '${name} ' + tag`,
+  });
+  const files = {
+    ...runtime('mail'),
+    ...runtime('react'),
+    'h.ts': `export const h = (tag: string) => 'h ' + tag`,
+    'view.tsx': `import { h } from './h'; const id = <T,>(value: T) => value; export default id(<b>text</b>);`,
+    'c.ts': `export { default } from './view';`,
+  };
+  expect(await loaded({ ...files, 'tsconfig.json': tsconfig(options) })).toBe(text);
+});
+
+describe('in a process of its own', () => {
+  const built = (file: string): string =>
+    pathToFileURL(path.resolve(import.meta.dirname, '../..', file)).href;
+  const hook = (body: string): string =>
+    `import { register } from 'node:module'; register('data:text/javascript,' + ${JSON.stringify(
+      encodeURIComponent(
+        `export const load = (url, context, next) => url.endsWith('.ts') ? ${body} : next(url, context)`,
+      ),
+    )});`;
+
+  async function output(files: Files, ...flags: string[]): Promise<string> {
+    using temp = tempFolder({
+      'c.ts': `export default 'ours' as string`,
+      'main.mjs': `const { importUserModule } = await import('${built('pipeline/dist/support/modules/user-modules.js')}');
+        console.log((await importUserModule(process.cwd() + '/c.ts')).default);`,
+      ...files,
+    });
+    return (
+      await promisify(execFile)(process.execPath, [...flags, 'main.mjs'], { cwd: temp.folder })
+    ).stdout.trim();
+  }
+
+  test.each([
+    [
+      'an import hook',
+      '--import',
+      'tsx.mjs',
+      hook(`{ format: 'module', shortCircuit: true, source: 'export default "theirs"' }`),
+      'theirs',
+    ],
+    [
+      'a require hook',
+      '--require',
+      'r.cjs',
+      `require.extensions['.ts'] = (module) => { module.exports = { default: 'theirs' } }`,
+      'theirs',
+    ],
+    [
+      'a hook that rejects the config',
+      '--import',
+      'tsx.mjs',
+      hook(`Promise.reject(new Error('top-level await'))`),
+      'ours',
+    ],
+    ['a preloaded agent', '--import', 'agent.mjs', '', 'ours'],
+  ])('with %s, %s %s', async (_, flag, name, text, compiler) => {
+    expect(await output({ [name]: text }, flag, `./${name}`)).toBe(compiler);
+  });
+
+  test("a thread's module follows the tsconfig too", async () => {
+    const files = {
+      'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2021', paths: { '@/*': ['./src/*'] } }),
+      'src/decorated.ts': DECORATED,
+      'src/fields.ts': FIELDS,
+      'handler.ts': `import a from '@/decorated'; import b from '@/fields'; export default () => { throw new Error(String([a, b])) };`,
+      'main.mjs': `const { runPipeline } = await import('${built('strandline/dist/testing.js')}');
+        const options = { threads: 1, retry: { attempts: 1 }, handle: new URL('./handler.ts', import.meta.url) };
+        console.log((await runPipeline(options, [{ key: 'a' }])).failed[0].error.message);`,
+    };
+    expect(await output(files)).toBe('abc,1,3,base');
+  });
+});

@@ -1,0 +1,56 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+
+const LISTED_ISSUES = 5;
+/** Any other property name may be data, such as an email address that is the key of a record. */
+const FIELD_NAME = /^(?!.*\d{4})[\p{L}_$@][\p{L}\d_$ -]*$/u;
+const TYPE_NAME = /^(?:an? )?(string|number|int|boolean|object|array|date|bigint|null)$/i;
+const RULE_NAME = /^[a-z_]{1,32}$/;
+
+/**
+ * Names the fields that a Standard Schema has rejected, and their rules. Validators quote values in their messages and keep
+ * them in their issues, so neither is passed on.
+ */
+export function describeIssues(payload: unknown, issues: readonly StandardSchemaV1.Issue[]): string {
+  const problems = [...new Set(issues.flatMap((issue) => describeIssue(payload, issue)))];
+  const unlisted = problems.length - LISTED_ISSUES;
+  return [
+    ...problems.slice(0, LISTED_ISSUES),
+    ...(unlisted > 0 ? [`and ${String(unlisted)} more`] : []),
+  ].join('; ');
+}
+
+/** The non-standard fields in which zod and valibot name the failed rule. */
+interface IssueDetails extends StandardSchemaV1.Issue {
+  readonly code?: unknown;
+  readonly type?: unknown;
+  readonly expected?: unknown;
+  readonly keys?: unknown;
+}
+
+function describeIssue(payload: unknown, { path = [], code, type, expected, keys }: IssueDetails): string[] {
+  const segments = Array.from(path, (segment) => (typeof segment === 'object' ? segment.key : segment));
+  if (code === 'unrecognized_keys' && Array.isArray(keys))
+    return keys.map((key: string) => `${fieldName([...segments, key])} is not allowed`);
+  const field = fieldName(segments);
+  if (segments.reduce(memberOf, payload) === undefined) return [`${field} is missing`];
+  const typeName = typeof expected === 'string' ? TYPE_NAME.exec(expected)?.[1] : undefined;
+  if (typeName !== undefined) return [`${field} must be of type ${typeName.toLowerCase()}`];
+  const rule = code ?? type;
+  return [`${field} is invalid${typeof rule === 'string' && RULE_NAME.test(rule) ? ` (${rule})` : ''}`];
+}
+
+/** Null below a value that is not an object, such as text that the schema has parsed: the field may exist there. */
+function memberOf(value: unknown, key: PropertyKey): unknown {
+  if (typeof value === 'object' && value !== null) return (value as Record<PropertyKey, unknown>)[key];
+  return value === undefined ? undefined : null;
+}
+
+function fieldName(segments: readonly PropertyKey[]): string {
+  const names = segments.map((segment) => {
+    if (typeof segment === 'number') return `[${String(segment)}]`;
+    return typeof segment === 'string' && segment.length <= 64 && FIELD_NAME.test(segment)
+      ? `.${segment}`
+      : '.*';
+  });
+  return `payload${names.join('')}`;
+}

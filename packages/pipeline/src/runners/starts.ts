@@ -1,0 +1,36 @@
+/** What one process knows about the starts of its pipelines. It may have loaded several copies of this package. */
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+
+/** Unlike a global, environment data reaches the threads in which handler modules are loaded. */
+const RESERVED = 'strandline.reserved';
+const STARTED: unique symbol = Symbol.for('strandline.started');
+
+interface Started {
+  readonly name: string;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Makes `start()` do nothing for these pipelines. A command's config or handler may boot the application, whose start hook
+ * would otherwise take the pipeline over.
+ */
+export function reserveForCommand(names: readonly string[] | 'all'): void {
+  setEnvironmentData(RESERVED, names);
+}
+
+export function isReserved(name: string): boolean {
+  const names = getEnvironmentData(RESERVED) as readonly string[] | 'all' | undefined;
+  return names === 'all' || names?.includes(name) === true;
+}
+
+/** The pipelines that have been started and not closed. */
+export function startedPipelines(): Set<Started> {
+  return ((globalThis as { [STARTED]?: Set<Started> })[STARTED] ??= new Set());
+}
+
+/** Whether another pipeline of this name runs in this process, and has not been told to stop. */
+export function hasTwin(pipeline: Started): boolean {
+  return [...startedPipelines()].some(
+    (other) => other !== pipeline && other.name === pipeline.name && !other.signal.aborted,
+  );
+}

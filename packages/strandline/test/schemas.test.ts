@@ -1,0 +1,86 @@
+import { emitEvent, insertEvent, insertEvents, type Executor } from '@strandline/outbox';
+import { route, routeEffect } from 'strandline';
+import { runPipeline } from 'strandline/testing';
+import * as v from 'valibot';
+import { expect, expectTypeOf, test, vi } from 'vitest';
+import { z } from 'zod';
+
+const schemas = {
+  Placed: v.object({ customer: v.string() }),
+  Paid: z.object({ cents: z.string().transform(Number) }),
+  Shipped: z.object({ at: z.date() }),
+};
+
+function recorded(): Executor & { readonly run: ReturnType<typeof vi.fn<Executor['run']>> } {
+  return { dialect: 'postgres', run: vi.fn<Executor['run']>(() => Promise.resolve()) };
+}
+
+test("the writer stores the schema's input, and the route gets its output", async () => {
+  const executor = recorded();
+  await insertEvent(executor, { key: 1, type: 'Paid', payload: { cents: '45' } }, { schemas });
+  const payload: unknown = JSON.parse(String(executor.run.mock.calls[0]?.[1][3]));
+  const paid: number[] = [];
+  const handle = route(
+    { Placed: 'ignore', Shipped: 'ignore', Paid: (event) => paid.push(event.payload.cents) },
+    { schemas, unknown: 'fail' },
+  );
+  const { failed } = await runPipeline({ handle }, [
+    { key: '1', type: 'Placed', payload: 'not validated' },
+    { key: '1', type: 'Paid', payload },
+    { key: '2', type: 'Paid', payload: { cents: 45 } },
+    { key: '3', type: 'Refunded' },
+  ]);
+  expect([payload, paid]).toEqual([{ cents: '45' }, [45]]);
+  expect(failed).toMatchObject([{ error: { code: 'EVENT_PAYLOAD' } }, { error: { code: 'EVENT_TYPE' } }]);
+});
+
+test('a wrong event does not compile, and nothing of its call is written', async () => {
+  const executor = recorded();
+  const options = { schemas, table: 'outbox' };
+  const right = { key: 1, type: 'Placed', payload: { customer: 'Ada' } } as const;
+  const results = await Promise.allSettled([
+    // @ts-expect-error The payload is another type's.
+    insertEvent(executor, { key: 1, type: 'Paid', payload: { customer: 'hunter2' } }, options),
+    // @ts-expect-error
+    insertEvents(executor, [right, { key: 1, type: 'Placed', payload: { customer: ['hunter2'] } }], {
+      schemas,
+    }),
+    // @ts-expect-error
+    emitEvent(executor, { key: 1, type: 'Paid', payload: null }, { schemas, prefix: 'shop' }),
+    // @ts-expect-error
+    insertEvent(executor, { key: 1, type: 'constructor', payload: {} }, { schemas }),
+    // The route would get a string.
+    insertEvent(executor, { key: 1, type: 'Shipped', payload: { at: new Date() } }, { schemas }),
+  ]);
+  const errors = results.map((result) => (result.status === 'rejected' ? (result.reason as Error) : null));
+  const error = (code: string, text: string): object => ({
+    code,
+    message: expect.stringContaining(text) as string,
+  });
+  expect(errors).toMatchObject([
+    error('OUTBOX_PAYLOAD', 'payload.cents is missing'),
+    error('OUTBOX_PAYLOAD', 'payload.customer must be of type string'),
+    error('OUTBOX_PAYLOAD', 'payload must be of type object'),
+    error('OUTBOX_EVENT', 'has no schema'),
+    error('OUTBOX_PAYLOAD', 'payload.at must be of type date'),
+  ]);
+  expect(errors.join()).not.toContain('hunter2');
+  expect(executor.run).not.toHaveBeenCalled();
+});
+
+test('a route must have exactly the types of the map', () => {
+  const options = { schemas, unknown: 'ignore' } as const;
+  const some = { Placed: 'ignore', Paid: 'ignore' } as const;
+  // @ts-expect-error
+  expect(() => route(some, options)).toThrow('route.routes.Shipped');
+  const more = { ...some, Shipped: 'ignore', paid: () => 1 } as const;
+  expect(() => route(more, options)).toThrow('route.routes.paid');
+  routeEffect(
+    {
+      Placed: (_: 'tx', { payload }) => expectTypeOf(payload).toEqualTypeOf<{ customer: string }>(),
+      Paid: (tx) => expectTypeOf(tx).toEqualTypeOf<'tx'>(),
+      Shipped: 'ignore',
+    },
+    options,
+  );
+});
