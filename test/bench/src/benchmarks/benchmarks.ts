@@ -10,6 +10,7 @@ import {
   webhookPart,
 } from '../real-work/parts.js';
 import type { Benchmark } from './benchmark.js';
+import { callContext } from './call-context.js';
 import { databaseLoad } from './database-load.js';
 import { historySize } from './history-size.js';
 import { latency } from './latency.js';
@@ -116,6 +117,12 @@ const PARTS = {
     commits: 'fast',
     rounds: 3,
     run: startup,
+  },
+  'call-context': {
+    about: "the cost of a call's own async context, with and without an AsyncLocalStorage",
+    commits: 'fast',
+    rounds: 5,
+    run: callContext,
   },
   latency: {
     about: 'commit to handler at 500 events a second',
