@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { allPages, parsePage, root, type Page } from './pages.js';
@@ -7,6 +7,8 @@ import { allPages, parsePage, root, type Page } from './pages.js';
 const USER_PAGE = /^(README\.md|docs\/.*|(packages|examples)\/[^/]+\/README\.md)$/;
 /** A first line such as `// handlers.ts` names the file, so that the page's other examples can import it. */
 const FILE_NAME = /^\/\/ ([\w.-]+\.ts)$/m;
+/** A block that quotes a file of an example names it in its first line. */
+const QUOTED_FILE = /^\/\/ (examples\/\S+)\n/;
 
 /** The settings of a user's strict project. `strandline` resolves to the build, through the package's `exports`. */
 const compilerOptions = {
@@ -33,6 +35,8 @@ function writeExamples(folder: string, page: Page): void {
     if (language !== 'ts' && language !== 'typescript') continue;
     // These need an ORM, so `integration/orm-inbox-app` compiles them.
     if (text.includes("from './db.ts'")) continue;
+    // `integration/package-nest` compiles these.
+    if (QUOTED_FILE.test(text)) continue;
     const named = FILE_NAME.exec(text.split('\n', 1).join())?.[1];
     const name = named === undefined || names.has(named) ? `${line}.ts` : named;
     names.add(name);
@@ -61,4 +65,15 @@ test('every TypeScript example compiles against the package', { timeout: 300_000
   expect(errors.filter((error) => !error.startsWith('wrong.md'))).toEqual([]);
   // The planted mistake shows that the types were resolved and checked.
   expect(errors).toEqual([expect.stringMatching(/^wrong\.md:5: .*'uri'/)]);
+});
+
+test('a quoted file is shown as it is', () => {
+  const quotes = allPages().flatMap(({ blocks }) => blocks.filter(({ text }) => QUOTED_FILE.test(text)));
+  expect(quotes).not.toEqual([]);
+  for (const { text } of quotes) {
+    const file = QUOTED_FILE.exec(text)?.[1] ?? '';
+    expect(text.replace(QUOTED_FILE, '').trim(), file).toBe(
+      readFileSync(path.join(root, file), 'utf8').trim(),
+    );
+  }
 });
