@@ -1,4 +1,4 @@
-import { totalsPipeline } from './src/pipeline';
+import { totalsPipeline } from './src/pipeline.js';
 
 // Only a command that calls the handler boots the application.
 export default totalsPipeline(async () => {

@@ -161,17 +161,11 @@ describe('examples/nest, with the tarballs and the options of init', { timeout: 
     expect(service.stderr).toContain('"msg":"stopped"');
   });
 
-  test.each([{}, { NODE_OPTIONS: '--import tsx' }])(
-    'names the variable that a command lacks, with %o',
-    async (more) => {
-      const rebuild = project.start(project.strandline, ['rebuild', '--key', '3', '--yes'], {
-        ...commandEnv,
-        ...more,
-      });
-      expect(await rebuild.exitCode()).toBe(1);
-      expect(rebuild.stderr).toMatch(/PIPELINE_LOAD[^]*SHOP_URL/);
-    },
-  );
+  test('names the variable that a command lacks', async () => {
+    const rebuild = project.start(project.strandline, ['rebuild', '--key', '3', '--yes'], commandEnv);
+    expect(await rebuild.exitCode()).toBe(1);
+    expect(rebuild.stderr).toMatch(/PIPELINE_LOAD[^]*SHOP_URL/);
+  });
 
   test('runs as a worker beside a standby in the cluster mode of PM2, which gets its log', async () => {
     const worker = project.start(project.strandline, ['run'], env);
@@ -190,26 +184,33 @@ describe('examples/nest, with the tarballs and the options of init', { timeout: 
     expect(await worker.exitCode()).toBe(0);
     expect(await request('/orders/1/payments', { cents: 450 })).toBe(201);
     await untilTotalsAreRight();
-    await waitUntil('PM2 has the log', () => project.read('pm2.log').includes('"pipeline":"totals"'));
-    await pm2.kill();
+    await waitUntil('PM2 has the log', () => project.read('pm2-0.log').includes('"pipeline":"totals"'));
+    pm2.child.kill('SIGTERM');
+    await pm2.exitCode();
   });
 
-  test("compiles standard decorators with the project's TypeScript", async () => {
-    mkdirSync(project.file('standard'));
+  test.each([
+    ["the project's TypeScript", {}, '() => 1'],
+    ['a registered tsx', { NODE_OPTIONS: '--import tsx' }, '()=>1'],
+  ])('has standard decorators compiled by %s', async (_, more, compiled) => {
+    mkdirSync(project.file('standard'), { recursive: true });
     project.write('standard/tsconfig.json', '{ "compilerOptions": { "target": "ES2022" } }');
     project.write(
       'standard/c.ts',
-      `const named = (_: undefined, { name }: ClassFieldDecoratorContext) => (value: string) => value + String(name);
+      `const named = (_: undefined, { kind }: ClassFieldDecoratorContext) => (value: string) => value + kind;
       class Row { @named field = 'a ' }
-      throw new Error(new Row().field);`,
+      console.log(new Row().field, String(() => 1));`,
     );
-    const status = project.start(project.strandline, ['status', '--config', 'standard/c.ts']);
+    const status = project.start(project.strandline, ['status', '--config', 'standard/c.ts'], more);
     await status.exitCode();
-    expect(status.stderr).toContain('Error: a field');
+    expect(status.stdout).toBe(`a field ${compiled}\n`);
   });
 
   test("is destroyed with its inbox's records", async () => {
-    await project.run(project.strandline, ['destroy', '--yes'], env);
+    // The role of init may not drop the publication, so the command ends with a statement for the administrator.
+    const destroy = project.start(project.strandline, ['destroy', '--yes'], env);
+    await destroy.exitCode();
+    expect(destroy.stdout).toMatch(/^removed +inbox totals/m);
     expect(await runSql(shopUrl, 'select from strandline.strandline_inbox')).toEqual([]);
   });
 });

@@ -11,7 +11,7 @@ test('payments earn points in order, and an invalid one blocks only its own orde
   const rows = new Map<string, OrderTotal>();
   const manager = {
     insert: (_: unknown, row: OrderTotal) => rows.set(row.orderId, row),
-    findOneByOrFail: (_: unknown, { orderId }: OrderTotal) => ({ ...rows.get(orderId) }),
+    findOneByOrFail: (_: unknown, { orderId }: OrderTotal) => structuredClone(rows.get(orderId)),
     save: (row: OrderTotal) => rows.set(row.orderId, row),
   } as unknown as EntityManager;
 

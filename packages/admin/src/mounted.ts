@@ -44,7 +44,11 @@ export function mounted(options: AppOptions, path: string): MountedAdmin {
       response.writeHead(308, { location: `.${path.slice(path.lastIndexOf('/'))}/` }).end();
     } else {
       request.url = url.slice(path.length);
-      if (request.readableEnded) request.rawBody ??= Buffer.from(JSON.stringify(request.body ?? null));
+      const { body = null } = request;
+      if (request.readableEnded)
+        request.rawBody ??= Buffer.isBuffer(body)
+          ? body
+          : Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));
       void app.listener(request, response);
     }
   };

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import { configError, eventError, eventOf } from './errors.js';
-import type { NewEvent } from './event.js';
 import { checkExecutor, placeOf, type Executor } from './executor.js';
 import { traceOf } from './insert.js';
 import { keyTexts } from './key.js';
@@ -36,10 +35,9 @@ const schema = z.strictObject({
  */
 export async function emitEvent<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  given: NoInfer<EventOf<Schemas>>,
+  event: NoInfer<EventOf<Schemas>>,
   options: EmitOptions & SchemaOptions<Schemas>,
 ): Promise<string> {
-  const event = given as NewEvent;
   checkExecutor(executor);
   if (executor.dialect !== 'postgres')
     throw configError('emitEvent requires Postgres.', 'Use insertEvent on MySQL and MariaDB.');

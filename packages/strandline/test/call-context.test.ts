@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as turn } from 'node:timers/promises';
 import { context, createContextKey, INVALID_SPAN_CONTEXT, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
-import { definePipeline, memoryOffsets, route, type OutboxEvent } from 'strandline';
+import { definePipeline, memoryOffsets, route } from 'strandline';
 import { memorySource, runPipeline, testContext, type RunOptions } from 'strandline/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
@@ -52,10 +52,7 @@ test.each<[string, (own: ReturnType<typeof recorder>) => object]>([
   ['filters', ({ enter, handle }) => ({ handle, filter: enter })],
   ['retryable', ({ enter, handle }) => ({ handle, retry: { retryable: enter } })],
   ['hooks', ({ enter, handle }) => ({ handle: Object.assign(handle, { open: enter, close: enter }) })],
-  [
-    'load and its clean-up',
-    ({ enter, handle }) => ({ load: () => ({ handle, close: enter, loaded: enter() }) }),
-  ],
+  ['load and its clean-up', ({ enter, handle }) => ({ load: () => (enter(), { handle, close: enter }) })],
 ])('%s begin in the context of the start', async (_, options) => {
   const own = recorder();
   const given = { concurrency: 3, ...options(own) } as RunOptions;
@@ -100,7 +97,7 @@ test("a call has the start's OpenTelemetry context without its span, whoever app
   const KEY = createContextKey('region');
   const seen: unknown[] = [];
   const source = memorySource();
-  const handle = (_: OutboxEvent): unknown =>
+  const handle = (): unknown =>
     seen.push([trace.getActiveSpan(), context.active().getValue(KEY), tenant.getStore()]);
   await using pipeline = definePipeline({
     name: 'orders',

@@ -103,7 +103,8 @@ test('a failed load fails the start with its cause, and a later replay tries aga
 test.each([
   ['nothing', () => undefined, 'must be an object with the function handle', 0],
   ['the handler itself', () => () => undefined, 'must be an object with the function handle', 0],
-  ['no handler', (close: unknown) => ({ handler: () => undefined, close }), 'load().handle', 1],
+  ['no handler', (close: unknown) => ({ handler: () => undefined, close }), 'load.handle', 1],
+  ['an option', (close: unknown) => ({ handle: close, filter: close, close }), 'filter', 1],
   [
     'an effect',
     (close: unknown) => ({ handle: routeEffect({}, { unknown: 'fail' }), close }),
@@ -120,7 +121,7 @@ test.each([
   expect(close).toHaveBeenCalledTimes(closes);
 });
 
-test.each([{ handle: log.info }, { onReplayStart: log.info }, { handlers: { a: log.info } }, { threads: 1 }])(
+test.each([{ handle: vi.fn() }, { onReplayStart: vi.fn() }, { handlers: { a: vi.fn() } }, { threads: 1 }])(
   'load excludes %o',
   (more) => {
     expect(() => define(new Service().load, more)).toThrow('pipeline.load');
@@ -134,7 +135,17 @@ test('a stop during the load waits for it, delivers nothing, and cleans up', asy
     return service;
   });
   await Promise.all([pipeline.start(), pipeline.stop()]);
-  expect(service.calls).toEqual(['open', 'close other', 'close']);
+  expect([pipeline.totals().admitted, service.calls.at(-1)]).toEqual([0, 'close']);
+});
+
+test('a stop waits for a hung load only until drainTimeout, and a late result is cleaned up', async () => {
+  const service = new Service();
+  let finish: (loaded: Service) => void = () => expect.fail('It was not called.');
+  const pipeline = define(() => new Promise((resolve) => (finish = resolve)), { drainTimeout: 1 });
+  await Promise.all([pipeline.start(), pipeline.stop()]);
+  finish(service);
+  await vi.waitUntil(() => service.calls.length > 0);
+  expect(service.calls).toEqual(['close']);
 });
 
 test("a clean-up may run the application's shutdown hook, which stops the pipeline", async () => {

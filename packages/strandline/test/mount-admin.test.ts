@@ -68,6 +68,10 @@ test('the API needs the token, and works behind a router and a body parser', asy
 test('a stop ends the live stream and refuses further requests, so that the host can close', async () => {
   const { admin, url, server, statuses } = await host('secret', ({ handle }) => handle);
   const live = await fetch(`${url}/strandline/api/v1/live`, { headers });
+  expect(Object.fromEntries(live.headers)).toMatchObject({
+    'cache-control': 'no-store, no-transform',
+    connection: 'close',
+  });
   admin.stop();
   expect(await live.text()).toContain('event: look');
   expect(await statuses('/strandline/api/v1/live')).toEqual([503]);

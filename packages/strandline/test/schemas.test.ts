@@ -41,13 +41,13 @@ test('a wrong event does not compile, and nothing of its call is written', async
   const results = await Promise.allSettled([
     // @ts-expect-error The payload is another type's.
     insertEvent(executor, { key: 1, type: 'Paid', payload: { customer: 'hunter2' } }, options),
-    // @ts-expect-error
+    // @ts-expect-error A field has the wrong type.
     insertEvents(executor, [right, { key: 1, type: 'Placed', payload: { customer: ['hunter2'] } }], {
       schemas,
     }),
-    // @ts-expect-error
+    // @ts-expect-error The payload is missing.
     emitEvent(executor, { key: 1, type: 'Paid', payload: null }, { schemas, prefix: 'shop' }),
-    // @ts-expect-error
+    // @ts-expect-error The map has no such type.
     insertEvent(executor, { key: 1, type: 'constructor', payload: {} }, { schemas }),
     // The route would get a string.
     insertEvent(executor, { key: 1, type: 'Shipped', payload: { at: new Date() } }, { schemas }),
@@ -71,7 +71,7 @@ test('a wrong event does not compile, and nothing of its call is written', async
 test('a route must have exactly the types of the map', () => {
   const options = { schemas, unknown: 'ignore' } as const;
   const some = { Placed: 'ignore', Paid: 'ignore' } as const;
-  // @ts-expect-error
+  // @ts-expect-error A type has no route.
   expect(() => route(some, options)).toThrow('route.routes.Shipped');
   const more = { ...some, Shipped: 'ignore', paid: () => 1 } as const;
   expect(() => route(more, options)).toThrow('route.routes.paid');

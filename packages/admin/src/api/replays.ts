@@ -74,7 +74,7 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
   addChange(api, deps, {
     path: '/rebuilds',
     tag,
-    summary: 'Start a rebuild in this process; the result of a dry run is its plan',
+    summary: 'Start a rebuild in this process; for its plan, start a dry run and poll /replays',
     action: 'rebuild.start',
     body: selection,
     response: replaySchema.extend({

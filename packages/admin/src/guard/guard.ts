@@ -15,6 +15,10 @@ export function guard(rules: AccessRules, log: Logger): MiddlewareHandler {
       // A route that builds its own `Response` loses the headers set above.
       context.header('cache-control', 'no-store');
       context.header('x-content-type-options', 'nosniff');
+      if (context.res.headers.get('content-type') !== 'text/event-stream') return;
+      // A host's compression would buffer the stream, and its connection would delay the host's shutdown.
+      context.header('cache-control', 'no-store, no-transform');
+      context.header('connection', 'close');
       return;
     }
     const { status, ...problem } = refusal;

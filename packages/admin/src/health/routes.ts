@@ -13,7 +13,8 @@ export function healthRoutes(health: () => readonly PipelineHealth[]): Hono {
   const routes = new Hono();
   routes.use(async (context, next) => {
     await next();
-    context.header('cache-control', 'no-store');
+    // This also runs after the other routes, which choose their own.
+    if (!context.res.headers.has('cache-control')) context.header('cache-control', 'no-store');
   });
   routes.get('/livez', (context) => context.json({ status: 'ok' }));
   routes.get('/readyz', (context) => context.json(...probeResponse(health(), ({ ready }) => ready)));

@@ -26,7 +26,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   );
   const origin = new CallOrigin();
   const handle = parsed.handle && callable(parsed.handle);
-  const onReplayStart = 'onReplayStart' in options ? options.onReplayStart?.bind(options) : undefined;
+  const onReplayStart = (options as AnyPipelineOptions).onReplayStart?.bind(options);
   const given = handle === undefined ? parsed.load : { handle, handlers, onReplayStart };
   invariant(given !== undefined, 'the options have no handler');
   const code = new UserCode(given, origin);

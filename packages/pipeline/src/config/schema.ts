@@ -194,7 +194,8 @@ const schema = z
       load === undefined || (handle ?? onReplayStart ?? threads ?? Object.keys(handlers)[0]) === undefined,
     {
       path: ['load'],
-      error: 'returns handle, handlers and onReplayStart, so it excludes those options and threads',
+      error:
+        'cannot be combined with threads, handle, handlers or onReplayStart; return the last three from it',
     },
   )
   .superRefine(({ threads, handle, handlers }, ctx) => {

@@ -1,7 +1,9 @@
 import { invariant, readThrown, withoutCredentials, type HandlerParts, type Logger } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { z } from 'zod';
 import type { CallOrigin } from '../support/call-origin.js';
 import { PipelineError } from '../support/errors.js';
+import { raceWithAbort } from '../support/promises.js';
 import type { Handler, LoadHandlers, ReplayStart } from './options.js';
 import { functionSchema, handlerProblem } from './schema.js';
 import { validated } from './validation.js';
@@ -19,7 +21,9 @@ const handler = functionSchema.superRefine((given, ctx) => {
   if (message !== null) ctx.addIssue({ code: 'custom', message });
 });
 
-/** Not strict, because it may be a service of the application. */
+/** Milliseconds after which a load is reported as slow. */
+const SLOW = 30_000;
+
 const loadedSchema = z.object(
   {
     handle: handler,
@@ -60,7 +64,7 @@ export class UserCode {
     return this.current.handle.call(this.#loaded, input, ctx);
   };
 
-  /** Calls `load`, unless that has succeeded before. Throws `PIPELINE_LOAD`, and `PIPELINE_CONFIG` for what it returns. */
+  /** Calls `load`, unless that has succeeded before. It stops waiting when the signal aborts. Throws `PIPELINE_LOAD`, and `PIPELINE_CONFIG` for what `load` returns. */
   async load(request: {
     readonly pipeline: string;
     readonly signal: AbortSignal;
@@ -76,23 +80,32 @@ export class UserCode {
         this.#loading = null;
         throw error;
       });
-    await this.#loading;
+    const slow = setTimeout(() => {
+      request.log.warn({}, 'still waiting for the function load; no event is delivered until it returns');
+    }, SLOW);
+    await raceWithAbort(request.signal, this.#loading).finally(() => {
+      clearTimeout(slow);
+    });
   }
 
-  /** Runs the clean-up of `load`, once. It waits for a load in progress. */
-  async close(): Promise<void> {
-    await this.#loading?.catch(() => undefined);
-    await this.#cleanUp();
+  /** Runs the clean-up of `load`, once. It waits up to `timeout` milliseconds for a load in progress. */
+  async close(timeout: number): Promise<void> {
+    const ended = this.#loading?.catch(() => undefined);
+    if (ended === undefined) return;
+    if (await within(timeout, ended)) await this.#cleanUp();
+    else ended.then(() => this.#cleanUp()).catch(() => undefined);
   }
 
   async #accept(loaded: object): Promise<void> {
     this.#loaded = loaded;
     try {
       const remedy = 'Make load return { handle }, and optionally handlers, onReplayStart and close.';
+      // A service of the application has other members. In a literal, one such as `filter` is a mistake.
+      const isLiteral = (loaded as object | undefined)?.constructor === Object;
       const { handle, handlers, onReplayStart } = validated(
-        loadedSchema,
+        isLiteral ? loadedSchema.strict() : loadedSchema,
         loaded,
-        'load()',
+        'the result of load',
         'PIPELINE_CONFIG',
         remedy,
       );

@@ -121,7 +121,7 @@ const PARTS = {
   'call-context': {
     about: "the cost of a call's own async context, with and without an AsyncLocalStorage",
     commits: 'fast',
-    rounds: 5,
+    rounds: 15,
     run: callContext,
   },
   latency: {

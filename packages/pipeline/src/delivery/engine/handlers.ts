@@ -41,8 +41,11 @@ export async function openHandlers(
 }
 
 /** Never rejects: a fault in user code must not keep the stores open. */
-export async function closeHandlers({ code, origin }: PipelineConfig, log: Logger): Promise<void> {
-  for (const part of [...code.parts, code]) {
+export async function closeHandlers(
+  { code, origin, drainTimeout }: PipelineConfig,
+  log: Logger,
+): Promise<void> {
+  for (const part of [...code.parts, { close: () => code.close(drainTimeout) }]) {
     try {
       await origin.run(() => part.close?.());
     } catch (error) {

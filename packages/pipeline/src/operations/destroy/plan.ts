@@ -47,6 +47,7 @@ export async function planRemoval(
   ]);
   // An inbox's records must go too, or a new pipeline of this name would skip their events.
   await config.code.load({ pipeline: name, signal, log });
+  signal.throwIfAborted();
   for (const handler of config.code.parts)
     resources.push(
       ...((await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? []),
