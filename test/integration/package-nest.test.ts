@@ -191,7 +191,11 @@ describe('examples/nest, with the tarballs and the options of init', { timeout: 
 
   test.each([
     ["the project's TypeScript", {}, '() => 1'],
-    ['a registered tsx', { NODE_OPTIONS: '--import tsx' }, '()=>1'],
+    [
+      'a registered tsx',
+      { NODE_OPTIONS: '--import tsx', TSX_TSCONFIG_PATH: 'standard/tsconfig.json' },
+      '()=>1',
+    ],
   ])('has standard decorators compiled by %s', async (_, more, compiled) => {
     mkdirSync(project.file('standard'), { recursive: true });
     project.write('standard/tsconfig.json', '{ "compilerOptions": { "target": "ES2022" } }');

@@ -31,8 +31,11 @@ export interface AppOptions {
   readonly readOnly?: boolean;
   /** Milliseconds after which a stall, a run of failures or a growing backlog fails `/healthz`. Default 60,000. */
   readonly stalledAfter?: number;
-  /** Renders the response to `/metrics`. */
-  readonly metrics?: { render(): Promise<{ readonly contentType: string; readonly body: string }> };
+  /** Renders the response to `/metrics`. It is closed at the stop. */
+  readonly metrics?: {
+    render(): Promise<{ readonly contentType: string; readonly body: string }>;
+    close?(): void;
+  };
   /** Runs the checks of `strandline doctor` on a pipeline. */
   readonly examine?: (pipeline: Pipeline) => Promise<readonly Finding[]>;
   /** The console's files. If omitted, no console is served. */
@@ -51,10 +54,12 @@ export class AdminApp {
   readonly #watch: HealthWatch;
   readonly #history: History;
   readonly #live: LiveStream;
+  readonly #metrics: AppOptions['metrics'];
 
   constructor(options: AppOptions, loopback: boolean) {
     const { pipelines, log, stalledAfter, examine = null } = options;
     this.#log = log;
+    this.#metrics = options.metrics;
     checkTokens({ admin: options.token, wait: options.waitToken });
     this.hasApi = loopback || options.token !== undefined;
     this.#watch = new HealthWatch(pipelines, stalledAfter);
@@ -86,6 +91,7 @@ export class AdminApp {
     this.#watch.stop();
     this.#history.stop();
     this.#live.stop();
+    this.#metrics?.close?.();
   }
 
   #app(

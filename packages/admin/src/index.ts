@@ -25,6 +25,6 @@ export type {
 export { AdminError, type AdminErrorCode } from './errors.js';
 export type { PipelineHealth } from './health/verdict.js';
 export type { Sample } from './live/history.js';
-export { mounted, type MountedAdmin } from './mounted.js';
+export { checkPath, mounted, type MountedAdmin } from './mounted.js';
 export type { Page, PageFile } from './page/page.js';
 export { consolePage } from './page/console-page.js';

@@ -19,14 +19,18 @@ interface HostRequest extends IncomingMessage {
   rawBody?: Buffer;
 }
 
-/** Any client of the host may connect, so the rules are those of a non-loopback address. Throws `ADMIN_CONFIG`. */
-export function mounted(options: AppOptions, path: string): MountedAdmin {
+/** Throws `ADMIN_CONFIG`. */
+export function checkPath(path: string): void {
   if (!/^(\/[\w.~-]+)+$/.test(path))
     throw new AdminError(
       'ADMIN_CONFIG',
       `${JSON.stringify(path)} is not a valid admin path.`,
       'Use a path such as /strandline.',
     );
+}
+
+/** Any client of the host may connect, so the rules are those of a non-loopback address. Throws `ADMIN_CONFIG`. */
+export function mounted(options: AppOptions, path: string): MountedAdmin {
   const app = new AdminApp(options, false);
   app.start();
   let isStopped = false;

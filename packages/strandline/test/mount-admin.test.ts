@@ -1,3 +1,4 @@
+import { hasSubscribers } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -73,6 +74,7 @@ test('a stop ends the live stream and refuses further requests, so that the host
     connection: 'close',
   });
   admin.stop();
+  expect(hasSubscribers('strandline:turn:timed')).toBe(false);
   expect(await live.text()).toContain('event: look');
   expect(await statuses('/strandline/api/v1/live')).toEqual([503]);
   await once(server.close(), 'close');

@@ -42,7 +42,10 @@ export class NpmPackages {
       const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--engine-strict=false'];
       await promisify(execFile)('npm', args, { cwd: partial, timeout: INSTALL_DEADLINE_MS });
       await afterwards?.(partial);
-      await rename(partial, directory);
+      await rename(partial, directory).catch(async (error: unknown) => {
+        // Another test file may have installed them meanwhile.
+        if (!(await exists(directory))) throw error;
+      });
     } finally {
       await rm(partial, { recursive: true, force: true });
     }

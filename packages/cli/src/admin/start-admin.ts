@@ -1,5 +1,6 @@
 import {
   AdminServer,
+  checkPath,
   consolePage,
   mounted,
   parseAddress,
@@ -69,6 +70,7 @@ export async function mountAdmin({
   path = '/strandline',
   ...settings
 }: MountSettings): Promise<MountedAdmin> {
+  checkPath(path);
   return mounted(await optionsOf(settings), path);
 }
 
