@@ -36,7 +36,7 @@ function configOf(
     name: 'shop',
     source: harness.log,
     offsets: harness.offsets,
-    handle: harness.handle,
+    code: { current: { handle: harness.handle } },
     history,
   };
   return config as unknown as PipelineConfig;
