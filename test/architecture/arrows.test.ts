@@ -130,11 +130,15 @@ test('the core does no I/O and reads neither clock nor chance', () => {
       './config-issues.js',
       './nearest-name.js',
       './timing.js',
+      './files.js',
     ];
     if (entries.includes(`./${path.basename(file, '.ts')}.js`)) continue;
+    if (path.basename(path.dirname(file)) === 'mistakes') continue;
     const imports = importsOf(file).filter((name) => !['bytes', 'ms'].includes(name));
     expect(
-      imports.filter((name) => !name.startsWith('./') || entries.includes(name)),
+      imports.filter(
+        (name) => !name.startsWith('./') || entries.includes(name) || name.includes('mistakes/'),
+      ),
       file,
     ).toEqual([]);
     // Comments may name what the code must not use. A promise that is rejected from the start waits for nothing.

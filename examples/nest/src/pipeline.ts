@@ -21,6 +21,7 @@ export function totalsPipeline(load: LoadHandlers): Pipeline {
     onPartialReplay: 'refuse',
     onGap: 'repair',
     handlerTimeout: '60s',
+    onMistake: 'fail',
     load,
   });
 }

@@ -21,6 +21,8 @@ export type CliErrorCode =
   | 'CLI_TIME'
   /** A file named in the arguments cannot be read. Check the path and its permissions. */
   | 'CLI_FILE'
+  /** `run` stopped without saving its final offset, and its log says why. No event is lost, but some are delivered again. */
+  | 'CLI_UNSAVED'
   /** The result cannot be written to stdout. Changes that the command made remain. Free space on the disk, or send the output elsewhere. */
   | 'CLI_OUTPUT'
   /** The admin server did not answer. Check its address, and that the process runs with `--admin`. */

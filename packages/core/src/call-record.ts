@@ -1,5 +1,6 @@
 import type { OutboxEvent } from './event.js';
 import type { HandlerContext, RetryAfterOptions } from './handler-context.js';
+import type { Mistake } from './mistake.js';
 import type { Duration } from './units.js';
 
 /** The context's property that holds its record. A copy or proxy of the context keeps it, and JSON omits it. */
@@ -30,6 +31,12 @@ export interface CallRecord {
   readonly hasFailures?: boolean;
   /** Whether an earlier event of its key has been given to `ctx.fail`, so that this one will be delivered again. */
   isBehindFailure?(event: OutboxEvent): boolean;
+  /** `report` records a mistake, and warns of the first of its kind. `fails` is `onMistake: 'fail'`. */
+  readonly mistakes?: { readonly fails: boolean; report(mistake: Mistake): void };
+  /** The running calls that user code has made of Strandline's own handlers. */
+  unfinished?: Set<Promise<void>> | null;
+  /** The handler has returned or thrown. */
+  readonly hasEnded?: boolean;
 }
 
 /** Undefined for a context that was built by hand. */

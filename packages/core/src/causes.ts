@@ -79,7 +79,7 @@ export function cutChain(message: string, longest: number): string {
   return cut(line.slice(0, rootAt), longest - Math.min(root.length, longest)) + root;
 }
 
-/** The name, code and message, as far as each adds something. Of a value other than an error or a string, nothing is told. */
+/** The name, code and message, as far as each adds something. Of a value other than an error or a string, see `Thrown`. */
 function describe(cause: unknown): string[] {
   const { isError, name, code, message } = readThrown(cause);
   const whole = typeof cause === 'string' ? cause : message;

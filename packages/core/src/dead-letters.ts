@@ -148,6 +148,8 @@ export interface MigrationReport {
   readonly to: number;
   /** A script for a privileged user; empty if the tables were up to date. */
   readonly sql: string;
+  /** In `groups`: what the next start converts without SQL, and whether that can be undone. Absent if nothing. */
+  readonly conversion?: string | undefined;
   /**
    * Each separately versioned group of tables, if the store uses more than the dead-letter tables. `sql` then covers all
    * groups, while `from` and `to` remain those of the dead-letter tables.

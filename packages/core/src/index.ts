@@ -69,6 +69,7 @@ export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCause
 export { copyEvent, originalOf } from './event-copy.js';
 export { markAsRouter, routerKindOf } from './router-mark.js';
 export { keepingOrder } from './keeping-order.js';
+export type { Mistake } from './mistake.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
 export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';

@@ -1,6 +1,6 @@
 /** What was thrown, as texts. */
 export interface Thrown {
-  /** Whether it was an error; of another value nothing but its type is told, for it may be a payload. */
+  /** Whether it was an error. Another value may be a payload, so only its type is told, and a `code` and `message` that are strings. */
   readonly isError: boolean;
   /** The error's name, or the type of what is none. */
   readonly name: string;
@@ -20,16 +20,12 @@ const MAX_MEMBERS = 8;
  * answered, so that a message may be a record and a name be missing, and a field may throw when it is read.
  */
 export function readThrown(thrown: unknown): Thrown {
-  if (!isError(thrown))
-    return {
-      isError: false,
-      name: typeof thrown,
-      message: '',
-      code: null,
-      stack: null,
-      cause: undefined,
-      errors: [],
-    };
+  if (!isError(thrown)) {
+    // Some clients report errors as plain objects.
+    const [code, message] = [textOf(fieldOf(thrown, 'code')), textOf(fieldOf(thrown, 'message'))];
+    const name = (code ?? message) === null ? typeof thrown : 'Error';
+    return { isError: false, name, message: message ?? '', code, stack: null, cause: undefined, errors: [] };
+  }
   const [code, stack] = [fieldOf(thrown, 'code'), fieldOf(thrown, 'stack')];
   return {
     isError: true,
@@ -60,9 +56,9 @@ function isError(thrown: unknown): thrown is Error {
   }
 }
 
-function fieldOf(error: Error, name: string): unknown {
+function fieldOf(error: unknown, name: string): unknown {
   try {
-    return (error as unknown as Record<string, unknown>)[name];
+    return (error as Record<string, unknown>)[name];
   } catch {
     return undefined;
   }

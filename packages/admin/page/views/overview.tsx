@@ -15,6 +15,7 @@ import { bytes, count, percent } from '../text/numbers.ts';
 import { seconds } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
 import { ErrorGroups } from './error-groups.tsx';
+import { EventTypes } from './event-types.tsx';
 import { OverviewCharts } from './overview-charts.tsx';
 
 /** The first view of a pipeline: its status, its problems with their causes and actions, and recent charts. */
@@ -54,6 +55,7 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineResponse
       )}
       <ErrorGroups pipeline={name} isOutage={hasOutage(pipeline)} />
       <OverviewCharts pipeline={name} />
+      <EventTypes types={look.types} />
       <Panel title="Current state">
         <Facts
           facts={[

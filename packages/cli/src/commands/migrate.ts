@@ -41,7 +41,8 @@ export function addMigrate(program: Command, runner: CommandRunner): void {
 function textOf(report: MigrationReport | null, applied: boolean): string {
   if (report === null) return '-- This pipeline has no tables to migrate.';
   const groups = report.groups ?? [{ name: 'dead-letter', ...report }];
-  const lines = groups.map(({ name, to, sql }) => {
+  const lines = groups.map(({ name, to, sql, conversion }) => {
+    if (conversion !== undefined) return `-- The ${name} tables need no SQL. ${conversion}`;
     if (sql === '') return `-- The ${name} tables are up to date (version ${String(to)}).`;
     return applied ? `-- Migrated the ${name} tables to version ${String(to)}.` : sql;
   });

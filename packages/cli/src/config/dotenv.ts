@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
-import { decodeTextFile } from '@strandline/core';
+import { readTextFile } from '@strandline/core/files';
 import { CommanderError } from 'commander';
 import { CliError } from '../errors.js';
 import { exitCodes } from '../process/exit-codes.js';
@@ -48,7 +47,7 @@ export function readDotenv(file: string | undefined, { stderr }: Pick<Streams, '
   if (file === undefined) return;
   let text: string;
   try {
-    text = decodeTextFile(readFileSync(file));
+    text = readTextFile(file);
   } catch (cause) {
     const error = new CliError('CLI_FILE', `${file} cannot be read.`, 'Correct the path after --dotenv.', {
       cause,

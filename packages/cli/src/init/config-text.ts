@@ -60,6 +60,8 @@ ${offsetsLines(request.offsets)}
 ${[letterLines(request, source), pruneLines(request), ...gapLines(request)].join('\n')}
   // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
+  // An event fails if its handler has plainly not done its work, as when it returns an error instead of throwing it.
+  onMistake: 'fail',
 ${relay === null ? handleLines(request.webhook) : relayLines(relay)}
 });
 `;

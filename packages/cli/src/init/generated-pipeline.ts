@@ -36,7 +36,8 @@ export async function generatedPipeline(
   const own: Readonly<Record<string, unknown>> = {
     env: (name: string): string | undefined => variables.get(name),
     definePipeline: (options: PipelineOptions): Pipeline =>
-      definePipeline({ ...options, log: createLog('silent') }),
+      // Invalid text in a file that init has read is no fault of the generated config.
+      definePipeline({ ...options, onMistake: 'warn', log: createLog('silent') }),
   };
   const values = await Promise.all(names.map(async (name) => own[name] ?? (await FACTORIES[name]?.())));
   const body = text.replace(IMPORT, '').replace(EXPORT, 'return ');

@@ -9,6 +9,11 @@ export function printable(text: string): string {
   return text.replaceAll(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
+/** Like `printable`, for a key or type. It is quoted if it is empty, or has spaces around it that could not be seen. */
+export function visible(name: string): string {
+  return printable(/^\S(.*\S)?$/s.test(name) ? name : JSON.stringify(name));
+}
+
 /** Splits untrusted text into lines and escapes each. */
 export function printableLines(text: string): string[] {
   return text.split(/\r?\n/).map((line) => printable(line.replaceAll('\t', '    ')));

@@ -18,7 +18,7 @@ export const exitCodes = Object.freeze({
 export const exitCodesHelp = `
 Exit codes:
   0    every pipeline stopped cleanly
-  1    a pipeline failed to start, or stopped with an error
+  1    a pipeline failed to start, stopped with an error, or could not save its final offset
   2    invalid arguments or config; restarting will not help
   130  forced exit by a second Ctrl-C during shutdown (143 for SIGTERM)
 `;

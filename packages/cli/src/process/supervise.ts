@@ -1,5 +1,7 @@
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
+import { CliError } from '../errors.js';
+import { amount } from '../output/text.js';
 
 /** A pipeline that could not start, or had to stop. */
 export interface Failure {
@@ -52,15 +54,28 @@ export async function supervise({ pipelines, stop, log }: Supervision): Promise<
   const watch = async ({ pipeline, started }: (typeof runs)[number]): Promise<void> => {
     try {
       await Promise.all([started, pipeline.finished]);
+      refuseUnsaved(pipeline);
     } catch (error) {
       failures.push({ pipeline: pipeline.name, error });
-      if (pipelines.length > 1) log.warn({ failed: pipeline.name }, 'a pipeline failed; stopping the others');
+      if (pipelines.length > 1 && !isStopping)
+        log.warn({ failed: pipeline.name }, 'a pipeline failed; stopping the others');
       stopAll();
     }
   };
   await Promise.all(runs.map(watch));
   await stopped;
   return failures;
+}
+
+/** The pipeline of an older release does not count unsaved events. */
+function refuseUnsaved(pipeline: Partial<Pipeline>): void {
+  const unsaved = pipeline.totals?.().unsavedAtStop ?? 0;
+  if (unsaved === 0) return;
+  throw new CliError(
+    'CLI_UNSAVED',
+    `The final offset was not saved, so the next start can deliver up to ${amount(unsaved, 'event')} again.`,
+    'No event is lost. Fix the cause that the log names before you start again.',
+  );
 }
 
 function readyLine(pipelines: readonly Pipeline[]): string {

@@ -88,6 +88,8 @@ export default definePipeline({
   // prune: { keep: '7d', createdAt: '<column with the creation time>' },
   // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
+  // An event fails if its handler has plainly not done its work, as when it returns an error instead of throwing it.
+  onMistake: 'fail',
   // Your code goes here. If it throws, the event is retried and later events of its key wait.
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');

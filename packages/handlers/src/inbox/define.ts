@@ -7,6 +7,7 @@ import {
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
+import { checkedEffect, ownHandler } from '@strandline/core/mistakes';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
 import type { Pool as PostgresPool, PoolClient } from 'pg';
 import type { InboxAdapter, OrmClient, TransactionOf } from './adapter.js';
@@ -68,17 +69,18 @@ export function inbox(
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
 export function inbox<Tx>(
   client: unknown,
-  effect: Effect<Tx>,
+  given: Effect<Tx>,
   options: InboxOptions = {},
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
-  const { opened, parts } = open<Tx>(client, effect, options);
+  const { opened, parts } = open<Tx>(client, given, options);
+  const effect = checkedEffect(given);
   const handle = (event: OutboxEvent, ctx: HandlerContext & Partial<BatchContext>): Promise<void> => {
     if (Array.isArray(event)) return Promise.reject(givenBatchError());
     if (ctx.fail === undefined) return opened.run([event], ctx, (tx) => effect(tx, event, ctx));
     // As a route in a batch, the effect can report its event. The record must not commit then, or the retry would skip it.
     return runBatch(opened, [event], ctx, (tx, _, observed) => effect(tx, event, observed));
   };
-  return Object.assign(keepingOrder(handle), parts);
+  return Object.assign(ownHandler(keepingOrder(handle)), parts);
 }
 
 /**
@@ -108,13 +110,14 @@ export function batchInbox(
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox<Tx>(
   client: unknown,
-  effect: BatchEffect<Tx, BatchContext>,
+  given: BatchEffect<Tx, BatchContext>,
   options: InboxOptions = {},
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
-  const { opened, parts } = open<Tx>(client, effect, options);
+  const { opened, parts } = open<Tx>(client, given, options);
+  const effect = checkedEffect(given);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     runBatch(opened, eventsIn(events), ctx, effect);
-  return Object.assign(keepingOrder(handle), parts);
+  return Object.assign(ownHandler(keepingOrder(handle)), parts);
 }
 
 function open<Tx>(

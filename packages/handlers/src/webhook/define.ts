@@ -6,6 +6,7 @@ import {
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
+import { ownHandler } from '@strandline/core/mistakes';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
 import { givenBatchError } from './errors.js';
@@ -37,13 +38,11 @@ export type BatchWebhookHandler = ((events: readonly OutboxEvent[], ctx: Handler
 export function webhook(options: WebhookOptions): WebhookHandler {
   const valid = validate(options);
   const sender = new Sender(valid);
-  return Object.assign(
-    keepingOrder(async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
-      if (Array.isArray(event)) throw givenBatchError();
-      await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
-    }),
-    lifecycleOf(valid, sender),
-  );
+  const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
+    if (Array.isArray(event)) throw givenBatchError();
+    await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
+  };
+  return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, sender));
 }
 
 /**
@@ -53,12 +52,9 @@ export function webhook(options: WebhookOptions): WebhookHandler {
 export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler {
   const valid = validateBatch(options);
   const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
-  return Object.assign(
-    keepingOrder((events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-      new BatchDelivery(shared, ctx).send(eventsIn(events)),
-    ),
-    lifecycleOf(valid, shared.sender),
-  );
+  const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
+    new BatchDelivery(shared, ctx).send(eventsIn(events));
+  return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, shared.sender));
 }
 
 /** The logs that have the warning about an unused proxy. The handlers of a pipeline share one. */

@@ -8,6 +8,7 @@ import {
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
+import { ownHandler } from '@strandline/core/mistakes';
 import { loadTracing, shouldLoadTracing } from './active-trace.js';
 import { publishBatch } from './batch.js';
 import { encodedRecord } from './layout.js';
@@ -110,7 +111,7 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     });
   };
 
-  return Object.assign(keepingOrder(handle), {
+  return Object.assign(ownHandler(keepingOrder(handle)), {
     concurrency: DEFAULT_CONCURRENCY,
     // Loads the client library at start-up, so that the first events do not wait for it.
     open: load,

@@ -1,7 +1,10 @@
 import { invariant, RateLimiter } from '@strandline/core';
+import { refuseInvalidText } from '@strandline/core/files';
+import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from '../config/config.js';
 import { PipelineFilter } from '../config/filter.js';
 import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from '../config/options.js';
+import { Mistakes } from '../config/mistakes.js';
 import { isPartitioned, parseOptions } from '../config/schema.js';
 import { warnIfStub } from '../config/stub-handler.js';
 import { UserCode } from '../config/user-code.js';
@@ -15,7 +18,9 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const parsed = parseOptions(options);
   const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
   const { retryable } = retry;
-  const pool = threads && new ThreadPool({ threads, handlerTimeout, batch });
+  const mistakes = new Mistakes(parsed.onMistake === 'fail');
+  refuseInvalidText(mistakes.fails);
+  const pool = threads && new ThreadPool({ threads, handlerTimeout, batch, mistakes });
   const callable = (given: Handler | URL): Handler => {
     if (!(given instanceof URL)) return given;
     invariant(pool !== undefined, 'a module has no thread to run in');
@@ -31,10 +36,10 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   invariant(given !== undefined, 'the options have no handler');
   const code = new UserCode(given, origin);
   // Bound, so that `this` works in it. A bound function has no properties, so the parts come from the originals.
-  const bound = handle === undefined ? code.handle : warnIfStub(handle).bind(options);
-  // A thread decodes its own events.
-  const isolated = parsed.handle instanceof URL ? bound : withOwnEvents(bound);
-  const filter = parsed.filter && new PipelineFilter(parsed.filter, origin);
+  const bound = handle === undefined ? code.handle : checked(warnIfStub(handle)).bind(options);
+  // A thread decodes its own events, and checks its handler.
+  const isolated = handle && parsed.handle instanceof URL ? handle : withOwnEvents(bound);
+  const filter = parsed.filter && new PipelineFilter(parsed.filter, origin, mistakes);
   const store = parsed.history && deadLetters?.history?.('required');
   // Declares the table, so that `migrate` and `doctor` cover it.
   if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
@@ -53,6 +58,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
       : retry,
     code,
     origin,
+    mistakes,
     batch,
     deadLetters,
     log,

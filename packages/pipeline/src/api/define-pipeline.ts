@@ -99,6 +99,7 @@ class PipelineFacade implements Pipeline {
   constructor(configured: PipelineConfig) {
     const { name, source, partitioned, deadLetters, parking } = configured;
     const log = pipelineLogger(configured.log ?? defaultLogger(), configured.logKeys, name);
+    configured.mistakes.log = log;
     const state = new StateRouter(configured, log);
     const config = { ...configured, offsets: state.offsets };
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
@@ -229,6 +230,7 @@ class PipelineFacade implements Pipeline {
     const storeHazard = this.#config.deadLetters?.hazard;
     return {
       ...this.#runner.details(),
+      mistakes: this.#config.mistakes.list(),
       trends: this.#monitor.trends(performance.now()),
       ...(this.#state.isSqlStoreUnwritable && { sqlStoreUnwritable: true }),
       ...(storeHazard && { storeHazard }),

@@ -8,6 +8,7 @@ import {
 import type { CallOrigin } from '../support/call-origin.js';
 import type { PipelineFilter } from './filter.js';
 import type { HistoryConfig } from './history.js';
+import type { Mistakes } from './mistakes.js';
 import type { BatchHandler, Handler } from './options.js';
 import type { ParsedOptions } from './schema.js';
 import type { ThreadsStatus } from './threads.js';
@@ -39,6 +40,7 @@ interface BuiltConfig {
   readonly handle: Handler | BatchHandler;
   readonly code: UserCode;
   readonly origin: CallOrigin;
+  readonly mistakes: Mistakes;
   /** Set in the copy of the config that runs a replay. */
   readonly replayRun?: ReplayRun | null;
   readonly history?: HistoryConfig | undefined;

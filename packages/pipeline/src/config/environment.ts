@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { decodeTextFile, registerReloadable } from '@strandline/core';
+import { registerReloadable } from '@strandline/core';
+import { readTextFile } from '@strandline/core/files';
 import { PipelineError } from '../support/errors.js';
 
 /**
@@ -36,7 +36,7 @@ function variable(name: string): string {
 
 function secretIn(file: string, name: string): string {
   try {
-    const lines = decodeTextFile(readFileSync(file)).split('\n');
+    const lines = readTextFile(file).split('\n');
     // Spaces on a line with content are kept: they can be part of a password.
     const hasContent = (line: string): boolean => line.trim() !== '';
     return lines.slice(lines.findIndex(hasContent), lines.findLastIndex(hasContent) + 1).join('\n');

@@ -9,13 +9,15 @@ import {
 import { z } from 'zod';
 import type { CallOrigin } from '../support/call-origin.js';
 import { PipelineError } from '../support/errors.js';
+import type { Mistakes } from './mistakes.js';
+import { TypeList } from './type-list.js';
 
 /** Selects the events that a pipeline handles: a synchronous function, or a list of event types. */
 export type FilterOption = ((event: OutboxEvent) => boolean) | { readonly types: readonly string[] };
 
 /** Limits what a filter can read of an event. */
 type View = (event: OutboxEvent) => OutboxEvent;
-type Predicate = (event: OutboxEvent, view: View, origin: CallOrigin) => unknown;
+type Predicate = (event: OutboxEvent, view: View, origin: CallOrigin, mistakes: Mistakes) => unknown;
 type Handle = (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => unknown;
 
 export const filterSchema: z.ZodType<Predicate> = z
@@ -31,8 +33,8 @@ export const filterSchema: z.ZodType<Predicate> = z
   .transform((given): Predicate => {
     if (typeof given === 'function')
       return (event, view, origin) => origin.run(() => given(view(copyEvent(event))));
-    const wanted = new Set<string | null>(given.types);
-    return (event, view) => wanted.has(view(event).type);
+    const wanted = new TypeList('filter.types', given.types);
+    return (event, view, _, mistakes) => wanted.has(view(event).type, mistakes);
   });
 
 /**
@@ -44,9 +46,11 @@ export const filterSchema: z.ZodType<Predicate> = z
 export class PipelineFilter {
   readonly #predicate: Predicate;
   readonly #origin: CallOrigin;
+  readonly #mistakes: Mistakes;
   readonly #accepted = new WeakSet<OutboxEvent>();
 
-  constructor(predicate: Predicate, origin: CallOrigin) {
+  constructor(predicate: Predicate, origin: CallOrigin, mistakes: Mistakes) {
+    this.#mistakes = mistakes;
     this.#origin = origin;
     this.#predicate = predicate;
   }
@@ -79,7 +83,8 @@ export class PipelineFilter {
 
   #accepts(event: OutboxEvent): boolean {
     if (this.#accepted.has(event)) return true;
-    const result = this.#predicate(event, isUndeliverable(event) ? reliablePartOf : whole, this.#origin);
+    const view = isUndeliverable(event) ? reliablePartOf : whole;
+    const result = this.#predicate(event, view, this.#origin, this.#mistakes);
     if (result === true) this.#accepted.add(event);
     if (typeof result === 'boolean') return result;
     // The promise is not awaited, so its rejection would end the process.

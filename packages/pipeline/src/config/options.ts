@@ -137,6 +137,12 @@ interface CommonOptions {
    * If unset, keys are also retried according to `parking.schedule`. Default: `park` with `deadLetters`, otherwise `halt`.
    */
   readonly onFailure?: FailurePolicy;
+  /**
+   * The response to a handler that has plainly not done its work, such as one that returns a failure or takes a batch for an event.
+   * `warn` (default) settles the event and warns. `fail`, which `strandline init` writes, fails it, and also refuses files that are not
+   * UTF-8.
+   */
+  readonly onMistake?: 'warn' | 'fail';
   /** Where parked and skipped events are kept, such as `deadLetters({ postgres: { url } })`. */
   readonly deadLetters?: DeadLetterStore;
   /** Limits of the dead-letter table, and the schedule for retrying parked keys. */

@@ -1,4 +1,6 @@
 import { invariant, readThrown, withoutCredentials, type HandlerParts, type Logger } from '@strandline/core';
+import { refuseInvalidText } from '@strandline/core/files';
+import { checked } from '@strandline/core/mistakes';
 import { within } from '@strandline/core/timing';
 import { z } from 'zod';
 import type { CallOrigin } from '../support/call-origin.js';
@@ -43,6 +45,7 @@ export class UserCode {
   readonly #load: LoadHandlers | null = null;
   readonly #origin: CallOrigin;
   #loading: Promise<void> | null = null;
+  #checked: Handler | null = null;
   /** What `load` returned. */
   #loaded: { close?(): unknown } | null = null;
 
@@ -61,7 +64,7 @@ export class UserCode {
   /** Calls the loaded handler as a method. */
   readonly handle: Handler = (input, ctx) => {
     invariant(this.current !== null, 'a handler is called before it is loaded');
-    return this.current.handle.call(this.#loaded, input, ctx);
+    return (this.#checked ??= checked(this.current.handle)).call(this.#loaded, input, ctx);
   };
 
   /** Calls `load`, unless that has succeeded before. It stops waiting when the signal aborts. Throws `PIPELINE_LOAD`, and `PIPELINE_CONFIG` for what `load` returns. */
@@ -99,6 +102,7 @@ export class UserCode {
   async #accept(loaded: object): Promise<void> {
     this.#loaded = loaded;
     try {
+      refuseInvalidText();
       const remedy = 'Make load return { handle }, and optionally handlers, onReplayStart and close.';
       // A service of the application has other members. In a literal, one such as `filter` is a mistake.
       const isLiteral = (loaded as object | undefined)?.constructor === Object;

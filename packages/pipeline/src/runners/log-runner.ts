@@ -242,7 +242,7 @@ export class LogRunner implements Runner {
   }
 
   async #runSession(ownership: Ownership): Promise<void> {
-    const { config, log, happenings, handled, shared, lifecycle, onReplayHold } = this.#options;
+    const { config, log, happenings, handled, shared, lifecycle, parent, onReplayHold } = this.#options;
     const { name: pipeline, source, offsets, prune } = config;
     const session = new Session({
       config,
@@ -287,6 +287,7 @@ export class LogRunner implements Runner {
         this.#controls.remember(session.controls.current, session.controls.appliedAt);
       await this.#pruning?.stop();
       this.#counters.end();
+      if ((parent ?? lifecycle).signal.aborted) this.#counters.unsavedAtStop += session.committer.unsaved;
       if (how === 'taken') this.#counters.ownershipsLost += 1;
       const position = session.executor.progress.watermark;
       emit('strandline:ownership:lost', () => ({ pipeline, replay: null, epoch, position, how }));

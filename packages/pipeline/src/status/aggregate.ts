@@ -3,6 +3,7 @@ import type { PipelineConfig } from '../config/config.js';
 import { joinPositions, splitPosition } from '../delivery/partitions/aggregate-position.js';
 import { sum, sumFields, sumOrNull } from '../support/sums.js';
 import type { PauseReason, PipelineState } from '../telemetry/states.js';
+import { TypeCounts } from '../telemetry/type-counts.js';
 import { MAX_POSITION_LENGTH, NO_TRENDS, type InstanceDetails, type Trends } from './instance-details.js';
 import { LISTED_KEYS } from './notable-keys.js';
 import { NO_DETAILS } from './observer.js';
@@ -59,6 +60,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   if (all.length <= 1) return all[0] ?? NO_DETAILS;
   const common = commonFields(all);
   const partitions = known(all, 'partitions');
+  const mistakes = known(all, 'mistakes').flat();
   return {
     ...common,
     ...sumFields(all, [
@@ -73,6 +75,8 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
       'hung',
     ]),
     succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),
+    types: new TypeCounts(known(all, 'types').flat()).list(),
+    mistakes: [...new Map(mistakes.map((one) => [one.message, one])).values()],
     hungFor: Math.max(...known(all, 'hungFor')),
     breaker: mergeBreakers(known(all, 'breaker')),
     watermark: mergeWatermarks(known(all, 'watermark')),

@@ -129,6 +129,12 @@ const detailsSchema = z.object({
   skippedEvents: number.default(0),
   filtered: number.default(0),
   ignored: number.default(0),
+  /** Those outcomes by event type, the most frequent first. `(other)` has the types beyond the first 32. */
+  types: z
+    .array(z.object({ type: text.nullable(), handled: number, filtered: number, ignored: number }))
+    .optional(),
+  /** The first mistake of each kind that this process has found in its handlers and filters. */
+  mistakes: z.array(z.object({ code: text, message: text })).optional(),
   /** Hung handler calls, and the age of the oldest. */
   hung: number.default(0),
   hungFor: number.default(0),

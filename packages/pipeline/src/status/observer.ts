@@ -96,6 +96,7 @@ export class Observer {
       ...executor.counts(),
       ...NO_REPAIRS,
       ...session.counters.sessionOutcomes(executor.progress.settled),
+      types: session.counters.types.list(),
       hung: hung.length,
       hungFor: seconds(hung[0]?.age ?? 0),
       breaker: breakerOf(session),

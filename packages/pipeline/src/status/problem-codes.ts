@@ -173,6 +173,11 @@ export const PROBLEMS = {
     'A gap was repaired automatically in the last 24 hours.',
     'If no failover explains the gap, retain more log',
   ],
+  MISTAKE: [
+    'info',
+    'A handler has plainly not done its work, or a filter or route drops a type that it was meant to match. The message has the [code](errors.md#handlers).',
+    'Correct it, and replay the events that were settled meanwhile',
+  ],
   READING_PAUSED: ['info', 'Backpressure has paused reading.', 'Reading resumes by itself'],
   BREAKER_RECOVERING: ['info', 'Delivery is ramping up after an outage.', NO_ACTION],
   THROTTLED: [

@@ -370,6 +370,8 @@ function* notices(details: InstanceDetails): Generator<Problem> {
       `a gap in the log (${code}) was repaired at ${at}, with ${count(rows, 'row')} from the table`,
     );
   }
+  for (const { code, message } of details.mistakes ?? [])
+    yield problem('MISTAKE', `${code}: ${message.replace(/\.$/, '')}`);
   const reading = READING_PAUSED[paused ?? ''];
   if (reading !== undefined) yield problem('READING_PAUSED', reading);
   if (breaker?.state === 'recovering')

@@ -19,7 +19,7 @@ export interface ErrorFields {
 export function errorFields(error: unknown, seen = new Set<unknown>()): ErrorFields {
   const { isError, name, message, code, stack, cause, errors } = readThrown(error);
   seen.add(error);
-  if (!isError) {
+  if (!isError && name !== 'Error') {
     return {
       type: name,
       message: typeof error === 'string' ? withoutCredentials(error) : 'the thrown value is not an Error',

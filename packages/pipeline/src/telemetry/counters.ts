@@ -1,6 +1,7 @@
 import type { CommitResult, Executor, DeadLetterReason } from '@strandline/core';
 import { HungCalls } from './hung-calls.js';
 import type { PauseReason } from './states.js';
+import { TypeCounts } from './type-counts.js';
 
 /** Why an event was stored in the dead-letter table. */
 export type StoredReason = DeadLetterReason | 'skipped';
@@ -40,6 +41,8 @@ export interface Totals {
   /** Automatic repairs that this process has planned, and their rows. */
   readonly repairs: number;
   readonly repairedRows: number;
+  /** Settled events whose offset `stop()` could not save, so that the next start delivers them again. */
+  readonly unsavedAtStop: number;
   /** Reconnections of the source. */
   readonly reconnects: number;
 }
@@ -83,6 +86,7 @@ export class Counters {
   ownershipsLost = 0;
   repairs = 0;
   repairedRows = 0;
+  unsavedAtStop = 0;
   readonly lettersStored = {
     failed: 0,
     behind: 0,
@@ -94,6 +98,8 @@ export class Counters {
   };
   readonly commits = { saved: 0, stale: 0, fenced: 0, restored: 0, failed: 0 };
   readonly hung = new HungCalls();
+  /** Of the latest session. */
+  types = new TypeCounts();
   readonly #paused = { window: 0, handlers: 0, key: 0, offsets: 0, operator: 0, replay: 0 };
   #pause: { readonly reason: PauseReason; readonly since: number } | null = null;
   #ownershipsGained = 0;
@@ -105,6 +111,7 @@ export class Counters {
     this.#session = session;
     this.#atSessionStart = this.#outcomes(0);
     this.#ownershipsGained += 1;
+    this.types = new TypeCounts();
   }
 
   end(): void {
@@ -151,6 +158,7 @@ export class Counters {
       ownershipsLost,
       repairs: this.repairs,
       repairedRows: this.repairedRows,
+      unsavedAtStop: this.unsavedAtStop,
       lettersStored: { ...this.lettersStored },
       commits: { ...this.commits },
       paused: { ...this.#paused },

@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import { Mistakes } from '../../src/config/mistakes.js';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
 import { CallContext, handlerScope } from '../../src/delivery/engine/handler-context.js';
@@ -297,7 +298,10 @@ describe('the age of a call', () => {
   it("counts from the first snapshot that saw it, and restarts with the key's next call", () => {
     const ages = new CallAges();
     const strand = new Strand('a');
-    const scope = handlerScope({ name: 'shop', batch: undefined }, recordingLog().log);
+    const scope = handlerScope(
+      { mistakes: new Mistakes(false), name: 'shop', batch: undefined },
+      recordingLog().log,
+    );
     const one = { strand, context: new CallContext(event('a', 1), 1, scope), stuck: false, startedAt: 0 };
     const next = { strand, context: new CallContext(event('a', 1), 2, scope), stuck: false, startedAt: 0 };
     expect(ages.snapshot([one], 1_000)(one)).toBe(0);
@@ -308,7 +312,10 @@ describe('the age of a call', () => {
 
   it('does not keep the events of a call that has ended', async () => {
     const ages = new CallAges();
-    const scope = handlerScope({ name: 'shop', batch: undefined }, recordingLog().log);
+    const scope = handlerScope(
+      { mistakes: new Mistakes(false), name: 'shop', batch: undefined },
+      recordingLog().log,
+    );
     const observed = (): WeakRef<object> => {
       const head = event('a', 1);
       const context = new CallContext(head, 1, scope);

@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs';
 import type { SecureVersion } from 'node:tls';
-import { decodeTextFile } from '@strandline/core';
+import { readTextFile } from '@strandline/core/files';
 import { urlError } from '../errors/connection-error.js';
 import type { SecurityParameters } from './security-parameters.js';
 
@@ -95,7 +94,7 @@ export function takeFile(parameters: SecurityParameters, ...names: readonly stri
   if (path === undefined || path === '') return undefined;
   let reason = 'it is empty';
   try {
-    const text = decodeTextFile(readFileSync(path));
+    const text = readTextFile(path);
     if (text !== '') return text;
   } catch (error) {
     reason = String((error as NodeJS.ErrnoException).code);

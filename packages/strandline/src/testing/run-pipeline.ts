@@ -34,7 +34,7 @@ type WithoutSupplied<T> = T extends unknown ? Omit<T, Supplied | 'name'> & { rea
 /** The options of `definePipeline` that concern handlers. */
 export type RunOptions = WithoutSupplied<Options>;
 
-/** Each event is in exactly one of the lists, which are in commit order. */
+/** Each event is in exactly one of the first four lists, which are in commit order. */
 export interface RunResult {
   readonly handled: readonly OutboxEvent[];
   readonly filtered: readonly OutboxEvent[];
@@ -42,6 +42,8 @@ export interface RunResult {
   readonly failed: readonly { readonly event: OutboxEvent; readonly error: unknown }[];
   /** Events that were not handled because an earlier event of their key failed. */
   readonly blocked: readonly OutboxEvent[];
+  /** The first mistake of each kind by which events settle without their work. Empty for a correct handler. */
+  readonly mistakes: readonly { readonly code: string; readonly message: string }[];
 }
 
 /** Milliseconds. */
@@ -98,7 +100,7 @@ export async function runPipeline(
     await pipeline.stop();
     stopListening();
   }
-  return resultOf(log, storage.get(name), calls);
+  return { ...resultOf(log, storage.get(name), calls), mistakes: pipeline.details().mistakes ?? [] };
 }
 
 function withReportsIn(reported: Map<string, unknown>, options: RunOptions): RunOptions {
@@ -125,7 +127,7 @@ function resultOf(
   log: readonly OutboxEvent[],
   offset: Offset | undefined,
   calls: ReadonlyMap<string, unknown>,
-): RunResult {
+): Omit<RunResult, 'mistakes'> {
   const ranges = [{ first: '0', last: offset?.watermark ?? '0' }, ...(offset?.completed ?? [])];
   const settled = new Set(
     ranges.flatMap(({ first, last }) => log.slice(Math.max(0, Number(first) - 1), Number(last))),

@@ -32,7 +32,7 @@ const SCANNED_LENGTH = 4_096;
 /** `error.type`: the code of an error, or its name. */
 export function errorTypeOf(error: unknown): string {
   const { isError, code, name } = readThrown(error);
-  if (!isError) return '_OTHER';
+  if (!isError && name !== 'Error') return '_OTHER';
   return code === null || code === '' ? name : code;
 }
 
@@ -42,7 +42,7 @@ export function errorTypeOf(error: unknown): string {
  */
 export function exceptionOf(error: unknown): Attributes {
   const { isError, name, message, stack } = readThrown(error);
-  if (!isError) return { 'exception.type': name };
+  if (!isError && name !== 'Error') return { 'exception.type': name };
   const line = withoutCredentials(cutChain(withCauses(message, error), SCANNED_LENGTH));
   const frames = (stack ?? '').split('\n').filter((text) => /^\s+at /.test(text));
   return {

@@ -1,5 +1,4 @@
-import { readFile } from 'node:fs/promises';
-import { decodeTextFile } from '@strandline/core';
+import { readTextFile, refuseInvalidText } from '@strandline/core/files';
 import type { OffsetClient } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { CliError } from '../../errors.js';
@@ -86,7 +85,8 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
     .argument('<file>', 'a file written by offsets export')
     .action((file: string, options: ChangeOptions) =>
       confirmed('Importing an offset', options, async (context) => {
-        const text = await textOf(file);
+        const text = textOf(file);
+        refuseInvalidText();
         await change(context, options, (review) => context.client.import(text, review, options));
       }),
     );
@@ -96,9 +96,9 @@ function withForce(command: Command): Command {
   return command.option('--force', 'proceed even if the saved offset belongs to a different source');
 }
 
-async function textOf(file: string): Promise<string> {
+function textOf(file: string): string {
   try {
-    return decodeTextFile(await readFile(file));
+    return readTextFile(file);
   } catch (cause) {
     const { code = 'unknown' } = cause as NodeJS.ErrnoException;
     throw new CliError(

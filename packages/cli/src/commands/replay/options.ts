@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { decodeTextFile, readThrown } from '@strandline/core';
+import { readThrown } from '@strandline/core';
+import { readTextFile, refuseInvalidText } from '@strandline/core/files';
 import type { LogTarget, Pipeline, RebuildOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
 import { withFullKey, type PipelineOptions } from '../../command-kit/options.js';
@@ -55,7 +55,7 @@ export function parseSince(text: string): Argument<LogTarget> {
 /** Blank lines are ignored. In any other line, spaces belong to the key. */
 function readKeys(file: string): string[] {
   try {
-    return decodeTextFile(readFileSync(file))
+    return readTextFile(file)
       .split('\n')
       .filter((line) => line.trim() !== '');
   } catch (cause) {
@@ -83,13 +83,15 @@ export async function selectionOf(
     keysFile,
     keysChangedSince: since,
   } = await withFullKey(pipeline, options);
+  const keys = keysFile === undefined ? undefined : readKeys(keysFile);
+  refuseInvalidText();
   return {
     ...(key !== undefined && { key }),
     ...(handler !== undefined && { handler }),
     ...(as !== undefined && { as }),
     ...(restart && { restart }),
     ...(dryRun && { dryRun }),
-    ...(keysFile !== undefined && { keys: readKeys(keysFile) }),
+    ...(keys && { keys }),
     ...(since && { keysChangedSince: await resolveLogTarget<never>(since.target, pipeline, streams) }),
   };
 }

@@ -1,5 +1,5 @@
 import type { ReplayPreview, NamedCount, ReplaySummary } from '@strandline/pipeline';
-import { printable, amount, table } from '../../output/text.js';
+import { printable, amount, table, visible } from '../../output/text.js';
 import { keyCountsText, rateText, timeText } from './progress.js';
 
 export function summaryText(summary: ReplaySummary): string {
@@ -46,14 +46,14 @@ export function planText(plan: ReplaySummary, handler: string | undefined): stri
 
 function unsettledText({ unsettledKeys = [] }: ReplaySummary): string {
   const heading = 'Rebuilt up to an event that has failed, and is still parked or pending:\n';
-  return unsettledKeys.map((key, index) => `${index === 0 ? heading : ''}  ${printable(key)}\n`).join('');
+  return unsettledKeys.map((key, index) => `${index === 0 ? heading : ''}  ${visible(key)}\n`).join('');
 }
 
 /** One key on each line, under its reason. */
 function incompleteText({ incompleteKeys = [] }: ReplaySummary): string {
   const lines = incompleteKeys.map(({ key, reason }, index) => {
     const heading = reason === incompleteKeys[index - 1]?.reason ? '' : `Incomplete: ${printable(reason)}\n`;
-    return `${heading}  ${printable(key)}\n`;
+    return `${heading}  ${visible(key)}\n`;
   });
   return lines.join('');
 }
@@ -61,7 +61,7 @@ function incompleteText({ incompleteKeys = [] }: ReplaySummary): string {
 /** The most frequent first. */
 function list(head: string, counted: readonly NamedCount[]): string {
   if (counted.length === 0) return '';
-  return table([[head, 'EVENTS'], ...counted.map(({ name, events }) => [printable(name), String(events)])]);
+  return table([[head, 'EVENTS'], ...counted.map(({ name, events }) => [visible(name), String(events)])]);
 }
 
 /** The warning about a range that lacks events, and the order of table rows. A pipeline of an older release has neither. */

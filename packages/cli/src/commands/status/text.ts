@@ -8,7 +8,7 @@ import {
 } from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
 import { waitText } from '../../output/key-wait.js';
-import { amount, printable, table } from '../../output/text.js';
+import { amount, printable, table, visible } from '../../output/text.js';
 import type { Instance } from '../../inspect/instances.js';
 import { detailsOf, type StatusReport } from '../../inspect/report.js';
 import { partitionsText } from '../../inspect/store-facts.js';
@@ -51,6 +51,12 @@ export function statusText(report: StatusReport, colors: Ansis): string {
   return [
     `${colors.bold(printable(pipeline))}  ${ownerText(owners, colors)}\n`,
     table(facts.map(([name, text]) => [`  ${name}`, printable(text)])),
+    ...section('types', details?.types ?? [], ({ type, handled, filtered, ignored }) => [
+      visible(type ?? '(no type)'),
+      `${String(handled)} handled`,
+      `${String(filtered)} filtered`,
+      `${String(ignored)} ignored`,
+    ]),
     ...(details === null ? [] : busyKeys(details)),
     ...section('held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
     ...stuckKeys.map((one) => waitText(one, '  ')),
@@ -246,9 +252,9 @@ function moreKeys({ stuckKeys, heldKeys, parkedKeys }: StatusReport): string[] {
   ];
 }
 
-/** A rate limit is no reason to exit with 1, but it is the reason why nothing moves. */
+/** A rate limit or a mistake is no reason to exit with 1, but it is the reason why nothing arrives. */
 function problemLines({ code, severity, message, action, error }: RootCause, colors: Ansis): string[] {
-  if (severity === 'info' && code !== 'THROTTLED') return [];
+  if (severity === 'info' && code !== 'THROTTLED' && code !== 'MISTAKE') return [];
   const lines = [message.replace(/\.$/, ''), ...(error === null ? [] : [`Cause: ${error}`]), action].map(
     printable,
   );

@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { decodeTextFile } from '@strandline/core';
+import { readTextFile } from '@strandline/core/files';
 import { CliError } from '../../errors.js';
 import { FieldErrors, fieldName } from './errors.js';
 import { References, type FieldPath } from './references.js';
@@ -48,7 +47,7 @@ export function readYaml(file: string): YamlConfig {
 function readText(file: string): string {
   try {
     // A tab on an otherwise empty line is not valid indentation.
-    return decodeTextFile(readFileSync(file)).replaceAll(/^[^\S\n]+$/gm, '');
+    return readTextFile(file).replaceAll(/^[^\S\n]+$/gm, '');
   } catch (cause) {
     throw new CliError('CLI_CONFIG_FAILED', `${file} cannot be read.`, 'Let this user read the file.', {
       cause,

@@ -24,6 +24,7 @@ const MAX_DEPTH = 100;
 
 const SYNTAX_REMEDY =
   'Indent with spaces, put a space after each colon, and quote values that begin with a special character.';
+const DUPLICATE_REMEDY = 'An earlier line sets the same field. Remove one of the two, or merge their values.';
 const ALIAS_REMEDY = 'Define each anchor before its aliases, and do not use an alias inside its own anchor.';
 const SIZE_REMEDY = 'Use fewer aliases inside anchors, or divide the pipelines among several files.';
 
@@ -57,8 +58,10 @@ export class YamlTree {
     });
     // A warning, such as an unknown tag, means that a value was not read as its author intended.
     const [error] = [...document.errors, ...document.warnings];
-    if (error !== undefined)
-      throw this.#invalid(error.pos[0], error.code.toLowerCase().replaceAll('_', ' '), SYNTAX_REMEDY);
+    if (error !== undefined) {
+      const remedy = error.code === 'DUPLICATE_KEY' ? DUPLICATE_REMEDY : SYNTAX_REMEDY;
+      throw this.#invalid(error.pos[0], error.code.toLowerCase().replaceAll('_', ' '), remedy);
+    }
     this.#root = document.contents;
     this.#check(this.#root);
     // The library's own limit counts the uses of an anchor, whatever its size.

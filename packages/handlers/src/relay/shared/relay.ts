@@ -7,6 +7,7 @@ import {
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
+import { ownHandler } from '@strandline/core/mistakes';
 import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
 import { messageOf, type Message } from './message.js';
@@ -95,7 +96,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   const handle = (given: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     'key' in given ? publish(given, ctx) : publishBatch(given, ctx);
 
-  return Object.assign(keepingOrder(handle), {
+  return Object.assign(ownHandler(keepingOrder(handle)), {
     concurrency: broker.concurrency,
     // A missing client fails the start. An unreachable broker does not: it opens the circuit breaker.
     open: () =>

@@ -7,7 +7,9 @@ import {
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
+import { checked, failureOf } from '@strandline/core/mistakes';
 import { z } from 'zod';
+import { TypeList } from '../../config/type-list.js';
 import { validated } from '../../config/validation.js';
 import { invalidPayload, unknownType } from './errors.js';
 
@@ -60,9 +62,12 @@ export class RouteTable {
   /** A map, so that a type such as `constructor` finds nothing. */
   readonly #routes: ReadonlyMap<string | null, Route>;
   readonly #unknown: 'fail' | 'ignore' | Target;
+  /** Each handler once, with the function that calls it. */
+  readonly #calls = new Map<Target, Target>();
+  readonly #types: TypeList;
 
   /** Throws `PIPELINE_CONFIG`. */
-  constructor(subject: string, routes: unknown, options: object) {
+  constructor(subject: 'route' | 'routeEffect', routes: unknown, options: object) {
     const remedy = `Correct the arguments of ${subject}(routes, { unknown }).`;
     const parsed = validated(schema, { ...options, routes }, subject, 'PIPELINE_CONFIG', remedy);
     this.#routes = new Map(
@@ -72,16 +77,19 @@ export class RouteTable {
       ]),
     );
     this.#unknown = parsed.unknown;
+    this.#types = new TypeList(`${subject}()`, Object.keys(parsed.routes));
+    for (const handle of [...Object.values(parsed.routes).map((route) => route.handle), parsed.unknown])
+      if (typeof handle === 'function') this.#calls.set(handle, checked(handle, subject === 'route' ? 0 : 1));
   }
 
-  /** Each handler once. */
   get targets(): readonly Target[] {
-    const routed = [...this.#routes.values()].map(({ handle }) => handle);
-    return [...new Set([...routed, this.#unknown])].filter((handle) => typeof handle === 'function');
+    return [...this.#calls.keys()];
   }
 
   /** False for an event that is ignored, which is recorded on the context. */
   accepts(event: OutboxEvent, ctx: HandlerContext): boolean {
+    // With 'fail', the event itself fails. A function may ignore it too.
+    if (this.#unknown !== 'fail') this.#types.has(event.type, callRecordOf(ctx)?.mistakes);
     if ((this.#routes.get(event.type)?.handle ?? this.#unknown) !== 'ignore') return true;
     callRecordOf(ctx)?.markIgnored(event);
     return false;
@@ -99,13 +107,11 @@ export class RouteTable {
     const route = this.#routes.get(event.type);
     const handle = route?.handle ?? this.#unknown;
     if (typeof handle !== 'function') throw unknownType(event);
-    if (route?.schema === undefined) {
-      await call(handle, event);
-    } else {
-      const result = await route.schema['~standard'].validate(event.payload);
-      if (result.issues !== undefined) throw invalidPayload(event, result.issues);
-      await call(handle, withPayload(event, result.value));
-    }
+    const result = route?.schema && (await route.schema['~standard'].validate(event.payload));
+    if (result?.issues !== undefined) throw invalidPayload(event, result.issues);
+    const typed = result === undefined ? event : withPayload(event, result.value);
+    const failure = failureOf(await call(this.#calls.get(handle) ?? handle, typed), ctx, false);
+    if (failure !== null) await failure;
     // A router reports for itself whether it has handled the event.
     if (routerKindOf(handle) === undefined) callRecordOf(ctx)?.markHandled(event);
   }

@@ -1,4 +1,5 @@
 import { keepingOrder, markAsRouter, type HandlerParts } from '@strandline/core';
+import { ownHandler } from '@strandline/core/mistakes';
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
 import { effectAsHandler, routeAsEffect } from './errors.js';
 import { RouteTable } from './route-table.js';
@@ -17,14 +18,14 @@ export function route<Schemas>(
 ): Router;
 export function route(routes: unknown, options: RouteOptions): Router {
   const table = new RouteTable('route', routes, options);
-  const router: Router = async (input, ctx: Context) => {
+  const router = ownHandler<Router>(async (input, ctx: Context) => {
     const dispatch: Dispatch = keepingOrder((event, own) =>
       table.dispatch(event, ctx, (handle, typed) => handle(typed, own)),
     );
     if (!('key' in input) && !Array.isArray(input)) throw routeAsEffect();
     if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeEach();
     else if (table.accepts(input, ctx)) await dispatch(input, ctx);
-  };
+  });
   markAsRouter(router, 'route');
   return Object.assign(router, combinedParts(table.targets));
 }
@@ -44,7 +45,7 @@ export function routeEffect<Schemas, Tx>(
 ): Router<[tx: Tx]>;
 export function routeEffect<Tx>(routes: unknown, options: RouteOptions<[tx: Tx]>): Router<[tx: Tx]> {
   const table = new RouteTable('routeEffect', routes, options);
-  const router: Router<[tx: Tx]> = async (tx, input, ctx: Context) => {
+  const routeAll: Router<[tx: Tx]> = async (tx, input, ctx: Context) => {
     const dispatch: Dispatch = keepingOrder((event, own) =>
       table.dispatch(event, ctx, (handle, typed) => handle(tx, typed, own)),
     );
@@ -52,6 +53,7 @@ export function routeEffect<Tx>(routes: unknown, options: RouteOptions<[tx: Tx]>
     if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeAllOrNone();
     else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };
+  const router = ownHandler(routeAll, 1);
   markAsRouter(router, 'routeEffect');
   return router;
 }

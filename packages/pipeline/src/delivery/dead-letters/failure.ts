@@ -25,7 +25,7 @@ const MAX_STACK_LENGTH = 16_384;
 
 export function deadLetterError(thrown: unknown): DeadLetterError {
   const { isError, name, message, code } = readThrown(thrown);
-  const text = isError ? message : textOf(thrown);
+  const text = isError || name === 'Error' ? message : textOf(thrown);
   return splitCauses({
     name: isError ? name : 'Error',
     message: withCauses(cut(text, MAX_MESSAGE_LENGTH), thrown),

@@ -42,7 +42,6 @@ export class BatchCallContext extends CallContext implements BatchContext {
   #replacements: Map<string, Error | null> | null = null;
   #hasProgress = false;
   #hasHitRateLimit = false;
-  #hasEnded = false;
 
   constructor(head: OutboxEvent, events: readonly OutboxEvent[], attempt: number, scope: HandlerScope) {
     super(head, attempt, scope);
@@ -77,7 +76,7 @@ export class BatchCallContext extends CallContext implements BatchContext {
         'Pass one of the events that the handler received: ctx.fail(event, error).',
       );
     }
-    if (this.#hasEnded)
+    if (this.hasEnded)
       this.#scope.log.error(
         { key: member.key, position: member.position },
         'ctx.fail was called after the handler had ended, and has no effect. Await all work before returning',
@@ -118,6 +117,10 @@ export class BatchCallContext extends CallContext implements BatchContext {
     return this.#hasHitRateLimit;
   }
 
+  protected override get hasUnusedDelay(): boolean {
+    return !this.hasFailures && (super.hasUnusedDelay || this.#delays.size > 0);
+  }
+
   override retryEventAfter(event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void {
     this.#delays.set(this.#memberFor(event), retryDelayOf(delay, options));
   }
@@ -141,11 +144,6 @@ export class BatchCallContext extends CallContext implements BatchContext {
     const ignored = new Set(this.#ignored.map((event) => this.#memberFor(event)));
     for (const event of this.#handled) ignored.delete(this.#memberFor(event));
     return events.flatMap((event, index) => (ignored.has(event) ? [index] : []));
-  }
-
-  /** The handler has returned or thrown. */
-  end(): void {
-    this.#hasEnded = true;
   }
 
   /** The reported failures among `events`, in order. */

@@ -36,7 +36,6 @@ export class BatchOutcomes {
     const { counters, executor, gate } = this.#context;
     const { batches } = executor;
     const wasCalled = threw || value !== NOT_CALLED;
-    ctx.end();
     if (wasCalled && ctx.hasFailures) {
       this.#reported(batch?.strands ?? [first], batch, ctx, threw);
     } else if (batch === null && threw && isTooLong(first, ctx, value)) {

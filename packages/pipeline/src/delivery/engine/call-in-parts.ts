@@ -1,4 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
+import { succeeded as judged } from '@strandline/core/mistakes';
 import { inOwnContext } from '../../support/call-origin.js';
 import { BatchCallContext, succeededIn } from './batch-context.js';
 import { handleOnly, NOT_CALLED, type AnyHandler } from './handlers.js';
@@ -25,7 +26,7 @@ export async function callInParts<Kind>(
     begin(kind);
     let cause: unknown = null;
     try {
-      const result = inOwnContext(() => Promise.resolve(handleOnly(handle, [...part], [input, ctx])));
+      const result = inOwnContext(() => judged(handleOnly(handle, [...part], [input, ctx]), ctx));
       if ((await result) === NOT_CALLED) cause = NOT_CALLED;
     } catch (error) {
       if (isFirst) throw error;

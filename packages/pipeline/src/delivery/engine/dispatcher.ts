@@ -1,4 +1,5 @@
 import type { Batch, CrossKeyBatches, OutboxEvent, Strand } from '@strandline/core';
+import { isThenable } from '@strandline/core/mistakes';
 import type { BatchHandler, Handler } from '../../config/options.js';
 import type { CallOrigin } from '../../support/call-origin.js';
 import { Condition } from '../../support/promises.js';
@@ -6,7 +7,7 @@ import { CallWatch } from '../../telemetry/call-watch.js';
 import { BatchCallContext } from './batch-context.js';
 import { BatchOutcomes } from './batch-outcomes.js';
 import type { CallGate } from './call-gate.js';
-import { isThenable, CallContext } from './handler-context.js';
+import { CallContext } from './handler-context.js';
 import { NOT_CALLED, type AnyHandler } from './handlers.js';
 import { InFlight } from './in-flight.js';
 import { Linger } from './linger.js';
@@ -169,7 +170,7 @@ export class Dispatcher {
           watched === null ? this.#handle(input, ctx) : watched.run(() => this.#handle(input, ctx));
         // An ORM's query begins only in its `then`. This is free for a native promise, and keeps any other from settling twice,
         // synchronously, or by a throw.
-        return isThenable(result) ? Promise.resolve(result) : result;
+        return isThenable(result) ? Promise.resolve(result) : (ctx.failureIn(result) ?? result);
       });
     } catch (error) {
       value = error;
@@ -182,6 +183,7 @@ export class Dispatcher {
 
   /** Every call ends here, whether it was synchronous or not. */
   #settle(strand: Strand, batch: Batch | null, ctx: CallContext, value: unknown, threw: boolean): void {
+    ctx.hasEnded = true;
     if (endsSession(this.#context, ctx, threw ? value : undefined))
       this.#apply(strand, batch, ctx, NOT_CALLED, false);
     else this.#apply(strand, batch, ctx, value, threw);
@@ -189,8 +191,19 @@ export class Dispatcher {
   }
 
   #apply(strand: Strand, batch: Batch | null, ctx: CallContext, value: unknown, threw: boolean): void {
+    if (!threw && value !== NOT_CALLED) this.#countTypes(strand, ctx);
     if (ctx instanceof BatchCallContext) this.#batchOutcomes.apply(strand, batch, ctx, value, threw);
     else this.#outcomes.apply(strand, ctx, value, threw);
+  }
+
+  #countTypes(strand: Strand, ctx: CallContext): void {
+    const { types } = this.#context.counters;
+    if (ctx instanceof BatchCallContext) {
+      const events = ctx.succeededEvents();
+      const ignored = ctx.ignoredCount === 0 ? null : new Set(ctx.ignoredIn(events));
+      events.forEach(({ type }, index) => (types.of(type)[ignored?.has(index) ? 'ignored' : 'handled'] += 1));
+    } else if (ctx.didWork) types.of(strand.head.event.type).handled += 1;
+    else types.of(strand.head.event.type).ignored += 1;
   }
 
   /** Without slices, handlers that never wait would work through the whole window without yielding. */

@@ -6,10 +6,12 @@ import {
   type Duration,
   type HandlerContext,
   type Logger,
+  type Mistake,
   type OutboxEvent,
   type ReplayRun,
   type RetryAfterOptions,
 } from '@strandline/core';
+import { failureOf } from '@strandline/core/mistakes';
 import type { PipelineConfig } from '../../config/config.js';
 import { MAX_TIMEOUT } from '../../config/validation.js';
 import type { WatchedCall } from '../../telemetry/call-watch.js';
@@ -41,6 +43,12 @@ export function retryDelayOf(delay: Duration, options?: RetryAfterOptions): Retr
   return { notBefore, rateLimited };
 }
 
+const UNUSED_DELAY: Mistake = {
+  code: 'HANDLER_RETRY_AFTER',
+  message:
+    'A handler called ctx.retryAfter and then succeeded, so its event is not retried. Write ctx.retryAfter(delay); throw error.',
+};
+
 export interface HandlerScope {
   readonly pipeline: string;
   /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
@@ -54,12 +62,13 @@ export interface HandlerScope {
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly log: Logger;
+  readonly mistakes: PipelineConfig['mistakes'];
   /** Everything that committed before this time is settled and saved. Null when unknown. */
   settledBefore: string | null;
 }
 
 export function handlerScope(
-  { name, batch, replayRun }: Pick<PipelineConfig, 'name' | 'batch' | 'replayRun'>,
+  { name, batch, replayRun, mistakes }: Pick<PipelineConfig, 'name' | 'batch' | 'replayRun' | 'mistakes'>,
   log: Logger,
   eventsOf: string = name,
   outboxServer: string | null = null,
@@ -75,6 +84,7 @@ export function handlerScope(
     isBatched: batch !== undefined,
     acrossKeys: batch?.across !== undefined,
     log,
+    mistakes,
     settledBefore: null,
   };
 }
@@ -99,6 +109,8 @@ export class CallContext implements HandlerContext, CallRecord {
   call = 0;
   /** Set if a diagnostics channel has a subscriber for this call. */
   watched: WatchedCall | null = null;
+  unfinished: Set<Promise<void>> | null = null;
+  hasEnded = false;
 
   /** @param head the event, or the first one of a batch */
   constructor(head: OutboxEvent, attempt: number, scope: HandlerScope) {
@@ -116,6 +128,22 @@ export class CallContext implements HandlerContext, CallRecord {
   /** How many of the events that the call settles by returning were ignored. */
   get ignoredCount(): number {
     return this.#mark === 'ignored' ? 1 : 0;
+  }
+
+  /** Whether a delay was set for a failure that has not been reported. */
+  protected get hasUnusedDelay(): boolean {
+    return this.notBefore > 0 || this.rateLimited !== null;
+  }
+
+  get mistakes(): HandlerScope['mistakes'] {
+    return this.#scope.mistakes;
+  }
+
+  /** To be called when the handler has returned. Null if that is a success, and otherwise a promise that rejects. */
+  failureIn(result: unknown): Promise<never> | null {
+    const failure = failureOf(result, this);
+    if (failure === null && this.hasUnusedDelay) this.mistakes.report(UNUSED_DELAY);
+    return failure;
   }
 
   markIgnored(_event: OutboxEvent): void {
@@ -221,10 +249,4 @@ export class CallContext implements HandlerContext, CallRecord {
     };
     this.#aborted = both;
   }
-}
-
-export function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return (
-    typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
-  );
 }

@@ -60,7 +60,9 @@ class Slot implements Linked<Slot> {
 
   constructor(end: (slot: Slot, value: unknown, threw: boolean) => void) {
     this.fulfilled = (result) => {
-      end(this, result, false);
+      const failure = this.ctx?.failureIn(result);
+      if (failure) failure.catch(this.rejected);
+      else end(this, result, false);
     };
     this.rejected = (error) => {
       end(this, error, true);

@@ -131,6 +131,7 @@ export class Admission {
         if (isFiltered) {
           executor.progress.pass(event.position);
           counters.filtered += 1;
+          counters.types.of(event.type).filtered += 1;
           filtered += 1;
         } else (this.#deadLetters?.probes ?? executor).admit(event);
         this.#recorder?.add(event, isFiltered);

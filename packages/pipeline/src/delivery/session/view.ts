@@ -13,7 +13,7 @@ import type { Backpressure } from './backpressure.js';
 export interface SessionView {
   readonly stream: Pick<SourceStream, 'offset' | 'status'>;
   readonly executor: ExecutorView;
-  readonly counters: View<Counters, 'sessionOutcomes'> & { readonly hung: View<HungCalls, 'list'> };
+  readonly counters: View<Counters, 'sessionOutcomes' | 'types'> & { readonly hung: View<HungCalls, 'list'> };
   readonly admission: View<Admission, 'newest' | 'settledBefore'>;
   readonly backpressure: View<Backpressure, 'reason'>;
   readonly dispatcher: {

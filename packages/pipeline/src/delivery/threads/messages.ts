@@ -1,4 +1,6 @@
 import type { ResourceLimits } from 'node:worker_threads';
+import type { Mistake } from '@strandline/core';
+import type { Mistakes } from '../../config/mistakes.js';
 
 /** The `workerData` of a thread. */
 export interface ThreadData {
@@ -7,6 +9,8 @@ export interface ThreadData {
   readonly modules: readonly string[];
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  /** The pipeline has `onMistake: 'fail'`. */
+  readonly failsMistakes: boolean;
   /** Milliseconds between heartbeats; null without a `hangTimeout`. */
   readonly heartbeatInterval: number | null;
 }
@@ -21,6 +25,7 @@ export type ToThread =
 export type FromThread =
   | ArrayBuffer
   | { readonly type: 'ready' }
+  | { readonly type: 'mistake'; readonly mistake: Mistake }
   /** A module cannot be loaded, or exports no function. */
   | { readonly type: 'not-loaded'; readonly module: number; readonly error: string }
   | LogMessage;
@@ -48,5 +53,6 @@ export interface ThreadSettings {
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly hangTimeout: number;
+  readonly mistakes: Mistakes;
   readonly resourceLimits: ResourceLimits | undefined;
 }

@@ -6,6 +6,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import type { BatchConfig } from '../../config/batch.js';
+import type { Mistakes } from '../../config/mistakes.js';
 import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../../config/threads.js';
 import { emit } from '../../telemetry/channels.js';
 import { ThreadCall, identitiesOf, type ThreadCallContext } from './call.js';
@@ -20,6 +21,7 @@ interface ThreadPoolOptions {
   readonly threads: ThreadsConfig;
   readonly handlerTimeout: number;
   readonly batch: BatchConfig | undefined;
+  readonly mistakes: Mistakes;
 }
 
 /** The main thread's proxy for the handler of a module. */
@@ -80,7 +82,7 @@ export class ThreadPool {
   }
 
   get #settings(): ThreadSettings {
-    const { threads, handlerTimeout, batch } = this.#options;
+    const { threads, handlerTimeout, batch, mistakes } = this.#options;
     const { resourceLimits } = threads;
     const hangTimeout = hangTimeoutOf(threads, handlerTimeout);
     return {
@@ -88,6 +90,7 @@ export class ThreadPool {
       isBatched: batch !== undefined,
       acrossKeys: batch?.across !== undefined,
       hangTimeout,
+      mistakes,
       resourceLimits,
     };
   }

@@ -70,13 +70,14 @@ export class Thread {
 
   constructor(options: ThreadOptions) {
     this.#options = options;
-    const { modules, isBatched, acrossKeys, hangTimeout, resourceLimits } = options.settings;
+    const { modules, isBatched, acrossKeys, hangTimeout, resourceLimits, mistakes } = options.settings;
     const heartbeatInterval = hangTimeout === Infinity ? null : hangTimeout / (2 * CHECKS_PER_TIMEOUT);
     const data: ThreadData = {
       shared: this.#shared.memory,
       modules,
       isBatched,
       acrossKeys,
+      failsMistakes: mistakes.fails,
       heartbeatInterval,
     };
     const worker = new Worker(mainModule(), {
@@ -160,6 +161,8 @@ export class Thread {
     } else if (message.type === 'line') {
       this.#shared.count(SharedState.LINES);
       writeLine(this.#options.log, message);
+    } else if (message.type === 'mistake') {
+      this.#options.settings.mistakes.report(message.mistake);
     } else if (message.type === 'ready') {
       this.#isReady = true;
       this.#options.ready();

@@ -25,6 +25,7 @@ import type { KeyPlan } from './plan.js';
 const RELEASE_INTERVAL = 250;
 
 const NO_EVENTS = 'The history has no event of this key.';
+const HAS_SPACES = `${NO_EVENTS} The spaces around it belong to the key; psql prints none with -At.`;
 const HELD = 'An operator holds this key. Release it, or name it with --key.';
 const HALF_REBUILT = 'An earlier attempt may have rebuilt a part of the key.';
 
@@ -228,7 +229,8 @@ export class KeyGroup implements Unit {
         await this.starts.begin([key]);
         if (!this.starts.isIntact(key)) continue;
       }
-      if (!this.#seen.has(key) && request.from === 'earliest') plan.report(key, NO_EVENTS);
+      if (!this.#seen.has(key) && request.from === 'earliest')
+        plan.report(key, key === key.trim() ? NO_EVENTS : HAS_SPACES);
       this.#finish(key);
     }
   }

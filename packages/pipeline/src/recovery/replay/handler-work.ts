@@ -1,4 +1,5 @@
 import { isUndeliverable, OwnershipLostError, type Position, type Strand } from '@strandline/core';
+import { succeeded } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
 import { succeededIn } from '../../delivery/engine/batch-context.js';
 import { failureFields } from '../../delivery/engine/failures.js';
@@ -163,7 +164,7 @@ export class HandlerWork implements ReplayWork {
       if (ctx.attempt > 1) this.#retries += 1;
       // A wrapper may pass on only a part of a batch.
       const given = 'key' in input ? null : new Set(input);
-      if ((await handle(input, ctx)) === NOT_CALLED) return NOT_CALLED;
+      if ((await succeeded(handle(input, ctx), ctx)) === NOT_CALLED) return NOT_CALLED;
       for (const event of succeededIn(input, ctx)) if (given?.has(event) !== false) tally.add(event);
       return undefined;
     };

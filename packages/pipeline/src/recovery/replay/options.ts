@@ -1,4 +1,5 @@
 import type { Position, SourceIdentity } from '@strandline/core';
+import { checked } from '@strandline/core/mistakes';
 import { z } from 'zod';
 import type { PipelineConfig } from '../../config/config.js';
 import type { BatchHandler, Handler } from '../../config/options.js';
@@ -263,12 +264,12 @@ function handlerFor(
   chosen: string | Handler | undefined,
 ): Handler | BatchHandler {
   if (chosen === undefined) return handle;
-  if (typeof chosen === 'function') return withOwnEvents(chosen);
+  if (typeof chosen === 'function') return withOwnEvents(checked(chosen));
   // A dry run loads no handler, and calls none.
   if (current === null) return handle;
   const { handlers } = current;
   const handler = Object.hasOwn(handlers, chosen) ? handlers[chosen] : undefined;
-  if (handler !== undefined) return withOwnEvents(handler.bind(handlers));
+  if (handler !== undefined) return withOwnEvents(checked(handler).bind(handlers));
   const names = Object.keys(handlers);
   throw new PipelineError(
     'REPLAY_CONFIG',

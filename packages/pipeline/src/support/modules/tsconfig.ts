@@ -1,7 +1,7 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { decodeTextFile } from '@strandline/core';
+import { readTextFile } from '@strandline/core/files';
 import type * as Jsonc from 'jsonc-parser';
 
 /** The options that decide what a module imports and how it behaves. Paths are absolute. */
@@ -53,7 +53,7 @@ export function readTsconfig(file: string, extending: readonly string[] = []): T
   if (extending.includes(file)) return UNREADABLE;
   try {
     const { parse } = createRequire(import.meta.url)('jsonc-parser') as typeof Jsonc;
-    const own = (parse(decodeTextFile(readFileSync(file))) ?? {}) as TsconfigText;
+    const own = (parse(readTextFile(file)) ?? {}) as TsconfigText;
     const folder = path.dirname(file);
     const absolute = (name: string): string =>
       path.resolve(folder, name.replace('${configDir}', path.dirname(extending[0] ?? file)));

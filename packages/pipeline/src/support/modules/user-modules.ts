@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { decodeTextFile } from '@strandline/core';
+import { readTextFile } from '@strandline/core/files';
 import type * as Jiti from 'jiti';
 import { compile } from './compile.js';
 import { importingWithInterop, linking, virtualModules } from './link.js';
@@ -15,6 +15,7 @@ const EXTENSIONS = ['.js', '.mjs', '.cjs', '.ts', '.tsx', '.mts', '.cts', '.mtsx
 
 /** Imports a config in TypeScript or JavaScript. A TypeScript loader that the user has registered goes first. */
 export async function importUserModule(file: string): Promise<unknown> {
+  checkText(file);
   for (const load of TYPESCRIPT.test(file) ? registeredLoaders() : []) {
     try {
       const loaded = (await load(file)) as { readonly default?: { readonly __esModule?: unknown } } | null;
@@ -26,6 +27,11 @@ export async function importUserModule(file: string): Promise<unknown> {
     }
   }
   return compileAndImport(file);
+}
+
+/** Warns of invalid text in a module, which Node would replace without a word. */
+export function checkText(file: string): void {
+  if (existsSync(file)) readTextFile(file);
 }
 
 /** Whether Node would run the module, but give its class fields another meaning than the project's build does. */
@@ -93,11 +99,9 @@ function compileAndImport(file: string): Promise<unknown> {
   return jiti.import(file);
 }
 
-/** Node and jiti read UTF-8, in which the byte order mark of UTF-16 is invalid. jiti compiles every module that Node rejects. */
+/** Node and jiti read UTF-8, and replace invalid bytes, such as the byte order mark of UTF-16. jiti compiles every module that Node rejects. */
 function sourceOf({ source, filename }: Jiti.TransformOptions): string {
-  return source.startsWith('\uFFFD') && filename !== undefined
-    ? decodeTextFile(readFileSync(filename))
-    : source;
+  return source.includes('\uFFFD') && filename !== undefined ? readTextFile(filename) : source;
 }
 
 function ownEntryPoints(): Record<string, string> {

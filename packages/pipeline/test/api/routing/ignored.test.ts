@@ -1,5 +1,6 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
+import { Mistakes } from '../../../src/config/mistakes.js';
 import { CallOrigin } from '../../../src/support/call-origin.js';
 import { PipelineFilter } from '../../../src/config/filter.js';
 import { BatchCallContext } from '../../../src/delivery/engine/batch-context.js';
@@ -11,7 +12,10 @@ import { SessionHarness } from '../../helpers/session-harness.js';
 import { pass, useManualClock } from '../../helpers/manual-clock.js';
 
 const IGNORE = { unknown: 'ignore' } as const;
-const scope = handlerScope({ name: 'shop', batch: undefined, replayRun: null }, recordingLog().log);
+const scope = handlerScope(
+  { mistakes: new Mistakes(false), name: 'shop', batch: undefined, replayRun: null },
+  recordingLog().log,
+);
 const ofType = (type: string): Router => route({ [type]: () => undefined }, IGNORE);
 const copyOf = (one: OutboxEvent): OutboxEvent => ({ ...one });
 
@@ -21,7 +25,9 @@ describe.each<[string, Router]>([
   ['a router inside another', route({}, { unknown: ofType('a') })],
   [
     'a filter',
-    new PipelineFilter(({ type }) => type === 'a', new CallOrigin()).guard(() => Promise.resolve()),
+    new PipelineFilter(({ type }) => type === 'a', new CallOrigin(), new Mistakes(false)).guard(() =>
+      Promise.resolve(),
+    ),
   ],
   [
     'a router of copies',

@@ -1,5 +1,6 @@
 import type { CommitResult, HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
+import { Mistakes } from '../../../src/config/mistakes.js';
 import { BatchCallContext } from '../../../src/delivery/engine/batch-context.js';
 import { handlerScope, CallContext } from '../../../src/delivery/engine/handler-context.js';
 import { Session } from '../../../src/delivery/session/session.js';
@@ -18,7 +19,10 @@ function contextOf(
   of: Partial<OutboxEvent>,
   { name = 'shop', batch = false, attempt = 1 } = {},
 ): CallContext {
-  const scope = handlerScope({ name, batch: batch ? { max: 10 } : undefined }, recordingLog().log);
+  const scope = handlerScope(
+    { mistakes: new Mistakes(false), name, batch: batch ? { max: 10 } : undefined },
+    recordingLog().log,
+  );
   const head = { ...event('k', 1), ...of };
   return batch ? new BatchCallContext(head, [head], attempt, scope) : new CallContext(head, attempt, scope);
 }
@@ -54,7 +58,11 @@ describe('ctx.replay', () => {
   });
 
   it('is true in a replay, whose events keep the idempotency keys of the live pipeline', () => {
-    const scope = handlerScope({ name: 'shop-replay', batch: undefined }, recordingLog().log, 'shop');
+    const scope = handlerScope(
+      { mistakes: new Mistakes(false), name: 'shop-replay', batch: undefined },
+      recordingLog().log,
+      'shop',
+    );
     const ctx = new CallContext(event('k', 1), 1, scope);
     expect(ctx).toMatchObject({ replay: true, pipeline: 'shop-replay' });
     expect(ctx.idempotencyKey).toBe('shop/public.outbox/1');

@@ -57,7 +57,11 @@ export class Database {
     const report = await (apply ? migrate : pendingMigrations)(this.transactions, this.namespace, this.#base);
     if (this.#used.size === 0) return report;
     const groups = [{ name: this.#base.name, ...report }];
-    for (const [{ name }, access] of this.#used) groups.push({ name, ...(await access.migrate({ apply })) });
+    for (const [group, access] of this.#used) {
+      const own = await access.migrate({ apply });
+      const conversion = own.from !== null && own.sql === '' ? await group.conversion?.(access) : undefined;
+      groups.push({ name: group.name, ...own, ...(conversion !== undefined && { conversion }) });
+    }
     const scripts = groups.map(({ sql }) => sql).filter((sql) => sql !== '');
     return { ...report, sql: scripts.join('\n'), groups };
   }

@@ -12,6 +12,8 @@ export interface FeatureGroup extends TableGroup {
   readonly why: string;
   /** Whether a pipeline that is configured to use them cannot run without them. */
   readonly isRequired: boolean;
+  /** See `MigrationReport.conversion`. It is asked only if the tables exist. */
+  conversion?(access: GroupAccess): Promise<string | undefined>;
 }
 
 /** One group's tables over one connection. Schema errors name the group. */
@@ -57,7 +59,10 @@ export class GroupAccess {
     const { from, to, sql } = await this.migrate({ apply: false });
     if (sql === '') {
       await this.checkPrivileges();
-      return pass('the tables exist, and this user can use them');
+      const conversion = await this.group.conversion?.(this);
+      return conversion === undefined
+        ? pass('the tables exist, and this user can use them')
+        : warn('the tables have data in the format of an earlier release', conversion);
     }
     if (from !== null)
       return warn(

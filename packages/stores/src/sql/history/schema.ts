@@ -1,4 +1,5 @@
-import type { FeatureGroup } from '../database/group-access.js';
+import type { FeatureGroup, GroupAccess } from '../database/group-access.js';
+import { integerOf } from '../database/row.js';
 import { createTables, tableName, type Namespace } from '../database/table-group.js';
 
 export const ENTRIES = 'history';
@@ -55,7 +56,25 @@ export const HISTORY_GROUP: FeatureGroup = {
     // The owner converts the rows while it delivers.
     ...Object.values(VERSIONS).map((version) => ({ version, description: 'convert', pending: () => [] })),
   ],
+  conversion,
 };
+
+async function conversion(access: GroupAccess): Promise<string | undefined> {
+  const rows = await access.rows(`select version from ${access.table(OWNERS)}`, []);
+  const versions = rows.map((row) => integerOf(row, 'version'));
+  const old = versions.filter((version) => version < VERSIONS.converted);
+  if (old.length === 0) return undefined;
+  const whose =
+    versions.length === 1
+      ? 'The history'
+      : `The history of ${String(old.length)} of ${String(versions.length)} pipelines`;
+  const lockedOut =
+    old.length === versions.length && Math.max(...old) < VERSIONS.converting ? 'then' : 'already';
+  return (
+    `${whose} is stored in version ${String(Math.min(...old))}. The next start converts it to version ${String(VERSIONS.converted)} while it delivers. ` +
+    `That cannot be undone: releases up to 0.3.0 ${lockedOut} refuse this SQL store, for all its pipelines. To keep a way back, back it up first.`
+  );
+}
 
 /** Columns, and secondary indexes by name. */
 type Definition = readonly [name: string, columns: readonly string[], indexes?: Record<string, string>];

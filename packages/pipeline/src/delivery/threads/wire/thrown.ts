@@ -61,6 +61,16 @@ function recordOf(thrown: unknown, left: { causes: number }): ThrownRecord {
       delay,
       ...(isInboxWait(thrown) && { isInbox: true, cause: follow(cause)[0] }),
     };
+  // JSON would lose the message of a plain object that is large or circular, or has getters.
+  if (!isError && name === 'Error')
+    return {
+      kind: 'value',
+      value: {
+        ...Object(plain(thrown, {})),
+        code: codeOf(thrown as object),
+        message: message.slice(0, MAX_TEXT_LENGTH),
+      },
+    };
   if (!isError) return { kind: 'value', value: plain(thrown) };
   return {
     kind: 'error',
@@ -116,16 +126,16 @@ function fieldsOf(error: object): Record<string, string | number | boolean> {
 }
 
 /**
- * A thrown value that is not an error: the value itself if JSON can encode it within the limit, and otherwise its
- * string form.
+ * A thrown value that is not an error: the value itself if JSON can encode it within the limit, and otherwise
+ * `fallback` or its string form.
  */
-function plain(thrown: unknown): unknown {
+function plain(thrown: unknown, fallback?: object): unknown {
   try {
     const text = JSON.stringify(thrown) as string | undefined;
     if (text !== undefined && text.length <= MAX_TEXT_LENGTH) return thrown;
-    return String(thrown).slice(0, MAX_TEXT_LENGTH);
+    return fallback ?? String(thrown).slice(0, MAX_TEXT_LENGTH);
   } catch {
-    return `(a value of type ${typeof thrown} that cannot be copied from its thread)`;
+    return fallback ?? `(a value of type ${typeof thrown} that cannot be copied from its thread)`;
   }
 }
 

@@ -1,7 +1,8 @@
 import type { Logger } from '@strandline/core';
+import { isThenable } from '@strandline/core/mistakes';
 import { CallOrigin } from '../../../support/call-origin.js';
 import { BatchCallContext } from '../../engine/batch-context.js';
-import { CallContext, isThenable, type HandlerScope } from '../../engine/handler-context.js';
+import { CallContext, type HandlerScope } from '../../engine/handler-context.js';
 import { SharedState } from '../shared-state.js';
 import { writeResult, type CallResult } from '../wire/results.js';
 import { ByteWriter } from '../wire/bytes.js';
@@ -22,6 +23,7 @@ interface CallRunnerOptions {
   readonly shared: SharedState;
   readonly results: ResultSender;
   readonly logs: LogSender;
+  readonly mistakes: HandlerScope['mistakes'];
 }
 
 /** Starts a worker's calls in order of arrival, and sends their results. */
@@ -106,7 +108,7 @@ export class CallRunner {
       this.#origin.run(() => {
         const result = withinTrace(call.trace, () => handler(input, ctx));
         if (isThenable(result)) this.#await(id, ctx, result);
-        else this.#succeeded(id, ctx);
+        else this.#returned(id, ctx, result);
       });
     } catch (error) {
       this.#failed(id, ctx, error);
@@ -117,8 +119,8 @@ export class CallRunner {
 
   #await(id: number, ctx: CallContext, result: PromiseLike<unknown>): void {
     void Promise.resolve(result).then(
-      () => {
-        this.#succeeded(id, ctx);
+      (value) => {
+        this.#returned(id, ctx, value);
       },
       (error: unknown) => {
         this.#failed(id, ctx, error);
@@ -126,26 +128,29 @@ export class CallRunner {
     );
   }
 
-  #succeeded(id: number, ctx: CallContext): void {
+  #returned(id: number, ctx: CallContext, value: unknown): void {
+    const failure = ctx.failureIn(value);
+    if (failure !== null) {
+      this.#await(id, ctx, failure);
+      return;
+    }
     this.#running.delete(id);
-    this.#options.results.add(
-      endBatch(id, ctx, false) ?? { id, kind: ctx.didWork ? 'succeeded' : 'ignored' },
-    );
+    this.#options.results.add(endCall(id, ctx, false) ?? { id, kind: ctx.didWork ? 'succeeded' : 'ignored' });
   }
 
   #failed(id: number, ctx: CallContext, error: unknown): void {
     const { notBefore, rateLimited } = ctx;
     this.#running.delete(id);
     this.#options.results.add(
-      endBatch(id, ctx, true) ?? { id, kind: 'failed', error, notBefore, rateLimited },
+      endCall(id, ctx, true) ?? { id, kind: 'failed', error, notBefore, rateLimited },
     );
   }
 }
 
 /** Returns the result of a batch whose handler has reported failed or ignored events, and null for any other call. */
-function endBatch(id: number, ctx: CallContext, threw: boolean): CallResult | null {
+function endCall(id: number, ctx: CallContext, threw: boolean): CallResult | null {
+  ctx.hasEnded = true;
   if (!(ctx instanceof BatchCallContext)) return null;
-  ctx.end();
   const ignored = ctx.ignoredIn(ctx.events);
   if (!ctx.hasFailures && (threw || ignored.length === 0)) return null;
   const { notBefore, rateLimited } = ctx;
@@ -172,6 +177,7 @@ class WorkerScope implements HandlerScope {
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  readonly mistakes: HandlerScope['mistakes'];
   readonly #logs: LogSender;
 
   constructor(
@@ -185,7 +191,7 @@ class WorkerScope implements HandlerScope {
       storeServers,
       settledBefore,
     }: CallScope,
-    { isBatched, acrossKeys, logs }: CallRunnerOptions,
+    { isBatched, acrossKeys, logs, mistakes }: CallRunnerOptions,
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
@@ -197,6 +203,7 @@ class WorkerScope implements HandlerScope {
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;
     this.acrossKeys = acrossKeys;
+    this.mistakes = mistakes;
     this.#logs = logs;
   }
 

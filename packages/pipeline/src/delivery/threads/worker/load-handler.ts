@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import type { HandlerContext, HandlerParts } from '@strandline/core';
-import { importUserModule, isMisreadByNode } from '../../../support/modules/user-modules.js';
+import { checkText, importUserModule, isMisreadByNode } from '../../../support/modules/user-modules.js';
 
 /** A handler as its module exports it, of single events or of batches. */
 export type LoadedHandler = ((given: unknown, ctx: HandlerContext) => unknown) & HandlerParts;
@@ -29,6 +29,7 @@ export async function loadHandler(url: string): Promise<LoadedHandler> {
 async function importHandler(url: string): Promise<unknown> {
   const file = fileURLToPath(url);
   try {
+    checkText(file);
     if (!isMisreadByNode(file)) return await import(url);
   } catch (error) {
     if (!isBeyondNode(url, error)) throw error;

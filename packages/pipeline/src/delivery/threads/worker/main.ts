@@ -1,4 +1,7 @@
 import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
+import { refuseInvalidText } from '@strandline/core/files';
+import { checked } from '@strandline/core/mistakes';
+import { Mistakes } from '../../../config/mistakes.js';
 import { SharedState } from '../shared-state.js';
 import { encodeThrown } from '../wire/thrown.js';
 import type { FromThread, ThreadData, ToThread } from '../messages.js';
@@ -12,7 +15,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const post = (message: FromThread): void => {
     port.postMessage(message, message instanceof ArrayBuffer ? [message] : []);
   };
-  const handlers = await loadAll(data.modules, post);
+  const handlers = await loadAll(data, post);
   // The module may have left a timer or socket that would keep the thread alive.
   if (handlers === null) process.exit(1);
   await loadTraces();
@@ -20,7 +23,19 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const results = new ResultSender(post);
   const logs = new LogSender(shared, post);
   const { isBatched, acrossKeys } = data;
-  const calls = new CallRunner({ handlers, isBatched, acrossKeys, shared, results, logs });
+  const mistakes = new Mistakes(data.failsMistakes, (mistake) => {
+    post({ type: 'mistake', mistake });
+  });
+  const callable = handlers.map((handler) => checked(handler));
+  const calls = new CallRunner({
+    handlers: callable,
+    isBatched,
+    acrossKeys,
+    shared,
+    results,
+    logs,
+    mistakes,
+  });
   if (data.heartbeatInterval !== null) {
     setInterval(() => {
       shared.count(SharedState.HEARTBEAT);
@@ -38,13 +53,14 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
 }
 
 async function loadAll(
-  modules: readonly string[],
+  { modules, failsMistakes }: ThreadData,
   post: (message: FromThread) => void,
 ): Promise<readonly LoadedHandler[] | null> {
   const handlers: LoadedHandler[] = [];
   for (const [module, url] of modules.entries()) {
     try {
       handlers.push(await loadHandler(url));
+      refuseInvalidText(failsMistakes);
     } catch (error) {
       post({ type: 'not-loaded', module, error: encodeThrown(error) });
       return null;

@@ -1,0 +1,24 @@
+/** A mistake in the user's code, by which an event would settle without its work. */
+export interface Mistake {
+  readonly code: MistakeErrorCode;
+  /** What the code did, and then its correction. */
+  readonly message: string;
+}
+
+export type MistakeErrorCode =
+  /** A handler or effect of single events was given a batch. Loop over the array, or remove `batch`. */
+  | 'HANDLER_GOT_BATCH'
+  /** A handler or effect of batches was given a single event. Take one event, or add `batch` and use `batchInbox`. */
+  | 'HANDLER_GOT_EVENT'
+  /** A function took another argument for its event. A handler takes `(event, ctx)`, and an effect `(tx, event, ctx)`. */
+  | 'HANDLER_PARAMETERS'
+  /** A handler returned an error, or an HTTP response with a status of 400 or more. Retried. Throw to report a failure. */
+  | 'HANDLER_RETURNED_FAILURE'
+  /** A handler returned work that has not begun, such as an Observable or a query builder. Start it, and await it. */
+  | 'HANDLER_NOT_STARTED'
+  /** A handler ended before a route, inbox, webhook or relay that it had called, or returned an array of promises. Await them. */
+  | 'HANDLER_NOT_AWAITED'
+  /** A warning: a handler called `ctx.retryAfter` and then succeeded, so there is no retry. Throw after the call. */
+  | 'HANDLER_RETRY_AFTER'
+  /** A warning: an event was dropped because a filter or route spells its type differently, or it has none. Use the exact type. */
+  | 'EVENT_TYPE_UNMATCHED';

@@ -1,0 +1,100 @@
+import { types } from 'node:util';
+import { callRecordOf } from '../call-record.js';
+import type { HandlerContext } from '../handler-context.js';
+import { unfinishedOf, unwrapped, withOwnCalls } from './own-handler.js';
+import { canObserve, Reads } from './reads.js';
+import { report, type Finding } from './report.js';
+import { isThenable, succeeded } from './results.js';
+
+/** The calls after which a function that reads nothing is no longer observed. */
+const OBSERVED_CALLS = 100;
+
+type Call = (this: unknown, ...args: readonly unknown[]) => unknown;
+
+/**
+ * Notices a function that mistakes its arguments, as `(event) => { if (event.type !== 'Paid') return; … }` does with a batch. A call is
+ * flagged if it looks for its input in the wrong shape or place, and reads nothing of the input itself. A function that tells a batch
+ * from an event by `length` is therefore right. Once a call has read its input, later ones are not observed and cost nothing.
+ *
+ * @param inputAt the index of the event or batch among the arguments: 1 for an effect. The context follows it.
+ */
+export function checked<F extends (...args: never[]) => unknown>(given: F, inputAt: 0 | 1 = 0): F {
+  const own = unwrapped(given);
+  if (own !== undefined) return own;
+  const handler = given as unknown as Call;
+  let left = OBSERVED_CALLS;
+  const observe = (self: unknown, args: readonly unknown[]): unknown => {
+    const [input, ctx] = args.slice(inputAt) as [unknown, HandlerContext];
+    if (!canObserve(input) || types.isProxy(input) || callRecordOf(ctx)?.mistakes === undefined)
+      return handler.apply(self, [...args]);
+    const reads = new Reads(args, input);
+    const end = (value: unknown, threw: boolean): unknown => {
+      reads.end();
+      const { isUsed, misread } = reads;
+      if (isUsed || misread === null) left = isUsed ? 0 : left - 1;
+      // Iterating over an event throws a TypeError that does not name the cause.
+      else if (!threw || value instanceof TypeError) {
+        const error = report(ctx, findingOf(misread, Array.isArray(input), inputAt === 1));
+        if (error !== null) throw error;
+      }
+      if (threw) throw value;
+      return value;
+    };
+    let result: unknown;
+    try {
+      result = handler.apply(self, [...reads.args]);
+    } catch (error) {
+      return end(error, true);
+    }
+    if (reads.isUsed || !isThenable(result)) return end(result, false);
+    return Promise.resolve(result).then(
+      (value) => end(value, false),
+      (error: unknown) => end(error, true),
+    );
+  };
+  return function (this: unknown, ...args: unknown[]): unknown {
+    return left > 0 ? observe(this, args) : handler.apply(this, args);
+  } as unknown as F;
+}
+
+/** `checked` for an inbox's effect. That must also be judged before the commit, after which its record would skip the retry. */
+export function checkedEffect<Tx, Input, Context extends HandlerContext>(
+  given: (tx: Tx, input: Input, ctx: Context) => unknown,
+): typeof given {
+  const effect = checked(given, 1);
+  return (tx, input, ctx) => {
+    // Under a wrapper, only a context of its own tells the effect's calls from the wrapper's. A program may rely on its identity.
+    const isAlone = !unfinishedOf(ctx)?.size;
+    const own = isAlone || callRecordOf(ctx)?.mistakes?.fails !== true ? ctx : withOwnCalls(ctx);
+    return succeeded(effect(tx, input, own), own, isAlone || own !== ctx);
+  };
+}
+
+function findingOf(
+  { name, isOnInput }: NonNullable<Reads['misread']>,
+  isBatch: boolean,
+  isEffect: boolean,
+): Finding {
+  const [who, tx] = isEffect ? ['An effect', 'tx, '] : ['A handler', ''];
+  const [single, batch] = [
+    `(${tx}event, ctx) => { … }`,
+    `(${tx}events, ctx) => { for (const event of events) … }`,
+  ];
+  if (!isOnInput)
+    return [
+      'HANDLER_PARAMETERS',
+      `${who} read ${name} of ${isEffect ? 'its transaction or context' : 'its context'}, and never read its event.`,
+      `Write ${isBatch ? batch : single}.`,
+    ];
+  if (isBatch)
+    return [
+      'HANDLER_GOT_BATCH',
+      `${who} read ${name} of a batch, which is an array, and read none of its events.`,
+      `Write ${batch}.`,
+    ];
+  return [
+    'HANDLER_GOT_EVENT',
+    `${who} read ${name} of a single event, as if it were an array.`,
+    `Write ${single}. Only ${isEffect ? 'the effect of batchInbox' : "a pipeline's own handler with the option batch"} gets an array.`,
+  ];
+}

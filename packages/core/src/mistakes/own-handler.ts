@@ -1,0 +1,98 @@
+import { callRecordOf } from '../call-record.js';
+import { StrandlineError } from '../errors.js';
+import type { HandlerContext } from '../handler-context.js';
+import { readThrown } from '../thrown.js';
+import { report, type Finding } from './report.js';
+
+/** The same in any copy of Strandline. */
+const UNWRAPPED = Symbol.for('strandline.ownHandler');
+
+const UNFINISHED = Symbol.for('strandline.unfinished');
+
+type Call = (...args: readonly unknown[]) => Promise<void>;
+
+export const NOT_AWAITED: Finding = [
+  'HANDLER_NOT_AWAITED',
+  'A handler did not wait for a route, inbox, webhook or relay that it called.',
+  'Write await send(event, ctx), and in a batch use for…of instead of forEach.',
+];
+
+/**
+ * Prepares one of Strandline's own handlers for being called by the user's code. The call's record learns which of them are
+ * unfinished, and an error that incomplete arguments have caused says so.
+ *
+ * @param inputAt as for `checked`
+ */
+export function ownHandler<F extends (...args: never[]) => Promise<void>>(given: F, inputAt: 0 | 1 = 0): F {
+  const handle = given as unknown as Call;
+  const explaining = async (args: readonly unknown[], [problem, remedy]: Fault): Promise<void> => {
+    try {
+      await handle(...args);
+    } catch (cause) {
+      const isResult = cause instanceof TypeError || RESULTS.includes(readThrown(cause).code ?? '');
+      if (!isResult) throw cause;
+      throw new StrandlineError(
+        /** A route, inbox, webhook or relay was called without its `ctx`, or with a spread event. Pass both on as they are. */
+        'HANDLER_ARGUMENTS',
+        `A route, inbox, webhook or relay was called ${problem}.`,
+        remedy,
+        { cause },
+      );
+    }
+  };
+  const wrapper: Call = (...args) => {
+    const ctx = Object(args[inputAt + 1]) as HandlerContext;
+    const fault = faultOf(args[inputAt], ctx);
+    const done = fault === null ? handle(...args) : explaining(args, fault);
+    const record = callRecordOf(ctx);
+    if (record?.unfinished === undefined) return done;
+    // The event has been settled already, so this can only be a warning.
+    if (record.hasEnded === true) report(ctx, NOT_AWAITED);
+    const unfinished = unfinishedOf(ctx) ?? (record.unfinished = new Set());
+    // The caller gets the derived promise, so that a rejection which nobody awaits is still unhandled.
+    const tracked: Promise<void> = done.finally(() => unfinished.delete(tracked));
+    unfinished.add(tracked);
+    return tracked;
+  };
+  return Object.defineProperty(wrapper, UNWRAPPED, { value: [wrapper, given] }) as unknown as F;
+}
+
+/** An own handler for a caller that awaits it, and so need not pay for the above. Undefined for any other function. */
+export function unwrapped<F extends object>(handler: F): F | undefined {
+  const [wrapper, inner] = (handler as { readonly [UNWRAPPED]?: readonly [F, F] })[UNWRAPPED] ?? [];
+  // A user's proxy around the handler has its properties too.
+  return wrapper === handler ? inner : undefined;
+}
+
+export function unfinishedOf(ctx: HandlerContext): Set<Promise<void>> | null | undefined {
+  return (ctx as { readonly [UNFINISHED]?: Set<Promise<void>> })[UNFINISHED] ?? callRecordOf(ctx)?.unfinished;
+}
+
+/** A view of the context that keeps the unfinished calls made with it apart from the others. */
+export function withOwnCalls<Context extends HandlerContext>(ctx: Context): Context {
+  const unfinished = new Set();
+  return new Proxy(ctx, {
+    get(target, name): unknown {
+      const value: unknown = name === UNFINISHED ? unfinished : Reflect.get(target, name);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}
+
+type Fault = readonly [problem: string, remedy: string];
+
+/** The codes that a missing payload or position leads to. */
+const RESULTS = ['EVENT_PAYLOAD', 'PIPELINE_BATCH'];
+
+/** A fault is no error by itself: a route may need none of what is missing. */
+function faultOf(input: unknown, ctx: object): Fault | null {
+  if (!('retryAfter' in ctx))
+    return ['without the context', 'Pass it on as it is: (event, ctx) => send(event, ctx).'];
+  const event = Object(Array.isArray(input) ? input[0] : input) as object;
+  if (!('payloadText' in event) || ('payload' in event && 'headers' in event && 'position' in event))
+    return null;
+  return [
+    'with { ...event }, which lacks payload, headers and position',
+    "Pass the event itself. It is this call's own copy, so you can change it: send(Object.assign(event, { type }), ctx).",
+  ];
+}

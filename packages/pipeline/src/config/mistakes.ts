@@ -1,0 +1,32 @@
+import type { Logger, Mistake } from '@strandline/core';
+
+/** There are fewer codes, but each misspelled type counts. */
+const MAX_MISTAKES = 16;
+
+/** The mistakes that were found in a pipeline's handlers and filters. They last as long as the process, and so as its code. */
+export class Mistakes {
+  log: Logger | null = null;
+  readonly #found = new Map<string, Mistake>();
+  readonly #forward: ((mistake: Mistake) => void) | undefined;
+
+  /** @param forward in a worker thread, passes a new mistake to the main thread */
+  constructor(
+    readonly fails: boolean,
+    forward?: (mistake: Mistake) => void,
+  ) {
+    this.#forward = forward;
+  }
+
+  report(mistake: Mistake): void {
+    const { code, message } = mistake;
+    const kind = code === 'EVENT_TYPE_UNMATCHED' ? message : code;
+    if (this.#found.has(kind) || this.#found.size >= MAX_MISTAKES) return;
+    this.#found.set(kind, mistake);
+    this.#forward?.(mistake);
+    this.log?.warn({ code, onMistake: this.fails ? 'fail' : 'warn' }, message);
+  }
+
+  list(): Mistake[] {
+    return [...this.#found.values()];
+  }
+}
