@@ -1,4 +1,5 @@
 import type { HistoryEntry, HistorySpan, Position, RecordedEntry } from '@strandline/core';
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
@@ -70,7 +71,16 @@ export async function withoutRecorded(
   );
   const fresh: HistoryEntry[] = [];
   for (const entry of entries) {
-    const { spans = [], entries: known = [], expiredChecksum = null } = recorded.get(entry.id) ?? {};
+    const {
+      spans = [],
+      entries: stored = [],
+      expiredChecksum = null,
+      pending,
+    } = recorded.get(entry.id) ?? {};
+    // A row that was read without a key has been corrected since. Only an unsettled one is surely no earlier row with this id.
+    const known = stored.map((one) =>
+      pending && one.key === UNKNOWN_KEY ? { ...one, key: entry.key } : one,
+    );
     // A new entry for a row whose first one has expired would follow those of the later events of its key.
     if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
     if (!spans.some((id) => id === span) && !(isRepair && (await isInLog(history, entry, known))))

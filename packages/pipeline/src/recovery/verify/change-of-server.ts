@@ -209,7 +209,10 @@ async function findShifted(
   // A dead letter can be stored before its event is recorded.
   for (const { event: stored, checksum } of await waitingLetters(context)) {
     const event = events.get(stored.id);
-    const isSame = event?.key === stored.key && checksum !== null && hasChecksum(event, checksum);
+    if (event?.key !== stored.key) continue;
+    // An undeliverable row has no checksum. Its transaction tells it from a new row with its id.
+    const isSame =
+      checksum === null ? event.transaction.id === stored.transaction.id : hasChecksum(event, checksum);
     if (isSame && isLogPosition(stored.position) && compare(event.position, stored.position) !== 0)
       return event.id;
   }

@@ -8,7 +8,7 @@ import type { MissingRow } from './report.js';
 
 /** The part of a waiting dead letter that a repair needs. */
 export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'place' | 'reason'> {
-  readonly event: Pick<OutboxEvent, 'id' | 'key' | 'type' | 'position'>;
+  readonly event: Pick<OutboxEvent, 'id' | 'key' | 'type' | 'position' | 'transaction'>;
   /** Null for an undeliverable row, which may be corrected. */
   readonly checksum: number | null;
 }
@@ -22,9 +22,15 @@ export async function waitingLetters({
   const waiting: WaitingLetter[] = [];
   for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
     for (const { id, place, reason, event } of letters.filter(({ state }) => state === 'waiting')) {
-      const { key, type, position } = event;
+      const { key, type, position, transaction } = event;
       const checksum = reason === 'undeliverable' ? null : checksumOf(event);
-      waiting.push({ id, place, reason, checksum, event: { id: event.id, key, type, position } });
+      waiting.push({
+        id,
+        place,
+        reason,
+        checksum,
+        event: { id: event.id, key, type, position, transaction },
+      });
     }
   }
   return waiting.sort((a, b) => a.place - b.place);

@@ -710,4 +710,71 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a replay ended on a row that was read without a key, corrected, and then delivered by a repair',
+    scenario: {
+      seed: 759725421,
+      setup: {
+        onGap: 'repair',
+        standby: true,
+        log: 'binlog',
+        sharedStore: false,
+        stateTables: true,
+        history: true,
+        payloads: false,
+        expires: false,
+        deletesRows: false,
+        samePayloads: false,
+        oldRows: 2,
+        onFailure: 'park',
+        onReplayStart: false,
+        neighbour: false,
+        failingCalls: 0.02,
+        slowest: 40,
+        overflows: false,
+        checks: false,
+        orderedBy: 'id',
+      },
+      commits: [
+        {
+          at: 735,
+          rows: [
+            { key: 'c', fate: 'keyless' },
+            { key: 'c', fate: 'ok' },
+          ],
+        },
+        {
+          at: 2853,
+          rows: [
+            { key: 'c', fate: 'unreadable' },
+            { key: 'b', fate: 'ok' },
+          ],
+        },
+        { at: 2870, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+        {
+          at: 2886,
+          rows: [
+            { key: 'b', fate: 'ok' },
+            { key: 'c', fate: 'ok' },
+          ],
+        },
+        { at: 3189, rows: [{ key: 'w', fate: 'ok' }] },
+        {
+          at: 3340,
+          rows: [
+            { key: 'b', fate: 'ok' },
+            { key: 'a', fate: 'keyless' },
+            { key: 'a', fate: 'unreadable' },
+          ],
+        },
+      ],
+      faults: [
+        { at: 1125, kind: 'restore store', down: 600, lag: 600 },
+        { at: 2786, kind: 'prepared failover', down: 50, lag: 600 },
+        { at: 2870, kind: 'lose log', down: 0 },
+        { at: 3359, kind: 'lose log', down: 0 },
+      ],
+      commands: [{ at: 2098, kind: 'prune' }],
+    },
+  },
 ];
