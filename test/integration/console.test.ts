@@ -58,6 +58,8 @@ describe('the console', () => {
     await panel(page, 'Queued events (0)').waitFor();
     expect(stage.timesHandled('order-42')).toBe(3);
     await history.getByText('retried').waitFor();
+    await page.goto('/#/orders');
+    await panel(page, 'Event types').getByRole('cell', { name: '4', exact: true }).waitFor(SOON);
 
     await stage.breakDown('order-43', 'order-44');
     stage.broken.clear();

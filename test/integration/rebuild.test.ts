@@ -157,6 +157,9 @@ test('what would stop a rebuild is found before the hook runs', async () => {
   await app.untilHandled(2, 3);
   await owner.control.hold('a');
   writeFileSync(app.folder.file('keys'), ' \n');
+  writeFileSync(app.folder.file('padded'), ' b \n');
+  const padded = await app.command(`rebuild --yes --keys-file ${app.folder.file('padded')}`);
+  expect(padded.stdout + padded.stderr).toMatch(/spaces around it.*\n {2}" b "\n/);
   const before = app.handled();
   for (const [line, code, text] of [
     ['replay --from deploy', 1, 'strandline rebuild'],

@@ -24,6 +24,10 @@ describe.each(releases('yaml'))('release %s', (release) => {
       }
 
       await using pipeline = golden.define();
+      const { groups = [] } = (await pipeline.deadLetters?.migrate({ apply: false })) ?? {};
+      expect(groups.flatMap(({ conversion }) => conversion ?? [])).toEqual(
+        hasOldHistory ? [expect.stringMatching(/stored in version [12]\..*cannot be undone/)] : [],
+      );
       await pipeline.start();
       expect(pipeline.status().paused).toBe('operator');
       await golden.insert({ 11: 'a', 12: 'held', 13: 'bad', 14: 'b' });

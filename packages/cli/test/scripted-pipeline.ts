@@ -47,8 +47,8 @@ export class ScriptedPipeline implements Pipeline {
     return Promise.resolve();
   }
 
-  totals(): never {
-    throw new Error('these tests ask for no totals');
+  totals(): ReturnType<Pipeline['totals']> {
+    return { unsavedAtStop: 0 } as ReturnType<Pipeline['totals']>;
   }
 
   details(): never {

@@ -194,3 +194,25 @@ test.each([
   expect(error).toContain(problem);
   expect(error).not.toContain('hunter2');
 });
+
+test('a duplicate key is not blamed on the indentation', async () => {
+  const { error } = await load(`${CONFIG}name: again`);
+  expect(error).toMatch(/line 8.*duplicate key.*Remove one of the two/s);
+  expect(error).not.toContain('Indent');
+});
+
+test.each([
+  ['Windows-1252', (text: string) => Buffer.from(text, 'latin1'), 'line 8', 1],
+  ['UTF-8 with the replacement character', (text: string) => Buffer.from(`${text}# \uFFFD`), '', 0],
+])('a file in %s', async (_, encode, line, warnings) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const file = write('');
+  const errors: string[] = [];
+  for (const mode of ['warn', 'fail']) {
+    writeFileSync(file, encode(`${CONFIG}filter: { types: [Payée] }\nonMistake: ${mode}\n`));
+    await readConfig(file, (thrown) => errors.push(describeError(thrown, { verbose: false })), noWarning);
+  }
+  expect(warn).toHaveBeenCalledTimes(warnings);
+  expect(errors).toEqual(line === '' ? [] : [expect.stringMatching(/PIPELINE_ENCODING.*line 8/s)]);
+  warn.mockRestore();
+});

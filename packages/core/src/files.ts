@@ -1,48 +1,54 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { StrandlineError } from './errors.js';
 import { decodeTextFile } from './text-file.js';
 
 interface InvalidText {
-  /** By file: the description of its first invalid character. */
-  readonly problems: Map<string, string>;
+  readonly files: Set<string>;
   isRefused: boolean;
 }
 
 /** Files are read before the pipeline that refuses them is defined, and perhaps by another copy of Strandline. */
 const INVALID = ((globalThis as Record<symbol, InvalidText | undefined>)[
   Symbol.for('strandline.invalidText')
-] ??= { problems: new Map(), isRefused: false });
+] ??= { files: new Set(), isRefused: false });
 
 const REMEDY = 'Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8';
 
 /** Reads a file as `decodeTextFile` does. Invalid text gets a warning, because a type or key with it would match nothing. */
 export function readTextFile(file: string): string {
   const content = readFileSync(file);
-  const text = decodeTextFile(content);
-  // UTF-16 without a byte order mark is valid UTF-8 with NULs. A file may contain the replacement character itself.
-  const at = text.search(content.includes('\uFFFD') ? /\0/ : /[\0\uFFFD]/);
-  const problem = `${file} is not valid UTF-8, in line ${String(text.slice(0, at).split('\n').length)}.`;
-  if (at >= 0 && !INVALID.problems.has(file))
+  const problem = INVALID.files.has(file) ? null : problemIn(file, content);
+  if (problem !== null) {
+    INVALID.files.add(file);
     process.emitWarning(`${problem} ${REMEDY}`, { code: 'PIPELINE_ENCODING' });
-  if (at >= 0) INVALID.problems.set(file, problem);
-  else INVALID.problems.delete(file);
-  return text;
+  }
+  return decodeTextFile(content);
 }
 
 /**
- * Throws `PIPELINE_ENCODING` if a file with invalid text has been read.
+ * Throws `PIPELINE_ENCODING` if a file that has been read still has invalid text.
  *
  * @param isRefused whether a pipeline has `onMistake: 'fail'`. Default: whether any in this process has.
  */
 export function refuseInvalidText(isRefused = INVALID.isRefused): void {
   INVALID.isRefused ||= isRefused;
-  if (!isRefused || INVALID.problems.size === 0) return;
-  const problem = [...INVALID.problems.values()].join(' ');
-  INVALID.problems.clear();
-  throw new StrandlineError(
-    /** A config, or another file that it or the command names, is not UTF-8. Without `onMistake: 'fail'`, a warning. Save it as UTF-8. */
-    'PIPELINE_ENCODING',
-    problem,
-    REMEDY,
-  );
+  for (const file of isRefused ? INVALID.files : []) {
+    const problem = existsSync(file) ? problemIn(file, readFileSync(file)) : null;
+    if (problem === null) continue;
+    throw new StrandlineError(
+      /** A config, or another file that it or the command names, is not UTF-8. Without `onMistake: 'fail'`, a warning. Save it as UTF-8. */
+      'PIPELINE_ENCODING',
+      problem,
+      REMEDY,
+    );
+  }
+}
+
+function problemIn(file: string, content: Buffer): string | null {
+  const text = decodeTextFile(content);
+  // UTF-16 without a byte order mark is valid UTF-8 with NULs. A file may contain the replacement character itself.
+  const at = text.search(content.includes('\uFFFD') ? /\0/ : /[\0\uFFFD]/);
+  return at < 0
+    ? null
+    : `${file} is not valid UTF-8, in line ${String(text.slice(0, at).split('\n').length)}.`;
 }

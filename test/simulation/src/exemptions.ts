@@ -181,6 +181,15 @@ export const EXEMPTIONS = {
     page: 'docs/guides/cleaning-up.md',
     sentence: 'Ids must not be reused.',
   },
+  failedDeletion: {
+    page: 'docs/guides/cleaning-up.md',
+    sentence: 'After a failed deletion, a replay waits for up to a minute.',
+  },
+  unacceptedReformat: {
+    page: 'docs/runbooks/schema-change.md',
+    sentence:
+      'Any other row looks like a new one with a reused id: its key cannot be rebuilt, and a repair stops to ask.',
+  },
   unreplayableRange: {
     page: 'docs/guides/replay.md',
     sentence:

@@ -72,7 +72,9 @@ function findingOf(result: Members): Finding | null {
       'Write if (!response.ok) throw new Error(`HTTP ${response.status}`).',
     ];
   // A client or a model class can be a function too, but has properties.
-  const isTask = typeof result === 'function' && (Object.keys(result).length === 0 || unwrapped(result));
+  const isTask =
+    typeof result === 'function' &&
+    (Object.keys(result).length === 0 || unwrapped<object>(result) !== undefined);
   const work = isTask
     ? ([[], 'a function', 'await work(event, ctx)'] as const)
     : UNSTARTED.find(([methods]) => methods.every((name) => typeof result[name] === 'function'));

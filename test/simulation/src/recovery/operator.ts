@@ -122,7 +122,10 @@ export class Operator {
         return replay(world, command);
       case 'prune':
         return world.runIn(new Client(world, 'prune'), COMMAND_TIMEOUT, (pipeline) =>
-          pipeline.prune({ keep: 0, patience: 500 }),
+          pipeline.prune({ keep: 0, patience: 500 }).catch((error: unknown) => {
+            world.pruneFailedAt = world.clock.now;
+            throw error;
+          }),
         );
       case 'retry':
         return this.retry();

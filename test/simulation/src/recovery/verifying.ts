@@ -54,10 +54,12 @@ export async function verify(world: World, accept = false): Promise<Outcome<Veri
 /** The runbook: changes the payload's type and accepts the rows. If that fails, their texts are restored. */
 export async function reformat(world: World): Promise<void> {
   world.reformattedBelow = world.rows.length;
+  world.hasUnaccepted = true;
   const outcome = await world.runIn(new Client(world, 'verify'), COMMAND_TIMEOUT, (pipeline) =>
     pipeline.verify({ acceptReformatted: true }),
   );
   if (outcome.kind !== 'done' || outcome.value.reformatted?.refused !== 0) world.reformattedBelow = 0;
+  else world.hasUnaccepted = false;
 }
 
 /** Repairs without a review first, as a script would, and with one if the repair asks for it. */

@@ -30,6 +30,7 @@ export type Outcome<T> =
 
 /** Milliseconds for the first start, and for a whole schedule. */
 const FIRST_START = 400;
+const DELETION_LAPSE = 60_000;
 const LONGEST = 600_000;
 /** Milliseconds for which a pipeline with `checks` runs before the schedule begins. */
 const LEAD = 4_500;
@@ -74,6 +75,10 @@ export class World implements Facts {
   lostEnds = 0;
   /** A migration has rewritten the payloads of the rows below this number. */
   reformattedBelow = 0;
+  /** The table has had reformatted rows that were not accepted, and the pipeline has not stopped since. */
+  hasUnaccepted = false;
+  /** When a prune command last failed. */
+  pruneFailedAt = -Infinity;
   /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
   healedBelow = 0;
   reviewedBelow = 0;
@@ -106,7 +111,10 @@ export class World implements Facts {
       const { code } = error;
       this.seen.stops += 1;
       this.faults.reported(code, error.message);
-      if (!this.faults.needsOperator) this.oracle.broken('the pipeline stops needlessly', error.message);
+      const asks = this.hasUnaccepted && error.message.includes('The automatic repair was refused');
+      if (!this.faults.needsOperator && !exempt('unacceptedReformat', asks))
+        this.oracle.broken('the pipeline stops needlessly', error.message);
+      this.hasUnaccepted &&= this.reformattedBelow > 0;
       this.operator.recover(code);
     });
   }
@@ -214,12 +222,16 @@ export class World implements Facts {
           resolve(outcome);
         });
       };
-      this.clock.after(timeout, () => {
-        const hangs = !process.isDead && timeout === COMMAND_TIMEOUT;
-        if (hangs && !exempt('outdatedAnswer', this.lostEnds > lostEnds))
-          this.oracle.broken('a command hangs', process.name);
-        end({ kind: 'killed' });
-      });
+      const lapse = Math.max(0, this.pruneFailedAt + DELETION_LAPSE - this.clock.now);
+      this.clock.after(
+        exempt('failedDeletion', timeout === COMMAND_TIMEOUT) ? timeout + lapse : timeout,
+        () => {
+          const hangs = !process.isDead && timeout === COMMAND_TIMEOUT;
+          if (hangs && !exempt('outdatedAnswer', this.lostEnds > lostEnds))
+            this.oracle.broken('a command hangs', process.name);
+          end({ kind: 'killed' });
+        },
+      );
       this.clock.answer(process, 0, () => {
         command(pipeline).then(
           (value) => {

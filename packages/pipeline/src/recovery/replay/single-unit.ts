@@ -149,7 +149,7 @@ async function hasEvents(replay: RangeRequest): Promise<boolean> {
   await opened.work(tally).run();
   // An incomplete range has a refusal of its own.
   if (tally.events > 0 || (request.isStrict && opened.omissions.length > 0)) return true;
-  const problem = 'The key has no event, so onReplayStart did not run.';
+  const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so onReplayStart did not run.`;
   if (request.isStrict)
     throw new PipelineError('REPLAY_INCOMPLETE', problem, 'Write the key exactly as its events have it.', {
       key,
