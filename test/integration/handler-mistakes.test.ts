@@ -145,6 +145,23 @@ describe.each(databaseKinds.filter((kind) => kind !== 'mariadb'))('%s: an effect
   });
 });
 
+test('a batch that is logged before it is taken for an event gets a warning', async () => {
+  const handle = (event) => JSON.stringify({ event }) && event.type;
+  const { handled, codes } = await run({ onMistake: 'fail', batch: BATCH, handle });
+  expect([handled.length, codes]).toEqual([3, ['HANDLER_GOT_BATCH']]);
+});
+
+test.each([
+  ['reads its payload', 'warn', (event) => event.payload, 3, ['HANDLER_ARGUMENTS']],
+  ['reads its payload', 'fail', (event) => event.payload, 0, ['HANDLER_ARGUMENTS']],
+  ['does not need its payload', 'fail', (event) => event.id, 3, []],
+  ['sets its payload', 'fail', (event) => Object.assign(event, { payload: { n: 2 } }).payload.n, 3, []],
+])('a route that gets a spread event and %s, with %s', async (_, onMistake, OrderPaid, count, expected) => {
+  const send = route({ OrderPaid }, FAIL);
+  const { handled, codes } = await run({ onMistake, handle: (event, ctx) => send({ ...event }, ctx) });
+  expect([handled.length, codes]).toEqual([count, expected]);
+});
+
 describe('a returned failure counts as thrown', () => {
   test.each([
     ['an error is retried', () => new Error('once'), 2, 1],
@@ -177,9 +194,15 @@ describe('a returned failure counts as thrown', () => {
         },
       },
     });
-    for (const handler of ['returning', 'batch']) {
+    for (const [handler, cause] of [
+      ['returning', 'Error.'],
+      ['batch', 'HANDLER_GOT_EVENT'],
+    ]) {
       const replay = await pipeline.replay({ from: 'earliest', handler, as: handler });
-      await expect(replay.finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+      await expect(replay.finished).rejects.toMatchObject({
+        code: 'REPLAY_FAILED',
+        message: expect.stringContaining(cause),
+      });
     }
   });
 });
@@ -256,7 +279,7 @@ describe.each([
 const spread = ({ position: _position, transaction: _transaction, ...rest }) => rest;
 
 describe.each([
-  ['omits ctx', (send) => (input) => send(input), /without the context/],
+  ['omits ctx', (send) => (input) => send(input), /omitted ctx/],
   [
     'spreads the event',
     (send) => (input, ctx) => send(Array.isArray(input) ? input.map(spread) : spread(input), ctx),

@@ -12,7 +12,7 @@ const INVALID = ((globalThis as Record<symbol, InvalidText | undefined>)[
   Symbol.for('strandline.invalidText')
 ] ??= { files: new Set(), isRefused: false });
 
-const REMEDY = 'Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8';
+const REMEDY = 'Save it as UTF-8. From Windows-1252: iconv -f WINDOWS-1252 -t UTF-8';
 
 /** Reads a file as `decodeTextFile` does. Invalid text gets a warning, because a type or key with it would match nothing. */
 export function readTextFile(file: string): string {

@@ -18,6 +18,8 @@ export type MistakeErrorCode =
   | 'HANDLER_NOT_STARTED'
   /** A handler ended before a route, inbox, webhook or relay that it had called, or returned an array of promises. Await them. */
   | 'HANDLER_NOT_AWAITED'
+  /** A route, inbox, webhook or relay was called without its `ctx`, or with a spread event. Pass both on as they are. */
+  | 'HANDLER_ARGUMENTS'
   /** A warning: a handler called `ctx.retryAfter` and then succeeded, so there is no retry. Throw after the call. */
   | 'HANDLER_RETRY_AFTER'
   /** A warning: an event was dropped because a filter or route spells its type differently, or it has none. Use the exact type. */

@@ -42,6 +42,7 @@ export const FORMS = [
     'HANDLER_NOT_STARTED',
     () => Promise.resolve({ execute: work, compile: work }),
   ],
+  ['returns query builders', 'any', 'HANDLER_NOT_STARTED', () => [null, { execute: work, compile: work }]],
   ['returns a function', 'any', 'HANDLER_NOT_STARTED', () => () => work()],
   ['returns a router', 'any', 'HANDLER_NOT_STARTED', () => send],
   [
@@ -116,6 +117,19 @@ export const FORMS = [
     'any',
     null,
     () => new Proxy({}, { get: (_, name) => (name === 'then' ? undefined : name.no.such) }),
+  ],
+  ['returns errors in an array', 'any', null, () => [new Error('optional'), response(404)]],
+  [
+    'returns a status that Axios accepts',
+    'any',
+    null,
+    () => ({ status: 409, statusText: '', config: {}, request: {} }),
+  ],
+  [
+    'serializes what it has probed',
+    'batch',
+    null,
+    (input) => input.type ?? JSON.parse(JSON.stringify(input))[0].key.length,
   ],
   ['returns false', 'any', null, () => false],
   ['awaits a router', 'any', null, async (input, ctx) => void (await send(input, ctx))],

@@ -30,12 +30,12 @@ export function checked<F extends (...args: never[]) => unknown>(given: F, input
     const reads = new Reads(args, input);
     const end = (value: unknown, threw: boolean): unknown => {
       reads.end();
-      const { isUsed, misread } = reads;
-      if (isUsed || misread === null) left = isUsed ? 0 : left - 1;
+      const { isUsed, isPrinted, misread } = reads;
+      if (isUsed || misread === null) left = isUsed || isPrinted ? 0 : left - 1;
       // Iterating over an event throws a TypeError that does not name the cause.
       else if (!threw || value instanceof TypeError) {
         const error = report(ctx, findingOf(misread, Array.isArray(input), inputAt === 1));
-        if (error !== null) throw error;
+        if (error !== null && !isPrinted) throw error;
       }
       if (threw) throw value;
       return value;
@@ -89,7 +89,7 @@ function findingOf(
   if (isBatch)
     return [
       'HANDLER_GOT_BATCH',
-      `${who} read ${name} of a batch, which is an array, and read none of its events.`,
+      `${who} read ${name} of a batch, which is an array, instead of looking at its events.`,
       `Write ${batch}.`,
     ];
   return [

@@ -1,12 +1,10 @@
 import { callRecordOf } from '../call-record.js';
-import { StrandlineError } from '../errors.js';
 import type { HandlerContext } from '../handler-context.js';
-import { readThrown } from '../thrown.js';
+import { explaining, lackOf } from './incomplete.js';
 import { report, type Finding } from './report.js';
 
 /** The same in any copy of Strandline. */
 const UNWRAPPED = Symbol.for('strandline.ownHandler');
-
 const UNFINISHED = Symbol.for('strandline.unfinished');
 
 type Call = (...args: readonly unknown[]) => Promise<void>;
@@ -25,25 +23,11 @@ export const NOT_AWAITED: Finding = [
  */
 export function ownHandler<F extends (...args: never[]) => Promise<void>>(given: F, inputAt: 0 | 1 = 0): F {
   const handle = given as unknown as Call;
-  const explaining = async (args: readonly unknown[], [problem, remedy]: Fault): Promise<void> => {
-    try {
-      await handle(...args);
-    } catch (cause) {
-      const isResult = cause instanceof TypeError || RESULTS.includes(readThrown(cause).code ?? '');
-      if (!isResult) throw cause;
-      throw new StrandlineError(
-        /** A route, inbox, webhook or relay was called without its `ctx`, or with a spread event. Pass both on as they are. */
-        'HANDLER_ARGUMENTS',
-        `A route, inbox, webhook or relay was called ${problem}.`,
-        remedy,
-        { cause },
-      );
-    }
-  };
   const wrapper: Call = (...args) => {
     const ctx = Object(args[inputAt + 1]) as HandlerContext;
-    const fault = faultOf(args[inputAt], ctx);
-    const done = fault === null ? handle(...args) : explaining(args, fault);
+    const lack = lackOf(args[inputAt], ctx);
+    const done =
+      lack === null ? handle(...args) : explaining(() => handle(...args), args[inputAt], ctx, lack);
     const record = callRecordOf(ctx);
     if (record?.unfinished === undefined) return done;
     // The event has been settled already, so this can only be a warning.
@@ -77,22 +61,4 @@ export function withOwnCalls<Context extends HandlerContext>(ctx: Context): Cont
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
-}
-
-type Fault = readonly [problem: string, remedy: string];
-
-/** The codes that a missing payload or position leads to. */
-const RESULTS = ['EVENT_PAYLOAD', 'PIPELINE_BATCH'];
-
-/** A fault is no error by itself: a route may need none of what is missing. */
-function faultOf(input: unknown, ctx: object): Fault | null {
-  if (!('retryAfter' in ctx))
-    return ['without the context', 'Pass it on as it is: (event, ctx) => send(event, ctx).'];
-  const event = Object(Array.isArray(input) ? input[0] : input) as object;
-  if (!('payloadText' in event) || ('payload' in event && 'headers' in event && 'position' in event))
-    return null;
-  return [
-    'with { ...event }, which lacks payload, headers and position',
-    "Pass the event itself. It is this call's own copy, so you can change it: send(Object.assign(event, { type }), ctx).",
-  ];
 }

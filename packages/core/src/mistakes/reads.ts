@@ -19,6 +19,8 @@ export class Reads {
   /** The arguments for the call. */
   readonly args: readonly unknown[];
   isUsed = false;
+  /** A batch was serialized, which may be the call's work or only a log line. `misread` then covers what follows. */
+  isPrinted = false;
   /** The first property that was read in vain, and whether that was on the input. */
   misread: { readonly name: string; readonly isOnInput: boolean } | null = null;
   readonly #undo: (() => void)[] = [];
@@ -34,7 +36,13 @@ export class Reads {
 
   #observe(arg: object, isInput: boolean): object {
     const isArray = isInput && Array.isArray(arg);
+    const events = isArray ? [...(arg as unknown[])] : null;
+    const print = (): unknown => {
+      [this.isPrinted, this.misread] = [true, null];
+      return events;
+    };
     const get = (target: object, name: string | symbol, receiver: unknown): unknown => {
+      if (isArray && (name === 'toJSON' || name === inspect.custom)) return print;
       const value: unknown = Reflect.get(target, name, receiver);
       if (isInput && (name in target || name === inspect.custom)) this.#use();
       else if (value === undefined && !(name in target) && isMisplaced(name, isInput, isArray))

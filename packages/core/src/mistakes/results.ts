@@ -5,12 +5,14 @@ import { report, type Finding } from './report.js';
 
 type Members = Readonly<Record<PropertyKey, unknown>>;
 
-/** Work that does nothing until it is started, by the methods that no row or entity has together. */
-const UNSTARTED: readonly (readonly [methods: readonly PropertyKey[], name: string, start: string])[] = [
-  [['subscribe', 'pipe'], 'an Observable', 'await lastValueFrom(observable)'],
-  [['execute', 'compile'], 'a query builder', 'await query.execute()'],
-  [['execute', 'getQuery'], 'a query builder', 'await query.execute()'],
-  [['next', 'throw'], 'a generator', 'an async function without the *'],
+const FAILURE = 'HANDLER_RETURNED_FAILURE';
+
+/** Work that does nothing until it is started, by two methods that no row or entity has together. */
+const UNSTARTED: readonly (readonly [string, string, Finding])[] = [
+  ['subscribe', 'pipe', unstarted('an Observable', 'await lastValueFrom(observable)')],
+  ['execute', 'compile', unstarted('a query builder', 'await query.execute()')],
+  ['execute', 'getQuery', unstarted('a query builder', 'await query.execute()')],
+  ['next', 'throw', unstarted('a generator', 'an async function without the *')],
 ];
 
 /**
@@ -33,7 +35,7 @@ export function failureOf(result: unknown, ctx: HandlerContext, endsCall = true)
   if (error === null) return null;
   if (Array.isArray(result)) running.push(result.filter(types.isPromise));
   // An unread body would keep its connection.
-  if (finding?.[0] === 'HANDLER_RETURNED_FAILURE') running.push(discardBody(result as Members));
+  if (finding?.[0] === FAILURE) running.push(discardBody(result as Members));
   return Promise.allSettled(running.flat()).then(() => {
     throw isError(result) ? result : error;
   });
@@ -51,52 +53,51 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 
 function findingOf(result: Members): Finding | null {
   if (Array.isArray(result)) {
-    if (!result.some(isPending)) return null;
-    return [
-      'HANDLER_NOT_AWAITED',
-      'A handler returned an array of promises.',
-      'Write await Promise.all(promises).',
-    ];
+    // Errors and responses in an array may have been dealt with, as by `ctx.fail`.
+    const remedy = 'Write for (const event of events) await …';
+    if (result.some(isPending))
+      return ['HANDLER_NOT_AWAITED', 'A handler returned an array of promises.', remedy];
+    return unstartedIn(Object(result.find((item) => unstartedIn(Object(item) as Members))) as Members);
   }
   if (isError(result))
+    return [FAILURE, 'A handler returned an error.', 'Write throw error instead of return error.'];
+  // Axios is left out: it returns only a status that its caller has accepted. A row may have a `status` too.
+  const isFetch = result[Symbol.toStringTag] === 'Response';
+  const field = isFetch ? 'status' : 'statusCode';
+  if ((isFetch || 'trailers' in result) && Number(result[field]) >= 400)
     return [
-      'HANDLER_RETURNED_FAILURE',
-      'A handler returned an error.',
-      'Write throw error instead of return error.',
-    ];
-  const status = statusOf(result);
-  if (typeof status === 'number' && status >= 400)
-    return [
-      'HANDLER_RETURNED_FAILURE',
-      `A handler returned an HTTP response with the status ${String(status)}.`,
-      'Write if (!response.ok) throw new Error(`HTTP ${response.status}`).',
+      FAILURE,
+      `A handler returned an HTTP response with the status ${String(result[field])}.`,
+      `Write if (response.${field} >= 400) throw new Error('…').`,
     ];
   // A client or a model class can be a function too, but has properties.
-  const isTask =
+  if (
     typeof result === 'function' &&
-    (Object.keys(result).length === 0 || unwrapped<object>(result) !== undefined);
-  const work = isTask
-    ? ([[], 'a function', 'await work(event, ctx)'] as const)
-    : UNSTARTED.find(([methods]) => methods.every((name) => typeof result[name] === 'function'));
-  return work === undefined
-    ? null
-    : [
-        'HANDLER_NOT_STARTED',
-        `A handler returned ${work[1]}, which does nothing by itself.`,
-        `Write ${work[2]}.`,
-      ];
+    (Object.keys(result).length === 0 || unwrapped<object>(result) !== undefined)
+  )
+    return unstarted('a function', 'await work(event, ctx)');
+  return unstartedIn(result);
+}
+
+function unstartedIn(value: Members): Finding | null {
+  return (
+    UNSTARTED.find(
+      ([one, other]) => typeof value[one] === 'function' && typeof value[other] === 'function',
+    )?.[2] ?? null
+  );
+}
+
+function unstarted(name: string, start: string): Finding {
+  return [
+    'HANDLER_NOT_STARTED',
+    `A handler returned ${name}, which does nothing by itself.`,
+    `Write ${start}.`,
+  ];
 }
 
 /** Under Jest, the errors of Node's own modules are no instances of `Error`. */
 function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
-}
-
-/** The status of a response of `fetch`, Axios, undici or `node:http`. A row may have a `status` too. */
-function statusOf(result: Members): unknown {
-  if (result[Symbol.toStringTag] === 'Response') return result['status'];
-  if ('statusText' in result && 'config' in result && 'request' in result) return result['status'];
-  return 'trailers' in result ? result['statusCode'] : undefined;
 }
 
 /** Only `inspect` tells the state of a promise at once. An ORM's lazy query is no native one, and has not begun. */

@@ -176,7 +176,7 @@ export const PROBLEMS = {
   MISTAKE: [
     'info',
     'A handler has plainly not done its work, or a filter or route drops a type that it was meant to match. The message has the [code](errors.md#handlers).',
-    'Correct it, and replay the events that were settled meanwhile',
+    'Correct it. If events were settled without their work, rebuild their keys, or replay them to an idempotent handler',
   ],
   READING_PAUSED: ['info', 'Backpressure has paused reading.', 'Reading resumes by itself'],
   BREAKER_RECOVERING: ['info', 'Delivery is ramping up after an outage.', NO_ACTION],

@@ -1,4 +1,10 @@
-import { isUndeliverable, OwnershipLostError, type Position, type Strand } from '@strandline/core';
+import {
+  readThrown,
+  isUndeliverable,
+  OwnershipLostError,
+  type Position,
+  type Strand,
+} from '@strandline/core';
 import { succeeded } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
 import { succeededIn } from '../../delivery/engine/batch-context.js';
@@ -226,5 +232,7 @@ export class HandlerWork implements ReplayWork {
 
 /** Gives only the name of a handler's error. Its message may contain a payload, and is in the log. */
 function describe(error: unknown): string {
-  return error instanceof Error ? error.name : `the thrown value is not an Error (${typeof error})`;
+  const { isError, name, code } = readThrown(error);
+  if (!isError) return `the thrown value is not an Error (${typeof error})`;
+  return code?.startsWith('HANDLER_') === true ? `${name} (${code})` : name;
 }
