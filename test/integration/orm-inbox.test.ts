@@ -378,6 +378,16 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect(await rowsOf(event)).toEqual([1, 2]);
     });
 
+    test('an effect that lacks its tx parameter fails, and the corrected one is applied', async () => {
+      const { id, key } = next();
+      const run = (handle: Handle) =>
+        runPipeline({ name: 'lacks', onMistake: 'fail', handle }, [{ id, key }]);
+      const { failed } = await run(app.inbox((event) => Promise.resolve((event as OutboxEvent).payload)));
+      expect(failed).toMatchObject([{ error: { code: 'HANDLER_PARAMETERS' } }]);
+      await run(app.inbox((tx) => app.pay(tx, key, 1)));
+      expect(await rowsOf({ key })).toEqual([1]);
+    });
+
     test('a backlog gets through the default pool, although each effect also queries the client', async () => {
       const events = Array.from({ length: 60 }, next);
       const handle = app.inbox(async (tx, { key }) => {

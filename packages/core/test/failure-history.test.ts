@@ -149,7 +149,7 @@ describe('a short error', () => {
       code: null,
       message: '(the error message is not a string)',
     });
-    for (const thrown of ['text', 7, null, undefined, { message: 'x' }])
+    for (const thrown of ['text', 7, null, undefined, { payload: 'x' }])
       expect(shortError(thrown)).toEqual({ name: typeof thrown, code: null, message: '' });
   });
 });

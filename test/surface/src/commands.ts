@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { mock } from 'node:test';
 import type * as Cli from '@strandline/cli';
 import type * as Commander from 'commander';
@@ -14,7 +15,8 @@ export async function commandsOf(checkout: Checkout): Promise<string[]> {
     return Promise.resolve(this);
   });
   try {
-    await main([]);
+    // Without streams of its own, a command keeps every later pipeline of this process from starting.
+    await main([], { stdin: Readable.from([]), stdout: process.stdout, stderr: process.stderr });
   } finally {
     parse.mock.restore();
   }

@@ -14,7 +14,8 @@ interface TypeCount {
 
 /** How many events of each type were handled, filtered and ignored. */
 export class TypeCounts {
-  readonly #counts = new Map<string | null, TypeCount>();
+  /** Not a map: each event has a new string, and hashing it costs more than a few comparisons. */
+  readonly #counts: TypeCount[] = [];
 
   /** @param counts added up, as those of several partitions */
   constructor(counts: readonly TypeCount[] = []) {
@@ -24,18 +25,17 @@ export class TypeCounts {
   }
 
   of(given: string | null): TypeCount {
-    const known = this.#counts.get(given);
-    if (known !== undefined) return known;
-    const short = given && cut(given, MAX_TYPE_LENGTH);
-    const type = this.#counts.size < MAX_TYPES || this.#counts.has(short) ? short : OTHER;
-    const count = this.#counts.get(type) ?? { type, handled: 0, filtered: 0, ignored: 0 };
-    this.#counts.set(type, count);
+    const type = given && cut(given, MAX_TYPE_LENGTH);
+    for (const count of this.#counts) if (count.type === type) return count;
+    if (this.#counts.length >= MAX_TYPES && type !== OTHER) return this.of(OTHER);
+    const count = { type, handled: 0, filtered: 0, ignored: 0 };
+    this.#counts.push(count);
     return count;
   }
 
   /** The most frequent first. */
   list(): TypeCount[] {
     const total = ({ handled, filtered, ignored }: TypeCount): number => handled + filtered + ignored;
-    return Array.from(this.#counts.values(), (one) => ({ ...one })).sort((a, b) => total(b) - total(a));
+    return this.#counts.map((one) => ({ ...one })).sort((a, b) => total(b) - total(a));
   }
 }

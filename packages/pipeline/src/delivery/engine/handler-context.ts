@@ -141,7 +141,7 @@ export class CallContext implements HandlerContext, CallRecord {
 
   /** To be called when the handler has returned. Null if that is a success, and otherwise a promise that rejects. */
   failureIn(result: unknown): Promise<never> | null {
-    const failure = failureOf(result, this);
+    const failure = result === undefined && this.unfinished === null ? null : failureOf(result, this);
     if (failure === null && this.hasUnusedDelay) this.mistakes.report(UNUSED_DELAY);
     return failure;
   }
