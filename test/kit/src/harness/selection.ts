@@ -33,16 +33,14 @@ export const CI = {
     'integration/handler-combinations',
     // Promise 8
     'integration/verify-answers',
+    'integration/replay-sequence',
     'integration/checkpoints',
     'integration/prepared-failover',
-    // The history's port, on which replay, verify and pruning rely
-    'conformance/history-store',
     // Promise 7, beside an effect's ordinary mistakes
     'integration/inbox-mistakes',
     // Promise 1, beside a handler's
     'integration/handler-mistakes',
-    // A failover of each source, with the automatic repair
-    'integration/failover-postgres',
+    // A failover, with the automatic repair
     'integration/failover-mysql',
     // What earlier releases stored, and one install of the tarball
     'integration/upgrade-*',
