@@ -382,7 +382,9 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       const { id, key } = next();
       const run = (handle: Handle) =>
         runPipeline({ name: 'lacks', onMistake: 'fail', handle }, [{ id, key }]);
-      const { failed } = await run(app.inbox((event) => Promise.resolve((event as OutboxEvent).payload)));
+      const { failed } = await run(
+        app.inbox((event) => Promise.resolve((event as unknown as OutboxEvent).payload)),
+      );
       expect(failed).toMatchObject([{ error: { code: 'HANDLER_PARAMETERS' } }]);
       await run(app.inbox((tx) => app.pay(tx, key, 1)));
       expect(await rowsOf({ key })).toEqual([1]);
