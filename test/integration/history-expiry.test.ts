@@ -32,10 +32,11 @@ test.each(databaseKinds)(
 
     const config = { name: 'shop', history: { ...history, store }, offsets: memoryOffsets(), source: {} };
     const context = { config, stream, log: stage.log };
-    const expiry = new Expiry(context as unknown as SessionContext, owned);
-    expiry.start();
+    const stopping = new AbortController();
+    const expiring = new Expiry(context as unknown as SessionContext, owned, stopping.signal).run();
     await waitUntil('the entry has expired', async () => (await store.newest('shop', 'a', 1)).length === 0);
-    await expiry.stop();
+    stopping.abort();
+    await expiring;
     await record(span, '2');
 
     expect((await store.state('shop'))?.spans[0]).toMatchObject({ id: 1, after: '1', through: '2' });

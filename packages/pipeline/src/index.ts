@@ -75,8 +75,15 @@ export type { PruneOptions } from './config/prune.js';
 export type { PruneReport, PruneRequest } from './recovery/prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './recovery/prune/pruning.js';
 export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './recovery/replay/options.js';
-export type { IncompleteKey, KeyCounts, ReplayPreview } from './recovery/replay/replay.js';
-export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './recovery/replay/replay.js';
+export type {
+  IncompleteKey,
+  KeyCounts,
+  Replay,
+  ReplayPreview,
+  ReplayState,
+  ReplayStatus,
+  ReplaySummary,
+} from './recovery/replay/replay.js';
 export type {
   LogGap,
   MissingRow,
@@ -108,7 +115,7 @@ export type { ErrorGroup, ErrorGroups } from './operations/error-groups.js';
 export type { RetriedKeys } from './operations/retry-all.js';
 export type { HungCall } from './telemetry/hung-calls.js';
 export { idempotencyKey } from './delivery/engine/idempotency-key.js';
-export { isOtherLog } from './delivery/history/spans.js';
+export { isOtherLog } from './delivery/checkpoint/log-relation.js';
 export { InvalidEventError } from './api/routing/errors.js';
 export { route, routeEffect } from './api/routing/route.js';
 export type { CompleteRoutes, RouteOptions, Router, Routes, TypedEvent } from './api/routing/types.js';

@@ -1,6 +1,6 @@
 import type { Bookmark, Finding, IdListStore, LogState } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import { isDiscarded } from '../delivery/history/generations.js';
+import { isDiscarded } from '../delivery/checkpoint/log-relation.js';
 import { listsOf } from '../delivery/history/notes.js';
 import { removeBacklog, saveBacklog } from '../recovery/key-replay/backlog.js';
 import type { LogTarget } from '../recovery/replay/options.js';

@@ -1,6 +1,4 @@
 import { StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
-import { unpin } from '../delivery/history/pin.js';
 import type { Intervention, InterventionOptions } from '../delivery/session/interventions.js';
 import { editControls, type Edit } from '../delivery/state/change-controls.js';
 import { entryKey, NAMED_HANDLERS, replayHolds } from '../delivery/state/replay-holds.js';
@@ -67,11 +65,11 @@ export interface ControlClient {
 
 export class ControlOperations implements ControlClient {
   readonly #context: OperationsContext;
-  readonly #config: PipelineConfig;
+  readonly #unpin: (replay: string) => Promise<boolean>;
 
-  constructor(context: OperationsContext, config: PipelineConfig) {
+  constructor(context: OperationsContext, unpin: (replay: string) => Promise<boolean>) {
     this.#context = context;
-    this.#config = config;
+    this.#unpin = unpin;
   }
 
   async controls(): Promise<Controls> {
@@ -146,7 +144,7 @@ export class ControlOperations implements ControlClient {
     const { name, offsets } = this.#context;
     if (!result.changed) await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);
     // Any keys that it still holds keep a pin of their own.
-    const wasPinned = await unpin(this.#config, replay);
+    const wasPinned = await this.#unpin(replay);
     return { ...result, was, changed: wasPinned || (was as HeldKey | null) !== null };
   }
 

@@ -8,7 +8,7 @@ import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
 import { Happenings } from '../telemetry/happenings.js';
 import type { VerifyContext } from '../recovery/verify/context.js';
-import { OnGap } from '../recovery/verify/on-gap.js';
+import { OwnerRecovery } from '../recovery/runner-recovery.js';
 import type { RepairOptions, RepairReport } from '../recovery/verify/report.js';
 import { repairOf, type RepairPosition } from '../support/position.js';
 
@@ -49,13 +49,11 @@ export async function deliverRepair(
   };
   const lifecycle = new Lifecycle({ name: pipeline, log, changed: () => undefined });
   const runner = new LogRunner({
-    config: { ...config, prune: undefined },
+    config: { ...config, prune: undefined, onGap: 'stop' },
     log,
     lifecycle,
     happenings: new Happenings(),
-    repairOnly: true,
-    // Its claim after a failover must be checked like any other.
-    gaps: new OnGap({ ...config, onGap: 'stop' }, lifecycle.signal, log),
+    recovery: { forRunner: (parts) => new OwnerRecovery(parts, true) },
   });
   const started = lifecycle.start(() => runner.run());
   // The loop below finds the error in `lifecycle.failure`.

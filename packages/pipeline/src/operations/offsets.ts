@@ -8,7 +8,7 @@ import {
   type ReplacedOffset,
 } from '@strandline/core';
 import { loadProgress, withSettledAhead, type ProgressConfig } from '../delivery/checkpoint/progress.js';
-import { rangesInLog } from '../delivery/history/generations.js';
+import { rangesInLog } from '../delivery/checkpoint/log-relation.js';
 import type { LogTarget } from '../recovery/replay/options.js';
 import { PipelineError } from '../support/errors.js';
 import { isLogPosition } from '../support/position.js';

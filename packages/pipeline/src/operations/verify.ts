@@ -4,7 +4,7 @@ import { asGap, refuteLog } from '../recovery/verify/change-of-server.js';
 import { Comparison } from '../recovery/verify/comparison.js';
 import { openContext, type VerifyContext } from '../recovery/verify/context.js';
 import { CHANGED_IDS, standingDoubts } from '../recovery/verify/findings.js';
-import { distinct } from '../recovery/coverage/gaps.js';
+import { distinct, notedDoubts, type OpenGap } from '../recovery/coverage/gaps.js';
 import {
   planRepair,
   withRepairLock,
@@ -15,7 +15,6 @@ import { acceptReformatted } from '../recovery/verify/reformatted.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
 import { PipelineError } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
-import { notedDoubts, type OpenGap } from '../recovery/coverage/gaps.js';
 import { verdictOf } from '../recovery/coverage/coverage.js';
 import type { OperationsContext } from './context.js';
 import { deliverRepair, type Delivery } from './deliver-repair.js';

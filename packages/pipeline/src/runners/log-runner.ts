@@ -1,4 +1,10 @@
-import { OwnershipLostError, StrandlineError, type OffsetStore, type SourceStream } from '@strandline/core';
+import {
+  OwnershipLostError,
+  StrandlineError,
+  type OffsetStore,
+  type OpenRequest,
+  type SourceStream,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { ControlMemory } from '../delivery/checkpoint/control-memory.js';
 import { OffsetClaim } from '../delivery/checkpoint/offset-claim.js';
@@ -7,12 +13,7 @@ import { resetForSnapshot } from '../delivery/checkpoint/volatile-offsets.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../delivery/engine/handlers.js';
 import type { SharedLimits } from '../delivery/engine/session-context.js';
-import { Pruning } from '../recovery/prune/pruning.js';
-import { startBaseline, type Baseline } from '../recovery/repair/baseline.js';
-import { openStream } from '../recovery/repair/open-stream.js';
-import { planFirstStart, warnOfSecondBuild } from '../recovery/start-from/first-start.js';
-import { StartProgress } from '../recovery/start-from/start-progress.js';
-import { listsOf } from '../delivery/history/notes.js';
+import { Background } from '../delivery/session/background.js';
 import { Session } from '../delivery/session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
@@ -20,10 +21,9 @@ import { statusOf, type RunnerStatus } from '../status/status.js';
 import { errorFields } from '../support/error-fields.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
-import { GapHandling } from './gap-handling.js';
-import type { GapPolicy } from '../recovery/repair/gap-policy.js';
 import type { Lifecycle } from './lifecycle.js';
 import { claimStore, type Ownership } from './ownership.js';
+import type { RunnerRecovery } from './recovery.js';
 import { Restarts } from './restarts.js';
 import { StoreServers } from './store-servers.js';
 import type { Runner, RunnerOptions } from './runner.js';
@@ -31,13 +31,12 @@ import type { Runner, RunnerOptions } from './runner.js';
 /** Milliseconds. */
 const MAX_REOPEN_DELAY = 10_000;
 
+type Acquired = Ownership & { readonly background: Background };
+
 interface LogRunnerOptions extends RunnerOptions {
   /** For a partition: the pipeline's lifecycle, and the limits shared with the other partitions. */
   readonly parent?: Lifecycle;
   readonly shared?: SharedLimits;
-  /** Delivers the rows of an unfinished repair, and nothing from the log. */
-  readonly repairOnly?: boolean;
-  readonly gaps?: GapPolicy;
 }
 
 /** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
@@ -48,26 +47,21 @@ export class LogRunner implements Runner {
   readonly #observer = new Observer();
   readonly #restarts = new Restarts();
   readonly #controls: ControlMemory;
-  readonly #gaps: GapHandling;
+  readonly #recovery: RunnerRecovery;
   readonly #storeServers: StoreServers;
-  /** Only with `startFrom`. */
-  readonly #start: StartProgress | undefined;
-  /** The current session and its pruner or, unless `#owned`, the last ones. */
+  /** The current session or, unless `#owned`, the last one. */
   #session: Session | null = null;
-  #pruning: Pruning | null = null;
-  #baseline: Baseline | null = null;
   #owned = false;
   /** The error code of the last attempt to open, while it is being retried. */
   #notOpened: string | null = null;
 
   constructor(options: LogRunnerOptions) {
+    const { config, lifecycle, log, recovery } = options;
     this.#options = options;
-    this.offsets = options.config.offsets;
-    this.#storeServers = new StoreServers(checkpointsOf(options.config));
-    this.#gaps = new GapHandling(options.gaps, this.#counters);
-    this.#controls = new ControlMemory(this.offsets.controls, options.config.name, options.log);
-    const lists = options.config.startFrom && listsOf(options.config);
-    this.#start = lists && new StartProgress(options.config, lists, options.log);
+    this.offsets = config.offsets;
+    this.#storeServers = new StoreServers(checkpointsOf(config));
+    this.#controls = new ControlMemory(this.offsets.controls, config.name, log);
+    this.#recovery = recovery.forRunner({ config, signal: lifecycle.signal, log, counters: this.#counters });
   }
 
   async run(): Promise<void> {
@@ -82,11 +76,10 @@ export class LogRunner implements Runner {
         if (delay > 0) await pause(delay, lifecycle.signal);
       }
     } catch (error) {
-      await this.#gaps.explain(error, this.#session);
+      await this.#recovery.close(error, this.#session);
       throw error;
-    } finally {
-      await this.#gaps.idle();
     }
+    await this.#recovery.close(null, this.#session);
   }
 
   /** Resolves when no handler runs. `run` gives up on handlers that outlast the drain. */
@@ -108,28 +101,20 @@ export class LogRunner implements Runner {
 
   status(): RunnerStatus {
     const { config, lifecycle } = this.#options;
-    const prune = this.#pruning?.status ?? null;
-    const own = {
-      state: lifecycle.state,
-      owned: this.#owned,
-      notOpened: this.#notOpened,
-      prune,
-      ...this.#gaps.status(),
-      ...this.#startStatus(),
-    };
-    return statusOf(config, own, this.#session);
+    const own = { state: lifecycle.state, owned: this.#owned, notOpened: this.#notOpened };
+    return statusOf(config, { ...own, ...this.#recovery.status(this.#session) }, this.#session);
   }
 
   details(): InstanceDetails {
     const [session = null] = this.sessions();
-    const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.status);
+    const { prune, ...recovery } = this.#recovery.status(this.#session);
+    const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, prune ?? undefined);
     const [notOpened, restarts] = [this.#notOpened, this.#restarts.count];
     return {
       ...details,
       ...(notOpened !== null && { notOpened }),
       ...(restarts !== undefined && { restarts }),
-      ...this.#gaps.status(),
-      ...this.#startStatus(),
+      ...recovery,
     };
   }
 
@@ -137,16 +122,11 @@ export class LogRunner implements Runner {
     return this.#counters.totals();
   }
 
-  #startStatus(): Pick<RunnerStatus, 'startFrom'> {
-    const startFrom = this.#start?.status(this.#session);
-    return startFrom === undefined ? {} : { startFrom };
-  }
-
   /**
    * A pipeline that has worked before retries transient errors. A first start reports them at once, because its config may be
    * wrong. It waits only for a database that is blocked.
    */
-  async #acquireWithRetries(): Promise<Ownership | null> {
+  async #acquireWithRetries(): Promise<Acquired | null> {
     const { lifecycle, parent, log } = this.#options;
     for (let attempt = 0; ; attempt += 1) {
       try {
@@ -167,41 +147,24 @@ export class LogRunner implements Runner {
    * Claims the log and its offset, then the SQL store. Returns null if the runner must start over, as when another
    * process took over.
    */
-  async #acquire(): Promise<Ownership | null> {
+  async #acquire(): Promise<Acquired | null> {
     const { config, lifecycle, log } = this.#options;
-    if (config.startFrom !== undefined) {
-      await planFirstStart(config, config.startFrom, {
-        pipeline: config.name,
-        signal: lifecycle.signal,
-        log,
-      });
-      await this.#start?.load();
-    }
-    if (!lifecycle.hasWorked)
-      await resetForSnapshot(config, { pipeline: config.name, signal: lifecycle.signal, log });
-    const claim = new OffsetClaim(config, this.#gaps.isNewServer);
+    const [recovery, { signal }] = [this.#recovery, lifecycle];
+    const isNewServer = await recovery.beforeOpen();
+    if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
+    const claim = new OffsetClaim(config, isNewServer);
     const stream = await this.#openStream(claim).catch((error: unknown) =>
-      error instanceof OwnershipLostError ? undefined : this.#gaps.recover(error, claim.progress.saved),
+      error instanceof OwnershipLostError ? undefined : recovery.recover(error, claim.progress.saved),
     );
     if (stream === undefined) return null;
+    const background = new Background();
     try {
-      const { progress } = claim;
-      const ownership = await claimStore({
-        config,
-        stream,
-        progress,
-        controls: this.#controls,
-        signal: lifecycle.signal,
-        log,
-      });
-      const { recording } = ownership;
-      this.#gaps.isNewServer = false;
-      await this.#gaps.loadRecord(config);
-      if (this.#start !== undefined) await this.#start.load();
-      await warnOfSecondBuild(config, stream.offset, log);
-      this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
-      return { ...ownership, storeServers: await this.#storeServers.look() };
+      const [{ progress }, controls] = [claim, this.#controls];
+      const ownership = await claimStore({ config, stream, progress, controls, recovery, signal, log });
+      await recovery.claimed(stream, background);
+      return { ...ownership, background, storeServers: await this.#storeServers.look() };
     } catch (error) {
+      await background.stop();
       await stream.close();
       if (error instanceof OwnershipLostError) return null;
       throw error;
@@ -209,30 +172,27 @@ export class LogRunner implements Runner {
   }
 
   async #openStream(claim: OffsetClaim): Promise<SourceStream> {
-    const { config, lifecycle, log, repairOnly } = this.#options;
+    const { config, lifecycle, log } = this.#options;
     const opened = new AbortController();
     let following: Promise<void> | undefined;
+    const request: OpenRequest = {
+      pipeline: config.name,
+      load: claim.load,
+      hasRun: claim.hasRun,
+      claim: (seed) => claim.claim(seed),
+      standby: (owner) => {
+        if (this.#session !== null) this.#recovery.continued(this.#session);
+        this.#working('standby');
+        // A failure only leaves this server unknown.
+        this.#storeServers.look().catch(() => undefined);
+        log.info({ owner }, 'standing by: another process owns this pipeline');
+        if (checkpointsOf(config) !== undefined) following ??= this.#controls.follow(opened.signal);
+      },
+      signal: lifecycle.signal,
+      log,
+    };
     try {
-      return await openStream(config, {
-        repairOnly,
-        pipeline: config.name,
-        load: claim.load,
-        hasRun: claim.hasRun,
-        claim: async (seed) => {
-          await this.#gaps.beforeClaim(claim.progress);
-          return claim.claim(seed);
-        },
-        standby: (owner) => {
-          this.#gaps.continued(this.#session);
-          this.#working('standby');
-          // A failure only leaves this server unknown.
-          this.#storeServers.look().catch(() => undefined);
-          log.info({ owner }, 'standing by: another process owns this pipeline');
-          if (checkpointsOf(config) !== undefined) following ??= this.#controls.follow(opened.signal);
-        },
-        signal: lifecycle.signal,
-        log,
-      });
+      return await this.#recovery.open(request, () => claim.progress);
     } catch (error) {
       throw claim.explain(error);
     } finally {
@@ -241,9 +201,9 @@ export class LogRunner implements Runner {
     }
   }
 
-  async #runSession(ownership: Ownership): Promise<void> {
+  async #runSession(ownership: Acquired): Promise<void> {
     const { config, log, happenings, handled, shared, lifecycle, parent, onReplayHold } = this.#options;
-    const { name: pipeline, source, offsets, prune } = config;
+    const { name: pipeline } = config;
     const session = new Session({
       config,
       log,
@@ -254,7 +214,7 @@ export class LogRunner implements Runner {
       ...ownership,
     });
     const { epoch, watermark } = session.stream.offset;
-    this.#gaps.continued(this.#session);
+    if (this.#session !== null) this.#recovery.continued(this.#session);
     session.executor.strands.onHandled = handled?.add ?? null;
     this.#session = session;
     this.#owned = true;
@@ -262,30 +222,25 @@ export class LogRunner implements Runner {
     this.#working('running');
     emit('strandline:ownership:gained', () => ({ pipeline, replay: null, epoch, position: watermark }));
     log.info({ position: watermark, epoch }, 'running');
-    const stores = { offsets, deadLetters: config.deadLetters, history: config.history };
-    this.#pruning = prune ? new Pruning({ ...stores, pipeline, source, config: prune, log }) : null;
-    this.#pruning?.start();
-    const ended = new AbortController();
-    void this.#start?.follow(session, AbortSignal.any([ended.signal, lifecycle.signal]));
-    lifecycle.signal.addEventListener('abort', this.#stopSession);
-    if (lifecycle.signal.aborted) this.#stopSession();
+    for (const work of this.#recovery.workBeside(session)) void ownership.background.start(work);
+    lifecycle.signal.addEventListener('abort', session.shutdown.stop);
+    if (lifecycle.signal.aborted) session.shutdown.stop();
     let how: 'taken' | 'given-up' = 'given-up';
     try {
       await session.run();
     } catch (error) {
       if (error instanceof OwnershipLostError) how = 'taken';
-      else if (!isTransient(error) && !(await this.#gaps.reopensAfter(error, session))) throw error;
+      else if (!(error instanceof StrandlineError)) throw error;
+      else if (!error.transient && !(await this.#recovery.reopensAfter(error, session))) throw error;
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
     } finally {
-      lifecycle.signal.removeEventListener('abort', this.#stopSession);
-      ended.abort();
+      lifecycle.signal.removeEventListener('abort', session.shutdown.stop);
+      ownership.background.abort();
       this.#owned = false;
       session.executor.strands.onHandled = null;
       handled?.clear();
-      this.#baseline?.stop();
       if (session.controls !== null)
         this.#controls.remember(session.controls.current, session.controls.appliedAt);
-      await this.#pruning?.stop();
       this.#counters.end();
       if ((parent ?? lifecycle).signal.aborted) this.#counters.unsavedAtStop += session.committer.unsaved;
       if (how === 'taken') this.#counters.ownershipsLost += 1;
@@ -293,12 +248,6 @@ export class LogRunner implements Runner {
       emit('strandline:ownership:lost', () => ({ pipeline, replay: null, epoch, position, how }));
     }
   }
-
-  readonly #stopSession = (): void => {
-    this.#session?.shutdown.stop();
-    // Pruning needs no graceful shutdown.
-    void this.#pruning?.stop();
-  };
 
   #working(state: 'running' | 'standby'): void {
     this.#notOpened = null;

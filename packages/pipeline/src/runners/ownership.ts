@@ -14,26 +14,23 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../delivery/dead-letters/key-mapping-guard.js';
 import { RenumberedDeadLetters } from '../delivery/dead-letters/renumbered.js';
 import { claimTable, type ClaimedTable } from '../delivery/dead-letters/table.js';
-import { isDiscarded, relationTo } from '../delivery/history/generations.js';
-import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
-import { openHistory } from '../delivery/history/open-history.js';
-import { isSameLog } from '../delivery/history/spans.js';
+import { isDiscarded, isSameLog, relationTo } from '../delivery/checkpoint/log-relation.js';
 import type { SessionOptions } from '../delivery/session/session.js';
-import { RebuiltEvents } from '../delivery/history/rebuilt-events.js';
-import { StartPlan } from '../recovery/repair/start-plan.js';
+import type { RunnerRecovery } from './recovery.js';
 import { inLog, isLogPosition, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
 
 export type Ownership = Required<
   Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'checkpoint' | 'controls'>
 > &
-  Pick<SessionOptions, 'storeServers' | 'rebuilt'>;
+  Pick<SessionOptions, 'storeServers'>;
 
 interface ClaimRequest {
   readonly config: PipelineConfig;
   readonly stream: SourceStream;
   readonly progress: ClaimedProgress;
   readonly controls: ControlMemory;
+  readonly recovery: RunnerRecovery;
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
@@ -43,7 +40,7 @@ interface ClaimRequest {
  * `OwnershipLostError` if another process has taken over in between.
  */
 export async function claimStore(request: ClaimRequest): Promise<Ownership> {
-  const { config, stream, progress, signal, log } = request;
+  const { config, stream, progress, recovery, signal, log } = request;
   if (progress.behind !== null && (progress.owner?.checkpoint ?? null) !== null)
     log.warn(
       { position: stream.offset.watermark },
@@ -52,7 +49,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   let claimed = await withRenumbered(request, await claimDeadLetters(request));
   if (
     claimed !== null &&
-    (await checkKeyMapping(config, claimed, { log, signal }, () => noteKeyChange(config)))
+    (await checkKeyMapping(config, claimed, { log, signal }, () => recovery.keysChanged()))
   ) {
     const { keys } = unlessFenced(await claimed.store.claim(claimed.fence, stream.offset.watermark));
     claimed = { ...claimed, keys };
@@ -60,16 +57,14 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   const marks = [progress.offset && inLog(progress.offset), progress.owner?.checkpoint].flatMap(
     (offset) => offset ?? [],
   );
-  const recording = await openHistory(config, stream, {
+  const recording = await recovery.record(stream, {
     marks,
     relationTo: (saved) => relationOf(request, saved),
   });
   // Read before the first dispatch: a held key must not run just because a process has died.
   const controls = await request.controls.load(progress.offset ?? stream.offset);
   // After the controls, because a rebuild stores its list before it releases its keys.
-  const lists = recording ? listsOf(config) : undefined;
-  const rebuilt = lists && new RebuiltEvents(lists, config.name, (a, b) => stream.compare(a, b));
-  await rebuilt?.load();
+  await recording?.rebuilt?.load();
   const records = {
     historyMark: recording?.historyMark,
     ...claimed?.renumbered?.recordsAt(stream.offset.watermark),
@@ -80,7 +75,6 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
     claimed,
     recording,
     controls,
-    rebuilt,
     checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, records)),
   };
 }
@@ -101,7 +95,7 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
 }
 
 async function withRenumbered(
-  { config, stream, progress: { offset }, signal }: ClaimRequest,
+  { config, stream, progress: { offset }, recovery, signal }: ClaimRequest,
   claimed: ClaimedTable | null,
 ): Promise<ClaimedTable | null> {
   if (claimed === null) return null;
@@ -121,7 +115,7 @@ async function withRenumbered(
   const pages = deadLetterPages(claimed.store, claimed.fence.pipeline, signal);
   const { watermark } = stream.offset;
   const plan = repairOf(watermark)?.plan;
-  const repair = plan === undefined || (await isStartPlan(config, plan)) ? undefined : plan;
+  const repair = plan === undefined || (await recovery.isStartPlan(plan)) ? undefined : plan;
   return { ...claimed, renumbered: await RenumberedDeadLetters.load(pages, stream, watermark, repair) };
 }
 
@@ -150,15 +144,10 @@ async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTab
 }
 
 /** Whether a start snapshot or `startFrom` begins here. It repeats every event, so it follows the dead letters of any log. */
-async function startsOver({ config, stream }: ClaimRequest): Promise<boolean> {
+async function startsOver({ stream, recovery }: ClaimRequest): Promise<boolean> {
   const { at, isCommitted } = decodeProgress(stream.offset);
   if (isCommitted) return false;
-  return at.kind === 'repair' ? isStartPlan(config, at.plan) : at.kind === 'snapshot';
-}
-
-async function isStartPlan(config: PipelineConfig, plan: string): Promise<boolean> {
-  const lists = listsOf(config);
-  return lists !== undefined && (await StartPlan.load(lists, config.name))?.note.plan === plan;
+  return at.kind === 'repair' ? recovery.isStartPlan(at.plan) : at.kind === 'snapshot';
 }
 
 /** Throws `OwnershipLostError` if the address has led to another server since the stream was opened. */
@@ -175,12 +164,6 @@ async function relationOf(
       : !(await isDiscarded(config.source, opening, { ...stream.offset, identity: stream.identity }));
   if (isCurrent) return relation;
   throw new OwnershipLostError('The database was replaced while this process was starting.');
-}
-
-async function noteKeyChange(config: PipelineConfig): Promise<void> {
-  const lists = listsOf(config);
-  await lists?.prepare();
-  await (await HistoryNotes.read(lists, config.name)).setKeysChanged();
 }
 
 function unlessFenced<T>(result: T | 'fenced'): T {

@@ -143,7 +143,7 @@ export class PartitionedRunner implements Runner {
   }
 
   #start(partition: number): void {
-    const { happenings, handled, lifecycle: parent } = this.#options;
+    const { happenings, handled, recovery, lifecycle: parent } = this.#options;
     const source = this.#source.partition(partition);
     const config = { ...this.#options.config, source, partition, offsets: this.offsets.store };
     const log = this.#options.log.child({ partition });
@@ -157,6 +157,7 @@ export class PartitionedRunner implements Runner {
       lifecycle,
       happenings,
       handled,
+      recovery,
       parent,
       shared: this.#shared,
     });

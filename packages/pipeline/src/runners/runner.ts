@@ -7,12 +7,14 @@ import type { HandledEvents } from '../support/handled-events.js';
 import type { Totals } from '../telemetry/counters.js';
 import type { Happenings } from '../telemetry/happenings.js';
 import type { Lifecycle } from './lifecycle.js';
+import type { Recovery } from './recovery.js';
 
 export interface RunnerOptions {
   readonly config: PipelineConfig;
   readonly log: Logger;
   readonly lifecycle: Lifecycle;
   readonly happenings: Happenings;
+  readonly recovery: Pick<Recovery, 'forRunner'>;
   /** See `SessionOptions`. */
   readonly onReplayHold?: (() => void) | undefined;
   /** Absent if nobody can wait for an event. */

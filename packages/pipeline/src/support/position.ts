@@ -127,3 +127,6 @@ function partsOf(position: Position): readonly string[] {
 function isNumber(text: string): boolean {
   return /^\d+$/.test(text);
 }
+
+/** The order of one log's positions, which only its source knows. */
+export type Compare = (a: Position, b: Position) => number;

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { PipelineError } from '../support/errors.js';
+import { PipelineError } from './errors.js';
 
 /** Extents that are read at once. */
 const READ_AHEAD = 8;

@@ -1,7 +1,6 @@
 import { channel, subscribe, unsubscribe, type Channel } from 'node:diagnostics_channel';
 import type { CommitResult } from '@strandline/core';
-import type { PauseReason } from './states.js';
-import type { PipelineState } from './states.js';
+import type { PauseReason, PipelineState } from './states.js';
 import type { StoredReason } from './counters.js';
 import type { Timing, HandlerCall } from './handler-call.js';
 

@@ -1,5 +1,6 @@
 import type { IdListStore, OutboxReader } from '@strandline/core';
 import { expect, test } from 'vitest';
+import { Background } from '../../src/delivery/session/background.js';
 import { Baseline } from '../../src/recovery/repair/baseline.js';
 import { SILENT_LOG } from '../../src/telemetry/logger.js';
 import { events, FakeStore, pipelineConfig, position } from '../helpers/fixtures.js';
@@ -25,7 +26,11 @@ async function baselineOf(rows: string[], end: number): Promise<{ ids: string[];
     setNote: (_: string, list: string, note: string) => Promise.resolve(notes.set(list, note)),
     setPage: (_: string, __: string, ___: number, page: string[]) => Promise.resolve(ids.push(...page)),
   } as unknown as IdListStore;
-  await new Baseline({ pipeline: config.name, config, lists, log: SILENT_LOG }).start(offset, false);
+  await new Baseline({ pipeline: config.name, config, lists, log: SILENT_LOG }).start(
+    offset,
+    false,
+    new Background(),
+  );
   return { ids, isComplete: [...notes.values()].every((note) => !note.includes('"takenAt":null')) };
 }
 

@@ -1,7 +1,6 @@
 import type { OffsetChange, Position, PositionRange } from '@strandline/core';
 import type { Positions } from '../engine/committer.js';
-import type { Compare } from '../history/spans.js';
-import { isLogPosition } from '../../support/position.js';
+import { isLogPosition, type Compare } from '../../support/position.js';
 import { recordsOf, type Records } from '../../support/progress.js';
 
 /*

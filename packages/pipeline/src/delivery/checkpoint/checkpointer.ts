@@ -4,7 +4,7 @@ import { storedAs } from '../../config/config.js';
 import type { RenumberedDeadLetters } from '../dead-letters/renumbered.js';
 import type { CommitPrerequisite, Positions } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
-import type { Recorder } from '../history/recorder.js';
+import type { Recorder } from '../engine/recorder.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import {
@@ -87,10 +87,6 @@ export class Checkpointer implements CommitPrerequisite {
     return this.#acknowledged === null || this.#isDue(this.#context.executor.progress.watermark);
   }
 
-  start(): void {
-    this.#recorder?.start();
-  }
-
   mayWait(): boolean {
     const isCurrent = this.#acknowledged === this.#stored.id && this.#named === this.#stored.id;
     const isEarly = this.#schedule.mayWait(this.#events, this.#covered);
@@ -104,7 +100,7 @@ export class Checkpointer implements CommitPrerequisite {
   async beforeCommit(watermark: Position, revision: number): Promise<Records> {
     const { settled } = this.#context.executor.progress;
     const events = this.#events;
-    const recorded = await this.#recorder?.beforeCommit(watermark);
+    const recorded = await this.#recorder?.beforeCommit(watermark, revision);
     const version = this.#version(settled);
     const records = {
       ...recorded,

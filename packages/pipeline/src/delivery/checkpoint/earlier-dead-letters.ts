@@ -1,6 +1,5 @@
 import type { DeadLetter, DeadLetterStore, LogRelation, Position } from '@strandline/core';
-import type { Compare } from '../history/spans.js';
-import { EARLIER_LOG, isLogPosition, precedesLog, repairOf } from '../../support/position.js';
+import { EARLIER_LOG, isLogPosition, precedesLog, repairOf, type Compare } from '../../support/position.js';
 import { pages } from '../../support/pages.js';
 
 /** Pages are small, because dead letters are read with their payloads. */

@@ -9,7 +9,6 @@ import type {
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { isCut, furthestSpan, markOf, withMark } from '../history/spans.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isLogPosition } from '../../support/position.js';
 import { checkpointId, fieldsOf, recordsOf, unbound } from '../../support/progress.js';
@@ -20,6 +19,13 @@ const TIMEOUT = 5_000;
 
 const UNSETTLED = 'the log has events that are not settled';
 
+/** Gives the fields that extend the history from an offset to a later position. Throws if it does not reach the offset. */
+export type HistoryMarker = (
+  config: PipelineConfig,
+  stream: SourceStream,
+  offset: Offset,
+) => Promise<(end: Position) => SourceIdentity>;
+
 /**
  * Releases the log up to its end when the last process of a caught-up pipeline stops. Never rejects.
  *
@@ -27,13 +33,17 @@ const UNSETTLED = 'the log has events that are not settled';
  * checkpoint reserves a position beyond its own write. The log is then read up to there, and only if it has no event is
  * that position saved and confirmed. A start without the offset relies on it only if the log begins exactly there.
  */
-export async function releaseFinally(config: PipelineConfig, log: Logger): Promise<void> {
+export async function releaseFinally(
+  config: PipelineConfig,
+  marker: HistoryMarker,
+  log: Logger,
+): Promise<void> {
   const store = checkpointsOf(config);
   try {
     if (store === undefined || (await config.source.needsFinalRelease?.()) !== true) return;
     await withDeadline(
       TIMEOUT,
-      (signal) => new FinalRelease(config, store, signal).run(log),
+      (signal) => new FinalRelease(config, store, signal).run(marker, log),
       () => new Error('it took too long'),
     );
   } catch (error) {
@@ -59,7 +69,7 @@ class FinalRelease {
     this.#signal = signal;
   }
 
-  async run(log: Logger): Promise<void> {
+  async run(marker: HistoryMarker, log: Logger): Promise<void> {
     const { name: pipeline, source, offsets } = this.#config;
     const signal = this.#signal;
     // Each process has removed its own report, so the last one finds none. A standby writes reports too.
@@ -73,7 +83,7 @@ class FinalRelease {
     const stream = await source.open({ pipeline, load, claim: load, standby: () => undefined, signal, log });
     signal.addEventListener('abort', () => void stream.close());
     try {
-      await this.#release(stream, await this.#load());
+      await this.#release(stream, marker, await this.#load());
       log.info({}, 'released the log up to its end');
     } finally {
       await stream.close();
@@ -91,11 +101,12 @@ class FinalRelease {
     return { offset, checkpoint, named };
   }
 
-  async #release(stream: SourceStream, { offset, checkpoint, named }: Stopped): Promise<void> {
+  async #release(stream: SourceStream, marker: HistoryMarker, stopped: Stopped): Promise<void> {
+    const { offset, checkpoint, named } = stopped;
     const { epoch } = offset;
     const revision = offset.revision + 1;
     const id = checkpointId(epoch, revision);
-    const fieldsAt = await this.#historyFields(stream, offset);
+    const fieldsAt = await marker(this.#config, stream, offset);
     const last = { id, follows: named, identity: unbound(offset.identity), watermark: offset.watermark };
     const end = await stream.reserve?.((watermark) =>
       this.#save(epoch, { ...last, reserved: { watermark, fields: fieldsAt(watermark) } }),
@@ -116,24 +127,6 @@ class FinalRelease {
     this.#signal.throwIfAborted();
     if ((await this.#store.save({ pipeline: this.#config.name, epoch }, checkpoint)) === 'fenced')
       throw new Error('the SQL store has a newer owner');
-  }
-
-  /** The mark that extends the history from the offset to a later position. */
-  async #historyFields(stream: SourceStream, offset: Offset): Promise<(end: Position) => SourceIdentity> {
-    const { name, history } = this.#config;
-    if (recordsOf(offset.identity).historyMark === undefined) return () => ({});
-    const compare = (a: Position, b: Position): number => stream.compare(a, b);
-    const spans = (await history?.store.state(name))?.spans ?? [];
-    const last = furthestSpan(withMark(spans, offset, compare), compare);
-    const span = spans.find(({ id }) => id === last?.id);
-    if (
-      last === undefined ||
-      span === undefined ||
-      isCut(span) ||
-      compare(last.through, offset.watermark) < 0
-    )
-      throw new Error('the history does not reach the offset');
-    return (end) => fieldsOf({ historyMark: markOf(span, end) });
   }
 }
 

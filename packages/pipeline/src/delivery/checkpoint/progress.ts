@@ -10,10 +10,9 @@ import {
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
 import { SILENT_LOG } from '../../telemetry/logger.js';
-import { isDiscarded } from '../history/generations.js';
-import { isSameLog } from '../history/spans.js';
 import { isLogPosition } from '../../support/position.js';
 import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../../support/progress.js';
+import { isDiscarded, isSameLog } from './log-relation.js';
 import { rangesOn } from './ahead.js';
 
 export type ProgressConfig = Pick<

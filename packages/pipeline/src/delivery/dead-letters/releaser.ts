@@ -1,5 +1,4 @@
-import type { Position } from '@strandline/core';
-import type { DeadLetter } from '@strandline/core';
+import type { DeadLetter, Position } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { Condition, Tasks } from '../../support/promises.js';

@@ -30,7 +30,6 @@ export type Positions = Pick<Offset, 'watermark' | 'completed'>;
 export interface CommitPrerequisite {
   /** It needs a commit even if the offset has not changed. */
   readonly needsCommit: boolean;
-  start(): void;
   /** Stores everything that is settled now, and returns the records to save with the offset. */
   beforeCommit(watermark: Position, revision: number): Promise<Records>;
   /** Whether the offset should stay where it is for now, so that more events share the next `beforeCommit`. */
@@ -96,7 +95,6 @@ export class Committer {
 
   start(): void {
     if (this.#stopped) return;
-    this.#prerequisite?.start();
     this.#schedule();
   }
 

@@ -1,6 +1,7 @@
 import type { HistoryEntry, HistorySegment, HistorySpan, OutboxReader } from '@strandline/core';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { parkable, UNKNOWN_KEY } from '../../support/undeliverable.js';
+import type { Compare } from '../../support/position.js';
 import { hasChecksum, withAccepted } from './entries.js';
 import {
   digestOf,
@@ -14,7 +15,6 @@ import {
 import { gapName, HistoryNotes } from './notes.js';
 import { ROWS_PER_QUERY } from './restore.js';
 import { sequenceOf } from './sequence.js';
-import type { Compare } from './spans.js';
 
 /** Digests that are kept in memory, at about 50 bytes each. A key that was dropped from them is listed once more. */
 const MAX_LISTED = 250_000;

@@ -1,5 +1,5 @@
 import { UNDELIVERABLE_CHECKSUM, type OutboxReader } from '@strandline/core';
-import { pause, within } from '@strandline/core/timing';
+import { pause } from '@strandline/core/timing';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isUnexpired } from './expired-keys.js';
@@ -11,10 +11,10 @@ import { furthestSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
 const INTERVAL = 60_000;
-/** Milliseconds that a stop waits for the round. Each of its changes is atomic, so it can be cut off. */
-const GRACE = 2_000;
 /** Remembered ids that are checked at once, and at least in each round. */
 const SWEEP_PAGE = 2_000;
+
+type ExpiryContext = Pick<SessionContext, 'config' | 'stream' | 'log'>;
 
 /**
  * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row
@@ -22,12 +22,11 @@ const SWEEP_PAGE = 2_000;
  * the deleted entries are listed for good, so that a replay can tell which keys have lost none.
  */
 export class Expiry {
-  readonly #context: SessionContext;
+  readonly #context: ExpiryContext;
   readonly #owned: OwnedHistory;
   /** Undefined for a source without a table. */
   readonly #keys: ExpiredKeysWriter | undefined;
-  readonly #stopping = new AbortController();
-  #running: Promise<void> = Promise.resolve();
+  readonly #signal: AbortSignal;
   /** Opened only in rounds that need it. */
   #outbox: OutboxReader | null | undefined;
   /** Where the sweep of remembered ids continues. */
@@ -36,7 +35,8 @@ export class Expiry {
   #isListDue: boolean;
   #isConverting = false;
 
-  constructor(context: SessionContext, owned: OwnedHistory) {
+  constructor(context: ExpiryContext, owned: OwnedHistory, signal: AbortSignal) {
+    this.#signal = signal;
     this.#context = context;
     this.#owned = owned;
     const lists = listsOf(context.config);
@@ -48,25 +48,16 @@ export class Expiry {
         store: owned.store,
         compare: (a, b) => context.stream.compare(a, b),
         outbox: () => this.#openOutbox(),
-        signal: this.#stopping.signal,
+        signal,
       });
     this.#isListDue = !isUnexpired(owned.spans);
   }
 
-  start(): void {
-    this.#running = this.#run();
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await within(GRACE, this.#running);
-  }
-
   #isStopped(): boolean {
-    return this.#stopping.signal.aborted;
+    return this.#signal.aborted;
   }
 
-  async #run(): Promise<void> {
+  async run(): Promise<void> {
     const { config, log } = this.#context;
     const interval = Math.min(INTERVAL, (config.history?.retention ?? Infinity) / 4);
     while (!this.#isStopped()) {
@@ -82,7 +73,7 @@ export class Expiry {
       }
       await this.#outbox?.close();
       this.#outbox = undefined;
-      await pause(interval, this.#stopping.signal);
+      await pause(interval, this.#signal);
     }
   }
 
@@ -133,7 +124,7 @@ export class Expiry {
         );
       this.#isConverting = isConverting;
       if (!isConverting || began >= until) return;
-      await pause(performance.now() - began, this.#stopping.signal);
+      await pause(performance.now() - began, this.#signal);
     }
   }
 
@@ -152,7 +143,7 @@ export class Expiry {
     const { config, log } = this.#context;
     this.#outbox ??= await config.source.outbox?.({
       pipeline: config.name,
-      signal: this.#stopping.signal,
+      signal: this.#signal,
       log,
     });
     return this.#outbox ?? null;

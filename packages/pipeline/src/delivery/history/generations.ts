@@ -1,23 +1,6 @@
-import type {
-  HistorySpan,
-  LogReaderRequest,
-  LogRelation,
-  OffsetChange,
-  OffsetSeed,
-  PositionRange,
-  Source,
-  SourceIdentity,
-} from '@strandline/core';
-import { isLogPosition, repairOf } from '../../support/position.js';
-import {
-  cutAt,
-  GENERATION_FIELD,
-  isLogSpan,
-  isSameLog,
-  reachesLog,
-  withSource,
-  type Compare,
-} from './spans.js';
+import type { HistorySpan, LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
+import type { Compare } from '../../support/position.js';
+import { cutAt, GENERATION_FIELD, isLogSpan, reachesLog, withSource } from './spans.js';
 
 /*
  * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
@@ -26,51 +9,6 @@ import {
 
 /** The generation field of spans whose events the database has lost. They belong to no generation. */
 const VOID = 'void';
-
-/** How the source's log relates to the one that a position was saved for. */
-export async function relationTo(
-  source: Source,
-  request: Omit<LogReaderRequest, 'from'>,
-  { identity, watermark }: OffsetSeed,
-  current: SourceIdentity,
-): Promise<LogRelation> {
-  const recovery = await source.recovery?.(request);
-  const seed = { identity, watermark: repairOf(watermark)?.log ?? watermark };
-  return (
-    (await recovery?.relate?.(seed)) ?? { kind: isSameLog(identity, current, 'any') ? 'same' : 'unrelated' }
-  );
-}
-
-/** False after a failover. It saves asking the source in the usual case. */
-export function isSameServer(a: SourceIdentity, b: SourceIdentity): boolean {
-  return isSameLog(a, b, 'same') && a['timeline'] === b['timeline'];
-}
-
-/** Whether the log no longer has a position: it is another log, or has forked before it, so that new events take its place. */
-export async function isDiscarded(
-  source: Source,
-  request: Omit<LogReaderRequest, 'from'>,
-  saved: OffsetSeed,
-): Promise<boolean> {
-  const state = await source.inspect(request);
-  const relation = await relationTo(source, request, saved, state.identity);
-  if (relation.kind !== 'forked') return relation.kind === 'unrelated';
-  // Postgres reports a fork after every promotion, also one that has discarded nothing.
-  const position = repairOf(saved.watermark)?.log ?? saved.watermark;
-  return isLogPosition(position) && state.compare(position, relation.at) > 0;
-}
-
-/** An offset's settled ranges, or none if the log has discarded their end. */
-export async function rangesInLog(
-  source: Source,
-  request: Omit<LogReaderRequest, 'from'>,
-  { identity, completed }: OffsetChange,
-): Promise<readonly PositionRange[]> {
-  const watermark = completed.at(-1)?.last;
-  return watermark === undefined || (await isDiscarded(source, request, { identity, watermark }))
-    ? []
-    : completed;
-}
 
 /** Where the history was last extended. Null if it has nothing of the present generation. */
 export function recordedEnd(spans: readonly HistorySpan[]): OffsetSeed | null {

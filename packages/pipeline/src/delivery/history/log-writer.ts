@@ -1,17 +1,9 @@
 import type { HistorySpan, Position } from '@strandline/core';
+import type { Compare } from '../../support/position.js';
 import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import {
-  countThrough,
-  cutAt,
-  isCut,
-  entriesBetween,
-  logSpans,
-  markOf,
-  spanAfter,
-  type Compare,
-} from './spans.js';
+import { countThrough, cutAt, isCut, entriesBetween, logSpans, markOf, spanAfter } from './spans.js';
 
 /**
  * Follows the log through the history. Where a span exists already, after a crash or after the offset was moved back, the

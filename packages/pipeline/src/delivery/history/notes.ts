@@ -7,7 +7,8 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
-import { isSameLog, planOf, serverOf } from './spans.js';
+import { isSameLog, serverOf } from '../checkpoint/log-relation.js';
+import { planOf } from './spans.js';
 
 /** A reason why it is unknown whether every event was delivered. */
 export interface Doubt {

@@ -1,22 +1,22 @@
 import {
   OwnershipLostError,
   type HistorySpan,
-  type LogRelation,
-  type OffsetSeed,
   type Position,
   type SourceIdentity,
   type SourceStream,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
-import { inLog } from '../../support/position.js';
-import { decodeProgress } from '../../support/progress.js';
+import { inLog, type Compare } from '../../support/position.js';
+import type { HistoryMarker } from '../checkpoint/final-release.js';
+import type { EarlierLog } from '../../runners/recovery.js';
+import { decodeProgress, fieldsOf, recordsOf } from '../../support/progress.js';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
 import { sequenceOf } from './sequence.js';
-import { isLogSpan, logSpans, reachesLog, withMark, type Compare } from './spans.js';
+import { furthestSpan, isCut, markOf, isLogSpan, logSpans, reachesLog, withMark } from './spans.js';
 import { TableWriter } from './table-writer.js';
 
 /** A claimed history, positioned at the claimed watermark. */
@@ -29,12 +29,9 @@ export interface OpenedHistory {
   readonly historyMark: string;
 }
 
-interface FollowedLog {
+interface FollowedLog extends EarlierLog {
   readonly identity: SourceIdentity;
   readonly compare: Compare;
-  /** Offsets whose marks say how far the log was read without events. */
-  readonly marks: readonly OffsetSeed[];
-  readonly relationTo: (saved: OffsetSeed) => Promise<LogRelation>;
 }
 
 /** Fences earlier owners out of the history, and leaves in the present generation only the positions that the log has. */
@@ -59,7 +56,7 @@ export async function claimHistory(
 export async function openHistory(
   config: PipelineConfig,
   stream: SourceStream,
-  earlier: Pick<FollowedLog, 'marks' | 'relationTo'>,
+  earlier: EarlierLog,
 ): Promise<OpenedHistory | null> {
   if (config.history === undefined) return null;
   const { epoch, watermark } = stream.offset;
@@ -153,3 +150,14 @@ async function isFirstStart(config: PipelineConfig, { spans, fence }: OwnedHisto
     spans.length === 0 && (fence.epoch === 1 || (await config.offsets.replaced(fence.pipeline)) === null)
   );
 }
+
+export const historyMarker: HistoryMarker = async ({ name, history }, stream, offset) => {
+  if (recordsOf(offset.identity).historyMark === undefined) return () => ({});
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  const spans = (await history?.store.state(name))?.spans ?? [];
+  const last = furthestSpan(withMark(spans, offset, compare), compare);
+  const span = spans.find(({ id }) => id === last?.id);
+  if (last === undefined || span === undefined || isCut(span) || compare(last.through, offset.watermark) < 0)
+    throw new Error('the history does not reach the offset');
+  return (end) => fieldsOf({ historyMark: markOf(span, end) });
+};

@@ -1,3 +1,4 @@
+import type { Rebuilt } from '../engine/recorder.js';
 import { hash, randomUUID } from 'node:crypto';
 import {
   canonicalJson,
@@ -59,7 +60,7 @@ export function marksOf(event: OutboxEvent): string[] {
  * The parked and pending events that rebuilds have delivered in place of the live pipeline, which settles them without a call.
  * A rebuild stores them in an id list before it releases their keys, and the owner removes the list once none of them can come again.
  */
-export class RebuiltEvents {
+export class RebuiltEvents implements Rebuilt {
   readonly #store: IdListStore;
   readonly #pipeline: string;
   readonly #compare: (a: Position, b: Position) => number;
@@ -115,7 +116,6 @@ export class RebuiltEvents {
     return false;
   }
 
-  /** Wraps the live handler. */
   guard(handle: AnyHandler): AnyHandler {
     return (input, ctx) => {
       if (this.#lists.size === 0) return handle(input, ctx);
@@ -139,7 +139,6 @@ export class RebuiltEvents {
     };
   }
 
-  /** @param confirmed where a restart would resume */
   async removeSettled(
     confirmed: Position,
     haveDeadLetters: (keys: readonly string[]) => Promise<boolean>,

@@ -1,11 +1,11 @@
 import { invariant, type HistoryEntry, type OutboxEvent, type Position } from '@strandline/core';
+import type { Recorder } from '../engine/recorder.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isLogPosition } from '../../support/position.js';
 import type { Records } from '../../support/progress.js';
 import { entryOf } from './entries.js';
 import { EntryQueue } from './entry-queue.js';
-import { Expiry } from './expiry.js';
 import { IdReuse } from './id-reuse.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
@@ -27,10 +27,9 @@ export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
  * Queues an entry for each event that a session reads, and writes the queue in bulk before each commit. Handlers never
  * wait for it. An entry is written once its event or a later one has settled, so that few need a pending mark.
  */
-export class Recorder {
+export class HistoryRecorder implements Recorder {
   readonly #context: SessionContext;
   readonly #owned: OwnedHistory;
-  readonly #expiry: Expiry;
   readonly #reuse: IdReuse | null;
   readonly #payloads: boolean;
   readonly #queue = new EntryQueue();
@@ -53,12 +52,7 @@ export class Recorder {
     this.#writer = writer;
     this.#recentAfter = context.stream.offset.watermark;
     this.#payloads = context.config.history?.payloads ?? false;
-    this.#expiry = new Expiry(context, owned);
     this.#reuse = IdReuse.of(context, owned);
-  }
-
-  start(): void {
-    this.#expiry.start();
   }
 
   add(event: OutboxEvent, filtered: boolean): void {
@@ -88,7 +82,6 @@ export class Recorder {
     return { after: this.#recentAfter, events: entries.filter(({ filtered }) => filtered !== true) };
   }
 
-  /** Grows with each write. */
   get revision(): number {
     return this.#owned.revision;
   }
@@ -106,7 +99,6 @@ export class Recorder {
 
   /** Never rejects. */
   async close(): Promise<void> {
-    await this.#expiry.stop();
     if (this.#hasFailed) return;
     await this.#saveEnd().catch((error: unknown) => {
       this.#context.log.debug({ err: errorFields(error) }, 'cannot store the end of the history');

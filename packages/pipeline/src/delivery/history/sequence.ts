@@ -1,7 +1,7 @@
 import type { HistorySpan, Position } from '@strandline/core';
-import { isLogPosition, repairOf } from '../../support/position.js';
+import { isLogPosition, repairOf, type Compare } from '../../support/position.js';
 import { earlierGenerations } from './generations.js';
-import { hasExpired, isLogSpan, logSpans, type Compare } from './spans.js';
+import { hasExpired, isLogSpan, logSpans } from './spans.js';
 
 /** A part of the sequence that the handler was given: a range of the log, or the rows of a snapshot or repair. */
 export interface Step {

@@ -7,11 +7,9 @@ import type {
   Position,
   SourceIdentity,
 } from '@strandline/core';
-import { isLogPosition, repairOf } from '../../support/position.js';
+import { isLogPosition, repairOf, type Compare } from '../../support/position.js';
 import { recordsOf } from '../../support/progress.js';
 import type { EntryList } from './entry-queue.js';
-
-export type Compare = (a: Position, b: Position) => number;
 
 /** Whether it is a range of the log. Otherwise it has the rows of a snapshot or repair. */
 export function isLogSpan({ after }: HistorySpan): boolean {
@@ -124,28 +122,6 @@ export function cutAt(span: HistorySpan, through: Position): HistorySpan {
 
 export function isCut({ identity }: HistorySpan): boolean {
   return CUT_FIELD in identity;
-}
-
-/** Identity fields that differ between logs whose positions are unrelated. */
-const LOG_FIELDS = ['source', 'system', 'database', 'flavour', 'cluster', 'topicId'];
-
-/** Whether the identities prove that the logs differ. An offset that another tool has committed lacks these fields. */
-export function isOtherLog(a: SourceIdentity, b: SourceIdentity): boolean {
-  return LOG_FIELDS.some((field) => field in a && field in b && a[field] !== b[field]);
-}
-
-/** @param servers whether the server must be the same too. With GTIDs, another one can continue the log. */
-export function isSameLog(a: SourceIdentity, b: SourceIdentity, servers: 'same' | 'any'): boolean {
-  return (
-    LOG_FIELDS.every((field) => a[field] === b[field]) && (servers === 'any' || a['server'] === b['server'])
-  );
-}
-
-/** The fields that `isSameLog` compares. */
-export function serverOf(identity: SourceIdentity): SourceIdentity {
-  return Object.fromEntries(
-    Object.entries(identity).filter(([field]) => field === 'server' || LOG_FIELDS.includes(field)),
-  );
 }
 
 /*

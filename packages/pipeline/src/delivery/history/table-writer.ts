@@ -1,10 +1,11 @@
 import type { HistoryEntry, HistorySpan, Position, RecordedEntry } from '@strandline/core';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import type { Compare } from '../../support/position.js';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { isLogSpan, planOf, reachesLog, type Compare } from './spans.js';
+import { isLogSpan, planOf, reachesLog } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
 export class TableWriter {

@@ -10,11 +10,12 @@ import type {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
-import { earlierPosition, inLog, isLogPosition } from '../../support/position.js';
-import { isDiscarded, rebased, recordedEnd, relationTo } from './generations.js';
+import { earlierPosition, inLog, isLogPosition, type Compare } from '../../support/position.js';
+import { isDiscarded, relationTo } from '../checkpoint/log-relation.js';
+import { rebased, recordedEnd } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import { sequenceOf, type Step } from './sequence.js';
-import { hasExpired, planOf, withMark, type Compare } from './spans.js';
+import { hasExpired, planOf, withMark } from './spans.js';
 
 export interface TimelineRequest extends Pick<
   PipelineConfig,

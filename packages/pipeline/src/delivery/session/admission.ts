@@ -13,7 +13,7 @@ import { emit } from '../../telemetry/channels.js';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Checkpoint, Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
-import type { Recorder } from '../history/recorder.js';
+import type { Recorder } from '../engine/recorder.js';
 import type { AlreadySettled } from './already-settled.js';
 import type { Backpressure } from './backpressure.js';
 

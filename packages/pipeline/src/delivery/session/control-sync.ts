@@ -3,7 +3,7 @@ import type { ClaimedTable } from '../dead-letters/table.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { changeControls, type Edit } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
-import type { RebuiltEvents } from '../history/rebuilt-events.js';
+import type { Rebuilt } from '../engine/recorder.js';
 import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
@@ -20,7 +20,7 @@ const MAX_RELEASED = 1_000;
 interface Parts {
   readonly backpressure: Backpressure;
   readonly claimed: ClaimedTable | null;
-  readonly rebuilt: RebuiltEvents | undefined;
+  readonly rebuilt: Rebuilt | undefined;
   readonly onReplayHold: (() => void) | undefined;
   readonly confirmed: () => Position;
 }

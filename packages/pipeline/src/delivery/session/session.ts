@@ -16,12 +16,11 @@ import { HaltedKeys } from '../engine/halted-keys.js';
 import { refusingUndeliverable, type AnyHandler } from '../engine/handlers.js';
 import type { OnExhausted } from '../engine/outcomes.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
-import type { OpenedHistory } from '../history/open-history.js';
-import { Recorder } from '../history/recorder.js';
-import type { RebuiltEvents } from '../history/rebuilt-events.js';
+import type { Recorder, Recording } from '../engine/recorder.js';
 import type { Counters } from '../../telemetry/counters.js';
 import { Admission } from './admission.js';
 import { AlreadySettled } from './already-settled.js';
+import type { Background } from './background.js';
 import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
 import { Interventions } from './interventions.js';
@@ -33,13 +32,13 @@ export interface SessionOptions extends ContextOptions {
   /** The claimed dead-letter table; null without one. */
   readonly claimed: ClaimedTable | null;
   /** The claimed event history. A replay records none. */
-  readonly recording?: OpenedHistory | null;
+  readonly recording?: Recording | null;
   /** Null without a SQL store, and in a replay. */
   readonly checkpoint?: FirstCheckpoint | null;
   /** The pause and holds, read after the offset was claimed. A replay has none. */
   readonly controls?: Controls;
-  /** Only with a history and an outbox table. */
-  readonly rebuilt?: RebuiltEvents | undefined;
+  /** A replay has none. */
+  readonly background?: Background;
   /** Called when the session obeys a new hold of a replay, which waits for this process to report that. */
   readonly onReplayHold?: (() => void) | undefined;
   /** Replaces the failure policy: an event that is out of retries ends the session with the returned error, or is skipped. */
@@ -73,7 +72,8 @@ export class Session implements SessionView {
   readonly #checkpointer: Checkpointer | null;
 
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
-    const { rebuilt, onReplayHold } = options;
+    const { background, onReplayHold } = options;
+    const rebuilt = recording?.rebuilt;
     const context = new SessionContext(options, {
       dispatch: this.#dispatch,
       settled: this.#settled,
@@ -88,7 +88,7 @@ export class Session implements SessionView {
     this.confirmed = context.stream.offset.watermark;
     this.executor = context.executor;
     this.counters = context.counters;
-    const recorder = recording ? new Recorder(context, recording) : null;
+    const recorder = recording?.recorderFor(context) ?? null;
     this.recorder = recorder;
     // The controls are connected last, and are first read at a commit.
     const obeyed = (): Controls => this.controls?.current ?? NO_CONTROLS;
@@ -126,7 +126,7 @@ export class Session implements SessionView {
     this.controls = controls === undefined ? null : new ControlSync(context, controls, parts);
     this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
     this.interventions = new Interventions(context, this.deadLetters, this.controls);
-    this.shutdown = new Shutdown(context, this);
+    this.shutdown = new Shutdown(context, this, background);
   }
 
   /** Reads and admits until the session ends, then drains. Rejects with the error that ended it. */

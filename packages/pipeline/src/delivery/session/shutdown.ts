@@ -6,6 +6,7 @@ import type { Dispatcher } from '../engine/dispatcher.js';
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { withResolvers } from '../../support/promises.js';
+import type { Background } from './background.js';
 import type { Backpressure } from './backpressure.js';
 import type { ControlSync } from './control-sync.js';
 import type { Interventions } from './interventions.js';
@@ -30,12 +31,14 @@ interface Components {
 export class Shutdown {
   readonly #context: SessionContext;
   readonly #components: Components;
+  readonly #background: Background | undefined;
   readonly #begun = withResolvers();
   readonly #stopped = withResolvers();
   /** The first cause wins. Its error is null after `stop`. */
   #cause: { readonly error: unknown } | null = null;
 
-  constructor(context: SessionContext, components: Components) {
+  constructor(context: SessionContext, components: Components, background: Background | undefined) {
+    this.#background = background;
     this.#context = context;
     this.#components = components;
   }
@@ -77,6 +80,7 @@ export class Shutdown {
     if (this.#cause !== null) return;
     this.#cause = { error };
     this.#begun.resolve();
+    this.#background?.abort();
     this.#stopTaking();
     this.#components.backpressure.stop();
   }
@@ -104,6 +108,7 @@ export class Shutdown {
     this.#stopTaking();
     await this.#components.keeper?.finish();
     await this.#components.committer.finish();
+    await this.#background?.stop();
     await this.#close(true);
     await stream.close();
   }
@@ -116,6 +121,7 @@ export class Shutdown {
     await stream.close();
     // This saves the settled work if no other process has claimed the offset yet, and is fenced otherwise.
     await this.#components.committer.finish();
+    await this.#background?.stop();
     const idle = this.idle();
     void idle.then(() => this.#close(false));
     if (await within(config.drainTimeout, idle)) return;

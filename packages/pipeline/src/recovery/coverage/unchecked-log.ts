@@ -1,5 +1,5 @@
 import type { SourceIdentity } from '@strandline/core';
-import { isSameLog } from '../../delivery/history/spans.js';
+import { isSameLog } from '../../delivery/checkpoint/log-relation.js';
 import type { Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { IdJoin } from '../../support/id-join.js';

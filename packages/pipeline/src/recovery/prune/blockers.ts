@@ -1,5 +1,5 @@
 import type { HeldBack, OutboxPruner, Position, SourceIdentity } from '@strandline/core';
-import { isSameLog } from '../../delivery/history/spans.js';
+import { isSameLog } from '../../delivery/checkpoint/log-relation.js';
 import type { KnownPipeline, PipelineRegistry } from './registry.js';
 
 type Outbox = Pick<OutboxPruner, 'relationOf' | 'outbox' | 'heldBack'>;

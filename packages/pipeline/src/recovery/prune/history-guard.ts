@@ -13,7 +13,8 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import { isPinned, whileDeleting } from '../../delivery/history/pin.js';
-import { isLogSpan, isSameLog } from '../../delivery/history/spans.js';
+import { isLogSpan } from '../../delivery/history/spans.js';
+import { isSameLog } from '../../delivery/checkpoint/log-relation.js';
 import { decodeProgress, recordsOf } from '../../support/progress.js';
 import type { PipelineRegistry } from './registry.js';
 

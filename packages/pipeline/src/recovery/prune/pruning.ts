@@ -7,7 +7,7 @@ import {
   type OutboxPruner,
   type Source,
 } from '@strandline/core';
-import { pause, within } from '@strandline/core/timing';
+import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
 import type { PruneConfig } from '../../config/prune.js';
 import { errorFields } from '../../support/error-fields.js';
@@ -19,9 +19,6 @@ import { PartitionBackoff } from './throttle.js';
 import { PipelineRegistry } from './registry.js';
 import { PruneRound } from './round.js';
 import { Settlement } from './settlement.js';
-
-/** Milliseconds that a stop waits for the current round. Abandoning a round loses nothing. */
-const GRACE = 2_000;
 
 interface PruningOptions extends Partial<Pick<PipelineConfig, 'deadLetters' | 'history'>> {
   readonly pipeline: string;
@@ -37,7 +34,7 @@ export type PruneOutcome = 'done' | 'heldBack' | 'elsewhere';
 
 /**
  * A pipeline's pruner, which runs rounds while the pipeline owns its log. An error is logged, shown in the status and
- * retried in the next round; it does not affect delivery. `start` and `stop` are idempotent.
+ * retried in the next round; it does not affect delivery.
  */
 export class Pruning {
   readonly #options: PruningOptions;
@@ -48,8 +45,6 @@ export class Pruning {
   readonly #names: readonly string[];
   readonly #registry: PipelineRegistry;
   readonly #history: HistoryStore | undefined;
-  readonly #stopping = new AbortController();
-  #running: Promise<void> | null = null;
 
   constructor(options: PruningOptions) {
     this.#options = options;
@@ -71,21 +66,11 @@ export class Pruning {
     return this.#tracker.status;
   }
 
-  start(): void {
-    this.#running ??= this.#run();
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    if (this.#running !== null) await within(GRACE, this.#running);
-    if (this.#tracker.status.state !== 'failed') this.#tracker.setState('idle', { paused: null });
-  }
-
   /**
    * Runs one round. An error is both thrown and recorded in the status.
    * @param timeout milliseconds to wait for readers that have not settled the old rows
    */
-  async round(timeout: number, signal: AbortSignal = this.#stopping.signal): Promise<PruneOutcome> {
+  async round(timeout: number, signal: AbortSignal): Promise<PruneOutcome> {
     try {
       const outcome = await this.#round(timeout, signal);
       const state = outcome === 'elsewhere' ? 'elsewhere' : 'idle';
@@ -118,16 +103,16 @@ export class Pruning {
     }
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping;
+  /** Runs rounds until the signal aborts. Abandoning a round loses nothing. */
+  readonly run = async (signal: AbortSignal): Promise<void> => {
     const { config, log } = this.#options;
     let lastLogged: string | null = null;
     while (!signal.aborted) {
       try {
-        await this.round(Infinity);
+        await this.round(Infinity, signal);
         lastLogged = null;
       } catch (error) {
-        if (this.#isStopping()) return;
+        if (signal.aborted as boolean) break;
         // The same error recurs in every round, so only a new one is logged.
         const text = String(error);
         if (text !== lastLogged) log.warn({ err: errorFields(error) }, 'cannot prune the outbox; will retry');
@@ -135,11 +120,8 @@ export class Pruning {
       }
       await pause(config.every, signal);
     }
-  }
-
-  #isStopping(): boolean {
-    return this.#stopping.signal.aborted;
-  }
+    if (this.#tracker.status.state !== 'failed') this.#tracker.setState('idle', { paused: null });
+  };
 
   async #round(timeout: number, signal: AbortSignal): Promise<PruneOutcome> {
     const { config, log } = this.#options;

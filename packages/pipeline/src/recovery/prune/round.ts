@@ -1,12 +1,10 @@
 import type { HeldBack, Logger, OutboxPruner, Position, RowKey } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PruneConfig } from '../../config/prune.js';
-import type { Candidates } from './candidates.js';
 import type { PruneTracker } from '../../status/prune-status.js';
+import type { Candidates } from './candidates.js';
 import type { HistoryGuard } from './history-guard.js';
-import { nextChunk, sleepAfter } from './throttle.js';
-import type { PartitionBackoff } from './throttle.js';
-import { pauseFor } from './throttle.js';
+import { nextChunk, pauseFor, sleepAfter, type PartitionBackoff } from './throttle.js';
 import type { Settlement } from './settlement.js';
 
 /** Milliseconds between checks of the server's load, and of whether the rows are still settled. */

@@ -3,7 +3,8 @@ import type { HistoryStore, IdListStore, Logger, Offset, OutboxReader } from '@s
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
 import { checksumOf, hasChecksum, withAccepted } from '../../delivery/history/entries.js';
-import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
+import { HistoryNotes } from '../../delivery/history/notes.js';
+import type { Background } from '../../delivery/session/background.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
@@ -114,21 +115,6 @@ async function writePages(
   }
 }
 
-/** Null for a source without a table. See `Baseline.start`. */
-export async function startBaseline(
-  config: PipelineConfig,
-  offset: Offset,
-  recorded: boolean,
-  log: Logger,
-): Promise<Baseline | null> {
-  const { name: pipeline } = config;
-  const lists = listsOf(config);
-  if (lists === undefined) return null;
-  const baseline = new Baseline({ pipeline, config, lists, log });
-  await baseline.start(offset, recorded);
-  return baseline;
-}
-
 /**
  * Records the ids of the rows that the history does not cover. No column distinguishes such a row from one that was
  * missed: ids and timestamps are not in commit order. The scan runs after the log has started, so every row is in one
@@ -136,7 +122,6 @@ export async function startBaseline(
  */
 export class Baseline {
   readonly #request: BaselineRequest;
-  readonly #stopping = new AbortController();
   /** Its rows are still to be delivered, like those in the log. */
   #start: StartPlan | null = null;
 
@@ -145,11 +130,12 @@ export class Baseline {
   }
 
   /**
-   * Notes durably that a scan is due, if one is, and waits a few seconds for it. A longer one continues beside the session.
+   * Notes durably that a scan is due, if one is, and waits a few seconds for it. A longer one continues beside the session,
+   * and the next session repeats one that is unfinished.
    *
    * @param recorded whether the history reaches the offset
    */
-  async start(offset: Offset, recorded: boolean): Promise<void> {
+  async start(offset: Offset, recorded: boolean, background: Background): Promise<void> {
     const { lists, pipeline } = this.#request;
     const earlier = await baselineLists(lists, pipeline);
     const progress = decodeProgress(offset);
@@ -160,12 +146,10 @@ export class Baseline {
     await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
     for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);
     const superseded = earlier.filter((other) => scope === 'all' || other.scope === scope);
-    await within(START_WAIT, this.#scanWithRetries(list, scope, superseded));
-  }
-
-  /** An unfinished scan is repeated by the next session. */
-  stop(): void {
-    this.#stopping.abort();
+    await within(
+      START_WAIT,
+      background.start((signal) => this.#scanWithRetries(list, scope, superseded, signal)),
+    );
   }
 
   /** A start that follows a time without a history can fail after it has begun its span, and before it has noted the scan. */
@@ -182,12 +166,12 @@ export class Baseline {
     list: string,
     scope: ScannedScope,
     superseded: readonly BaselineList[],
+    signal: AbortSignal,
   ): Promise<void> {
     const { lists, pipeline, log } = this.#request;
-    const { signal } = this.#stopping;
     for (;;) {
       try {
-        await this.#scan(list, scope);
+        await this.#scan(list, scope, signal);
         for (const other of superseded) await lists.remove(pipeline, other.list);
         return;
       } catch (error) {
@@ -202,10 +186,10 @@ export class Baseline {
     }
   }
 
-  async #scan(list: string, scope: ScannedScope): Promise<void> {
+  async #scan(list: string, scope: ScannedScope, signal: AbortSignal): Promise<void> {
     const { config, lists, pipeline, log } = this.#request;
     const takenAt = new Date().toISOString();
-    const outbox = await config.source.outbox?.({ pipeline, signal: this.#stopping.signal, log });
+    const outbox = await config.source.outbox?.({ pipeline, signal, log });
     const join = new IdJoin();
     try {
       let first: readonly string[] = [];
@@ -215,9 +199,9 @@ export class Baseline {
       }
       const sample = outbox && first.length > 0 ? await fingerprints(outbox, first) : undefined;
       const isExact =
-        !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox));
+        !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox, signal));
       if (!join.isBalanced) {
-        await join.join(this.#stopping.signal);
+        await join.join(signal);
         await writePages(lists, pipeline, list, join.unmatched(PAGE));
       }
       await lists.setNote(
@@ -231,9 +215,8 @@ export class Baseline {
   }
 
   /** False if the log cannot be read. Waiting for it would leave `verify` unavailable just when it is needed. */
-  async #leaveOutUnread(join: IdJoin, outbox: OutboxReader): Promise<boolean> {
+  async #leaveOutUnread(join: IdJoin, outbox: OutboxReader, signal: AbortSignal): Promise<boolean> {
     const { config, pipeline, log } = this.#request;
-    const { signal } = this.#stopping;
     const end = await outbox.logEnd();
     const add = (ids: readonly string[]): Promise<void> => join.addKnown('pending', ids);
     for await (const page of this.#start?.ids() ?? []) await add(page);

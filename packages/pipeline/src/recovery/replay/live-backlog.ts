@@ -8,7 +8,7 @@ import type {
 } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { loadProgress } from '../../delivery/checkpoint/progress.js';
-import { isSameServer, relationTo } from '../../delivery/history/generations.js';
+import { isSameServer, relationTo } from '../../delivery/checkpoint/log-relation.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { pages } from '../../support/pages.js';
 import { decodePosition, inLog, isLogPosition } from '../../support/position.js';

@@ -1,6 +1,6 @@
 import type { LogReader, LogReaderRequest, LogStart, LogState, Position } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
-import { isDiscarded, isSameServer } from '../../delivery/history/generations.js';
+import { isDiscarded, isSameServer } from '../../delivery/checkpoint/log-relation.js';
 import { Pin } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { hasFinished } from '../../delivery/history/spans.js';

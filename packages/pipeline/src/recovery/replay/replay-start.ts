@@ -6,9 +6,8 @@ import {
   type OffsetSeed,
   type Position,
 } from '@strandline/core';
-import { relationTo } from '../../delivery/history/generations.js';
+import { isSameLog, relationTo } from '../../delivery/checkpoint/log-relation.js';
 import type { Step } from '../../delivery/history/sequence.js';
-import { isSameLog } from '../../delivery/history/spans.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { earlierPosition, isLogPosition, precedesLog } from '../../support/position.js';
 import { stretchesOf } from '../coverage/divide.js';

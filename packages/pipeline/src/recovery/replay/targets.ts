@@ -7,7 +7,7 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
-import { relationTo } from '../../delivery/history/generations.js';
+import { relationTo } from '../../delivery/checkpoint/log-relation.js';
 import { PipelineError } from '../../support/errors.js';
 import { isLogPosition } from '../../support/position.js';
 import type { LogTarget } from './options.js';

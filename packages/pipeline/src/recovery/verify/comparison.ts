@@ -11,19 +11,18 @@ import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../../support/id-join.js';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { repairOf } from '../../support/position.js';
-import { notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
+import { distinct, notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
+import { RowOrder } from '../coverage/row-order.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
-import { distinct } from '../coverage/gaps.js';
 import { IdTypes } from './id-types.js';
 import { LateRows, passedBy } from './late-rows.js';
 import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck } from './row-check.js';
-import { RowOrder } from '../coverage/row-order.js';
 
 const REPORTED_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */

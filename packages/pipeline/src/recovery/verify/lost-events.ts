@@ -1,13 +1,13 @@
 import type { Offset, OffsetSeed, Position } from '@strandline/core';
 import { loadProgress } from '../../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../../config/config.js';
-import { relationTo } from '../../delivery/history/generations.js';
+import { isSameLog, relationTo } from '../../delivery/checkpoint/log-relation.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
-import type { RecentEvent } from '../../delivery/history/recorder.js';
-import { entriesBetween, isLogSpan, isSameLog, type Compare } from '../../delivery/history/spans.js';
+import { HistoryRecorder, type RecentEvent } from '../../delivery/history/recorder.js';
+import type { Session } from '../../delivery/session/session.js';
+import { entriesBetween, isLogSpan } from '../../delivery/history/spans.js';
+import { inLog, isLogPosition, repairOf, type Compare } from '../../support/position.js';
 import type { TimelineRequest } from '../../delivery/history/timeline.js';
-import type { ReadEvents } from '../repair/gap-policy.js';
-import { inLog, isLogPosition, repairOf } from '../../support/position.js';
 
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
@@ -132,4 +132,29 @@ async function recordedAfter(
     }
   }
   return found;
+}
+
+/** The last events that a session has read. */
+export interface ReadEvents {
+  /** The offset as that session would have saved it last. */
+  readonly offset: Offset;
+  /** The list is complete after this position. */
+  readonly after: Position;
+  /** Without those for which the handler was never called. */
+  readonly events: readonly RecentEvent[];
+}
+
+/** Null without a history. */
+export function readBy({ recorder, stream, executor }: Session): ReadEvents | null {
+  if (!(recorder instanceof HistoryRecorder)) return null;
+  const { after, events } = recorder.recent();
+  const uncalled = new Set<Position>();
+  for (const { position } of executor.progress.unsettledEvents()) uncalled.add(position);
+  for (const { head, attempt } of executor.strands.values())
+    if (attempt > 0) uncalled.delete(head.event.position);
+  return {
+    offset: { ...stream.offset, identity: stream.identity, watermark: executor.progress.watermark },
+    after,
+    events: events.filter(({ position }) => !uncalled.has(position)),
+  };
 }

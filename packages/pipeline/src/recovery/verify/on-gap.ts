@@ -3,13 +3,17 @@ import { loadProgress, type SavedProgress } from '../../delivery/checkpoint/prog
 import type { PipelineConfig } from '../../config/config.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
-import type { GapPolicy, ReadEvents } from '../repair/gap-policy.js';
 import { errorFields } from '../../support/error-fields.js';
 import { addToProblem, problemOf } from '../../support/errors.js';
 import { decodeProgress } from '../../support/progress.js';
 import { asGap, isUnproven, refuteLog } from './change-of-server.js';
 import { openContext, type VerifyContext } from './context.js';
-import { describeLostEvents, reportUnnoticedLoss, type LostEventsRequest } from './lost-events.js';
+import {
+  describeLostEvents,
+  reportUnnoticedLoss,
+  type LostEventsRequest,
+  type ReadEvents,
+} from './lost-events.js';
 import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
 
@@ -21,13 +25,14 @@ class NoGap extends Error {
 }
 
 /** The `onGap` option: plans the same repair as `verify --repair` where that is safe, and explains a stop otherwise. */
-export class OnGap implements GapPolicy {
+export class OnGap {
   readonly #config: PipelineConfig;
   readonly #signal: AbortSignal;
   readonly #log: Logger;
   #attempts = 0;
   /** The offset and the server of the last check that passed. */
   #checked: string | null = null;
+  /** The rows and history entries that the latest comparison has read. */
   compared = 0;
 
   constructor(config: PipelineConfig, signal: AbortSignal, log: Logger) {
@@ -36,12 +41,16 @@ export class OnGap implements GapPolicy {
     this.#log = log;
   }
 
+  /** Whether the server has changed, and `check` has not passed for it yet. */
   async mustCheck(progress: SavedProgress): Promise<boolean> {
     if (!(await this.#isUnproven(progress))) return false;
     return (await this.#subjectOf(progress)) !== this.#checked;
   }
 
-  /** Under the lock, so that a standby does not hold the slot while another process replaces it. */
+  /**
+   * Throws `PIPELINE_LOG_INCOMPLETE`, which is a gap, if the table shows that the log does not continue the offset. It runs under
+   * the lock, so that a standby does not hold the slot while another process replaces it.
+   */
   async check(): Promise<void> {
     await this.#withContext((context) =>
       withRepairLock(context, async () => {
@@ -68,6 +77,12 @@ export class OnGap implements GapPolicy {
     return (await source.inspect({ pipeline, signal: this.#signal, log: this.#log })).earliest !== null;
   }
 
+  /**
+   * Resolves when the pipeline should be opened again: with the rows to deliver, or with null if another process has dealt
+   * with the gap. Throws a transient error, or the given one with the reason why it was not repaired.
+   *
+   * @param failedAt the saved offset with which the source failed to open
+   */
   async repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null> {
     try {
       return await this.#withContext((context) =>
@@ -79,6 +94,7 @@ export class OnGap implements GapPolicy {
     }
   }
 
+  /** Adds the known facts about a gap to the error that stops the pipeline. Never rejects. */
   explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
     return this.#withHistory(async (request) => {
       if ((await this.#kindOf(error)) !== 'unusable') return;
@@ -91,6 +107,7 @@ export class OnGap implements GapPolicy {
     });
   }
 
+  /** The pipeline has continued after a session of this process lost its ownership. Never rejects. */
   continued(read: ReadEvents): Promise<void> {
     return this.#withHistory((request) => reportUnnoticedLoss(request, read));
   }

@@ -1,5 +1,6 @@
 import { isUndeliverable, type OffsetChange, type OutboxEvent, type PositionRange } from '@strandline/core';
-import { furthestSpan, type Compare } from '../../delivery/history/spans.js';
+import { furthestSpan } from '../../delivery/history/spans.js';
+import type { Compare } from '../../support/position.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import type { VerifyContext } from './context.js';

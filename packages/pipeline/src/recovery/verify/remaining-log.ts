@@ -7,7 +7,7 @@ import {
   type OffsetChange,
   type Position,
 } from '@strandline/core';
-import { rangesInLog, relationTo } from '../../delivery/history/generations.js';
+import { rangesInLog, relationTo } from '../../delivery/checkpoint/log-relation.js';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { problemOf } from '../../support/errors.js';
 import { inLog } from '../../support/position.js';

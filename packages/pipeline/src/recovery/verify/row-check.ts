@@ -9,7 +9,7 @@ import {
 import { hasChecksum, wasUndeliverable, withAccepted } from '../../delivery/history/entries.js';
 import { isRowOf, ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import type { Step } from '../../delivery/history/sequence.js';
-import { isSameLog } from '../../delivery/history/spans.js';
+import { isSameLog } from '../../delivery/checkpoint/log-relation.js';
 import { entriesOf } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
@@ -17,9 +17,9 @@ import { rowsWithIds } from '../../support/current-rows.js';
 import { inLog } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
+import { RECENT } from '../coverage/row-order.js';
 import type { CheckProgress, RowCounts } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
-import { RECENT } from '../coverage/row-order.js';
 
 /** The facts about a log that does not continue the saved offset. */
 interface LostLog {

@@ -1,5 +1,5 @@
 import type { LogReaderRequest, LogRelation, OffsetSeed, Source } from '@strandline/core';
-import { relationTo } from '../../delivery/history/generations.js';
+import { relationTo } from '../../delivery/checkpoint/log-relation.js';
 import type { Compared } from './comparison.js';
 import type { VerifyContext } from './context.js';
 

@@ -363,7 +363,6 @@ it('saves what was read, but not the watermark, while the SQL store does not ans
   let answer: (fields: Record<string, string>) => void = () => undefined;
   const setup = new Setup({
     needsCommit: false,
-    start: () => undefined,
     beforeCommit: () => new Promise((resolve) => (answer = resolve)),
     unchanged: () => ({ checkpoint: 'old' }),
     close: () => Promise.resolve(),

@@ -1,8 +1,8 @@
 import { scriptedEvent } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
-import { Recorder } from '../../../src/delivery/history/recorder.js';
+import { HistoryRecorder } from '../../../src/delivery/history/recorder.js';
 
-function recorderOverNothing(): Recorder {
+function recorderOverNothing(): HistoryRecorder {
   const context = {
     config: { window: { events: 10_000, bytes: Infinity } },
     stream: { offset: { watermark: '0:0' }, compare: () => 0 },
@@ -10,7 +10,7 @@ function recorderOverNothing(): Recorder {
   };
   const done = () => Promise.resolve();
   const opened = { owned: { spans: [], seen: () => undefined, saveSettled: done }, writer: { write: done } };
-  return new Recorder(context as never, opened as never);
+  return new HistoryRecorder(context as never, opened as never);
 }
 
 test('the recent events are all unfiltered ones after the position that comes with them', async () => {

@@ -1,11 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
-import { blame } from '../../../src/delivery/threads/blame.js';
+import { blame, SuspectSet } from '../../../src/delivery/threads/blame.js';
 import { hasBegun, nextId } from '../../../src/delivery/threads/shared-state.js';
 import { HangDetector } from '../../../src/delivery/threads/thread.js';
 import { threadOfKey } from '../../../src/delivery/threads/pool.js';
 import { RestartBackoff } from '../../../src/delivery/threads/supervisor.js';
-import { SuspectSet } from '../../../src/delivery/threads/blame.js';
 
 describe('the worker of a key', () => {
   it('is the same in every process and at every start', () => {

@@ -1,8 +1,7 @@
 import type { OutboxPruner, RowKey } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { Candidates } from '../../../src/recovery/prune/candidates.js';
-import { nextChunk, sleepAfter } from '../../../src/recovery/prune/throttle.js';
-import { pauseFor } from '../../../src/recovery/prune/throttle.js';
+import { nextChunk, pauseFor, sleepAfter } from '../../../src/recovery/prune/throttle.js';
 
 describe('the next chunk', () => {
   const limits = { chunk: 1_000, longest: 250 };

@@ -1,0 +1,37 @@
+import type { OutboxEvent, Position } from '@strandline/core';
+import type { CommitPrerequisite } from './committer.js';
+import type { AnyHandler } from './handlers.js';
+import type { SessionContext } from './session-context.js';
+
+/** The claimed event history, as a session sees it. `recovery` implements these interfaces. */
+export interface Recording {
+  /** The record for an offset at the claimed watermark. */
+  readonly historyMark: string;
+  /** Only with an outbox table. */
+  readonly rebuilt: Rebuilt | undefined;
+  recorderFor(context: SessionContext): Recorder;
+}
+
+/** Is told of each event that a session reads, in commit order, and stores it before the offset passes it. */
+export interface Recorder extends CommitPrerequisite {
+  /** Reading must wait for a commit. */
+  readonly isFull: boolean;
+  /** Grows with each write. */
+  readonly revision: number;
+  add(event: OutboxEvent, filtered: boolean): void;
+  /** The log has no further event up to this position. */
+  passed(position: Position): void;
+}
+
+/** The parked and pending events that a rebuild has delivered in place of the live pipeline. */
+export interface Rebuilt {
+  /** To be called after a rebuild has released keys. */
+  load(): Promise<void>;
+  /** Wraps the live handler, so that those events settle without a call. */
+  guard(handle: AnyHandler): AnyHandler;
+  /** Forgets the events that neither a restart at `confirmed` nor a dead letter can bring again. */
+  removeSettled(
+    confirmed: Position,
+    haveDeadLetters: (keys: readonly string[]) => Promise<boolean>,
+  ): Promise<void>;
+}
