@@ -34,9 +34,9 @@ const alone = [
 const longUnits = [
   'packages/core/test/{executor,parking}-model.test.ts',
   'packages/kafka/test/relay/record-batch.test.ts',
-  'packages/pipeline/test/delivery/dead-letters/{active-keys,failing-keys,isolation}.test.ts',
-  'packages/pipeline/test/delivery/engine/outages.test.ts',
-  'packages/pipeline/test/delivery/origins/origins.test.ts',
+  'packages/delivery/test/dead-letters/{active-keys,failing-keys,isolation}.test.ts',
+  'packages/delivery/test/engine/outages.test.ts',
+  'packages/pipeline/test/origins/origins.test.ts',
 ];
 
 /** One test of each of the first seven promises in docs/reference/promises.md. */

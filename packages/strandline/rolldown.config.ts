@@ -12,8 +12,8 @@ const SOURCES = path.join(import.meta.dirname, 'src');
 
 /** The modules that locate a file from their own URL: the path that each has, and the one that leads there from `dist`. */
 const LOCATIONS: Readonly<Record<string, readonly [string, string]>> = {
-  'pipeline/dist/delivery/threads/thread.js': ["'@strandline/pipeline/thread'", "'./thread.js'"],
-  'pipeline/dist/support/modules/user-modules.js': [
+  'delivery/dist/threads/thread.js': ["'@strandline/delivery/thread'", "'./thread.js'"],
+  'delivery/dist/support/modules/user-modules.js': [
     "'../../../../../package.json'",
     "'../../../package.json'",
   ],
@@ -44,7 +44,7 @@ export default defineConfig({
   input: {
     // `bundle-require` is among them. As a file of its own it runs before the libraries that need it, which a chunk imports first.
     ...Object.fromEntries(entries.map((file) => [path.basename(file, '.ts'), path.join(SOURCES, file)])),
-    thread: '@strandline/pipeline/thread',
+    thread: '@strandline/delivery/thread',
   },
   platform: 'node',
   tsconfig: false,

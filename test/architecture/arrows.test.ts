@@ -10,11 +10,13 @@ import { importsOf, root, sourceFiles } from './imports.js';
 const ARROWS: Readonly<Record<string, string>> = {
   strandline: 'cli conformance telemetry pipeline postgres mysql kafka stores handlers source-kit sql core',
   // strandline.yaml composes the adapters, as a config in code does.
-  cli: 'admin telemetry pipeline postgres mysql kafka stores handlers source-kit sql core',
+  cli: 'admin telemetry pipeline delivery postgres mysql kafka stores handlers source-kit sql core',
   conformance: 'stores core',
   admin: 'pipeline core',
-  telemetry: 'pipeline core',
-  pipeline: 'core outbox',
+  telemetry: 'pipeline delivery core',
+  pipeline: 'recovery delivery core outbox',
+  recovery: 'delivery core',
+  delivery: 'core',
   postgres: 'source-kit sql core',
   mysql: 'source-kit sql core',
   kafka: 'source-kit core',

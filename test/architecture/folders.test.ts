@@ -21,6 +21,9 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/conformance/src': 'dead-letter-store history-store offset-store log-reader source *',
 
+  'packages/delivery/src':
+    '* commands runners status partitions session checkpoint dead-letters threads engine state telemetry config support',
+
   'packages/handlers/src': 'inbox webhook relay *',
   'packages/handlers/src/relay': 'aws nats rabbitmq shared *',
 
@@ -33,13 +36,12 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/outbox/src': 'executors *',
 
-  'packages/pipeline/src': '* api operations runners recovery status delivery telemetry config support',
+  'packages/pipeline/src': '* api operations',
   'packages/pipeline/src/api': 'routing *',
-  'packages/pipeline/src/recovery': '* start-from key-replay verify replay coverage repair prune',
-  'packages/pipeline/src/delivery':
-    'partitions session checkpoint history dead-letters threads engine state *',
 
   'packages/postgres/src': `* setup ${DATABASE}`,
+
+  'packages/recovery/src': '* start-from key-replay verify replay coverage repair prune history support',
 
   'packages/source-kit/src': 'setup diagnose stream snapshot prune table mapping options *',
 

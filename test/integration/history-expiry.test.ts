@@ -2,10 +2,10 @@ import type { HistorySpan } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { memoryOffsets } from 'strandline';
 import { expect, test } from 'vitest';
-import type { SessionContext } from '../../packages/pipeline/src/delivery/engine/session-context.js';
-import { Expiry } from '../../packages/pipeline/src/delivery/history/expiry.js';
-import { checksumOf } from '../../packages/pipeline/src/delivery/history/entries.js';
-import { OwnedHistory } from '../../packages/pipeline/src/delivery/history/owned-history.js';
+import type { SessionContext } from '../../packages/delivery/src/engine/session-context.js';
+import { Expiry } from '../../packages/recovery/src/history/expiry.js';
+import { checksumOf } from '../../packages/recovery/src/history/entries.js';
+import { OwnedHistory } from '../../packages/recovery/src/history/owned-history.js';
 import { HistoryStage } from './history-stage.js';
 
 test.each(databaseKinds)(

@@ -9,8 +9,8 @@ import type { DatabaseKind } from '@strandline/test-kit';
 import { mysql, postgres } from 'strandline';
 import { v7 } from 'uuid';
 import { describe, expect, it } from 'vitest';
-import type { VerifyContext } from '../../packages/pipeline/src/recovery/verify/context.js';
-import { RowOrder } from '../../packages/pipeline/src/recovery/coverage/row-order.js';
+import type { VerifyContext } from '../../packages/recovery/src/verify/context.js';
+import { RowOrder } from '../../packages/recovery/src/coverage/row-order.js';
 
 interface Case {
   readonly columns: string;

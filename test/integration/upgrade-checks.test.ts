@@ -1,7 +1,7 @@
 import { CALL_RECORD, restoreEvent } from '@strandline/core';
 import { databaseKinds, TestLog, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
-import { outboxServerOf } from '../../packages/pipeline/src/support/outbox-server.js';
+import { outboxServerOf } from '../../packages/delivery/src/support/outbox-server.js';
 import { fixture, PIPELINE, releases } from '../upgrade/fixtures.js';
 import { context } from './inbox-database.js';
 import { expectWhole, restorer, verified } from './upgrade-stage.js';

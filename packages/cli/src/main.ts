@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { reserveForCommand } from '@strandline/pipeline/starts';
+import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp } from './process/exit-codes.js';

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { importUserModule } from '@strandline/pipeline/modules';
+import { importUserModule } from '@strandline/delivery/modules';
 import { describe, expect, test, vi } from 'vitest';
 import { tempFolder } from './temp-folder.js';
 
@@ -230,7 +230,7 @@ describe('in a process of its own', () => {
   async function output(files: Files, ...flags: string[]): Promise<string> {
     using temp = tempFolder({
       'c.ts': `export default 'ours' as string`,
-      'main.mjs': `const { importUserModule } = await import('${built('pipeline/dist/support/modules/user-modules.js')}');
+      'main.mjs': `const { importUserModule } = await import('${built('delivery/dist/support/modules/user-modules.js')}');
         console.log((await importUserModule(process.cwd() + '/c.ts')).default);`,
       ...files,
     });

@@ -12,6 +12,8 @@ const root = path.resolve(here, '..', '..');
 /** The packages to copy, so that the copies import each other and not the originals. */
 const PACKAGES: Readonly<Record<string, string>> = {
   core: path.join(root, 'packages', 'core'),
+  delivery: path.join(root, 'packages', 'delivery'),
+  recovery: path.join(root, 'packages', 'recovery'),
   pipeline: path.join(root, 'packages', 'pipeline'),
   stores: path.join(root, 'packages', 'stores'),
   'test-kit': path.join(root, 'test', 'kit'),

@@ -2,7 +2,7 @@ import type { PipelineResponse } from '@strandline/admin';
 import { describe, expect, test } from 'vitest';
 import { concernsOf, verdictOf } from '../../page/attention/attention.ts';
 import { withButtons } from '../../page/text/buttons.ts';
-import { PROBLEMS } from '../../../pipeline/src/status/problem-codes.js';
+import { PROBLEMS } from '../../../delivery/src/status/problem-codes.js';
 
 function pipeline(
   change: { look?: Partial<PipelineResponse['look']> } & Partial<Omit<PipelineResponse, 'look'>> = {},

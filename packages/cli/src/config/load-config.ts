@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import type { Pipeline } from '@strandline/pipeline';
-import { importUserModule } from '@strandline/pipeline/modules';
+import { importUserModule } from '@strandline/delivery/modules';
 import { CliError } from '../errors.js';
 import { pipelinesOf } from './pipelines-of.js';
 import { firstLineOf, isStrandlineError } from '../output/print-error.js';

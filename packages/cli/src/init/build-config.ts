@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { readTsconfig } from '@strandline/pipeline/modules';
+import { readTsconfig } from '@strandline/delivery/modules';
 import type * as Jsonc from 'jsonc-parser';
 import { isFile } from '../config/find-config.js';
 import { textOf } from './variables.js';

@@ -1,4 +1,4 @@
-import { stderrQueue } from '@strandline/pipeline/stderr';
+import { stderrQueue } from '@strandline/delivery/stderr';
 import pino from 'pino';
 import { InvalidArgumentError } from 'commander';
 

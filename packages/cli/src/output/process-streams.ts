@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { Writable } from 'node:stream';
-import { stderrQueue } from '@strandline/pipeline/stderr';
+import { stderrQueue } from '@strandline/delivery/stderr';
 import type { Output, Streams } from './streams.js';
 
 const STDOUT = 1;

@@ -1,4 +1,4 @@
-import { stderrQueue } from '@strandline/pipeline/stderr';
+import { stderrQueue } from '@strandline/delivery/stderr';
 import { exitCodes } from './exit-codes.js';
 import { describeError } from '../output/print-error.js';
 

@@ -1,7 +1,34 @@
 import type { Bookmark, DiagnosisRequest, Finding, OutboxEvent } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
+import {
+  configure,
+  LivePipeline,
+  type InstanceDetails,
+  type InstanceView,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import {
+  OnGap,
+  openWork,
+  partitionedOpener,
+  pruneOnce,
+  receiptsOf,
+  RECOVERY,
+  Replays,
+  tail,
+  type PruneReport,
+  type PruneRequest,
+  type RebuildOptions,
+  type RepairOptions,
+  type RepairReport,
+  type Replay,
+  type ReplayOptions,
+  type ReplayPreview,
+  type TailOptions,
+  type VerifyOptions,
+  type VerifyReport,
+} from '@strandline/recovery';
 import { BookmarkOperations, type BookmarkClient } from '../operations/bookmarks.js';
-import type { OperationsContext } from '../operations/context.js';
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnoseSource, diagnoseStores } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
@@ -10,21 +37,6 @@ import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
 import { VerifyOperations } from '../operations/verify.js';
 import { EventStates } from '../operations/wait/event-states.js';
 import { Waiters, type WaitOptions, type WaitResult } from '../operations/wait/waiters.js';
-import { pruneOnce, type PruneReport, type PruneRequest } from '../recovery/prune/prune-once.js';
-import { receiptsOf } from '../recovery/replay/hold-receipts.js';
-import { partitionedOpener } from '../recovery/replay/open-partitioned.js';
-import { openWork } from '../recovery/replay/open-work.js';
-import type { RebuildOptions, ReplayOptions } from '../recovery/replay/options.js';
-import type { Replay, ReplayPreview } from '../recovery/replay/replay.js';
-import { Replays } from '../recovery/replays.js';
-import { tail, type TailOptions } from '../recovery/replay/tail.js';
-import { OnGap } from '../recovery/verify/on-gap.js';
-import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
-import type { InstanceDetails } from '../status/instance-details.js';
-import { LivePipeline } from '../live-pipeline.js';
-import type { InstanceView } from '../status/instance-reporter.js';
-import { RECOVERY } from '../recovery/runner-recovery.js';
-import { configure } from './configure.js';
 import type { PipelineDefinition } from './definition.js';
 import type { Pipeline } from './pipeline.js';
 

@@ -5,7 +5,7 @@ import type {
   AnyPipelineOptions,
   BatchPipelineOptions,
   ThreadedPipelineOptions,
-} from '../config/options.js';
+} from '@strandline/delivery';
 
 /**
  * The parameter of `definePipeline`. It accepts the same values as `AnyPipelineOptions`, or `load`, and also gives an inline batch

@@ -8,26 +8,37 @@ import type {
   OutboxEvent,
   Source,
 } from '@strandline/core';
+import type {
+  ControlClient,
+  DeadLetterClient,
+  ErrorGroups,
+  InstanceDetails,
+  KeyView,
+  PayloadView,
+  PipelineStatus,
+  RetriedKeys,
+  StrandList,
+  StrandQuery,
+  Totals,
+} from '@strandline/delivery';
+import type {
+  PruneReport,
+  PruneRequest,
+  RebuildOptions,
+  RepairOptions,
+  RepairReport,
+  Replay,
+  ReplayOptions,
+  ReplayPreview,
+  TailOptions,
+  VerifyOptions,
+  VerifyReport,
+} from '@strandline/recovery';
 import type { BookmarkClient } from '../operations/bookmarks.js';
-import type { ControlClient } from '../operations/controls.js';
-import type { DeadLetterClient } from '../operations/dead-letters.js';
 import type { DestroyItem, DestroyOptions } from '../operations/destroy/destroy.js';
-import type { ErrorGroups } from '../operations/error-groups.js';
 import type { HistoryClient } from '../operations/history.js';
-import type { PayloadView } from '../operations/keys.js';
 import type { OffsetClient } from '../operations/offsets.js';
-import type { RetriedKeys } from '../operations/retry-all.js';
 import type { WaitOptions, WaitResult } from '../operations/wait/waiters.js';
-import type { PruneReport, PruneRequest } from '../recovery/prune/prune-once.js';
-import type { RebuildOptions, ReplayOptions } from '../recovery/replay/options.js';
-import type { Replay, ReplayPreview } from '../recovery/replay/replay.js';
-import type { TailOptions } from '../recovery/replay/tail.js';
-import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
-import type { InstanceDetails } from '../status/instance-details.js';
-import type { KeyView } from '../status/key-view.js';
-import type { PipelineStatus } from '../status/status.js';
-import type { StrandList, StrandQuery } from '../status/strand-list.js';
-import type { Totals } from '../telemetry/counters.js';
 
 /**
  * A source, an offset store and a handler. It can be started once; call `definePipeline` again to restart.

@@ -8,10 +8,8 @@ import {
   type Finding,
   type LogState,
 } from '@strandline/core';
-import type { HistoryConfig } from '../config/history.js';
-import { entriesOf } from '../delivery/history/stretches.js';
-import type { RecordedLog } from '../recovery/replay/recorded-log.js';
-import { isLogPosition } from '../support/position.js';
+import { isLogPosition, type HistoryConfig } from '@strandline/delivery';
+import { entriesOf, type RecordedLog } from '@strandline/recovery';
 
 /** How long a replay can start at a bookmark. */
 export interface Lifetime {

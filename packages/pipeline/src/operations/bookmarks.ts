@@ -1,14 +1,23 @@
 import type { Bookmark, Finding, IdListStore, LogState } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
-import { isDiscarded } from '../delivery/checkpoint/log-relation.js';
-import { listsOf } from '../delivery/history/notes.js';
-import { removeBacklog, saveBacklog } from '../recovery/key-replay/backlog.js';
-import type { LogTarget } from '../recovery/replay/options.js';
-import { RecordedLog } from '../recovery/replay/recorded-log.js';
-import { resolveTarget, startOf, targetOf } from '../recovery/replay/targets.js';
-import { requireTime } from '../recovery/replay/time.js';
-import { errorFields } from '../support/error-fields.js';
-import { PipelineError, unlessStopped } from '../support/errors.js';
+import {
+  errorFields,
+  isDiscarded,
+  PipelineError,
+  unlessStopped,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import {
+  listsOf,
+  RecordedLog,
+  removeBacklog,
+  requireTime,
+  resolveTarget,
+  saveBacklog,
+  startOf,
+  targetOf,
+  type LogTarget,
+} from '@strandline/recovery';
 import {
   diagnoseBookmarks,
   lifetimeInHistory,
@@ -16,7 +25,6 @@ import {
   NOT_RETAINED,
   type Lifetime,
 } from './bookmark-lifetime.js';
-import type { OperationsContext } from './context.js';
 import {
   inspect,
   locate,

@@ -1,16 +1,23 @@
 import type { Offset, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { loadProgress, type SavedProgress } from '../delivery/checkpoint/progress.js';
-import type { PipelineConfig } from '../config/config.js';
-import { hasFinished } from '../delivery/history/spans.js';
-import { RepairPlan } from '../recovery/repair/plan.js';
-import { Lifecycle } from '../runners/lifecycle.js';
-import { LogRunner } from '../runners/log-runner.js';
-import { Happenings } from '../telemetry/happenings.js';
-import type { VerifyContext } from '../recovery/verify/context.js';
-import { OwnerRecovery } from '../recovery/runner-recovery.js';
-import type { RepairOptions, RepairReport } from '../recovery/verify/report.js';
-import { repairOf, type RepairPosition } from '../support/position.js';
+import {
+  Happenings,
+  Lifecycle,
+  loadProgress,
+  LogRunner,
+  repairOf,
+  type PipelineConfig,
+  type RepairPosition,
+  type SavedProgress,
+} from '@strandline/delivery';
+import {
+  hasFinished,
+  OwnerRecovery,
+  RepairPlan,
+  type RepairOptions,
+  type RepairReport,
+  type VerifyContext,
+} from '@strandline/recovery';
 
 export type Delivery = Pick<RepairReport, 'rows' | 'settled' | 'state'>;
 

@@ -1,6 +1,6 @@
 import { pass, warn, type LogReaderRequest, type TableSize, type Verdict } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
-import { listsOf } from '../delivery/history/notes.js';
+import type { PipelineConfig } from '@strandline/delivery';
+import { listsOf } from '@strandline/recovery';
 
 /** Rounded from the slower results of the benchmark's part `repair`. */
 const ROWS_PER_SECOND = 12_500;

@@ -10,15 +10,15 @@ import {
   type Verdict,
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
-import { OffsetClaim } from '../delivery/checkpoint/offset-claim.js';
-import { requireProgress } from '../delivery/checkpoint/progress.js';
-import type { PipelineConfig } from '../config/config.js';
-import { previewKeyMapping } from '../delivery/dead-letters/key-mapping-guard.js';
-import { planLost, RepairPlan } from '../recovery/repair/plan.js';
-import { isNew } from '../recovery/start-from/first-start.js';
-import { Origin } from '../recovery/start-from/origin.js';
-import { OnGap } from '../recovery/verify/on-gap.js';
-import { inLog, repairOf } from '../support/position.js';
+import {
+  inLog,
+  OffsetClaim,
+  previewKeyMapping,
+  repairOf,
+  requireProgress,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
 import { checkRepairCost } from './diagnose-repair.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.

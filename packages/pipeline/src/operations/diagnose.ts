@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { bytesText, findingsOf, pass, warn, type Check, type Finding, type Verdict } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
+import type { PipelineConfig } from '@strandline/delivery';
 
 interface PipelineFacts {
   readonly windowBytes: number;

@@ -6,10 +6,13 @@ import {
   type PositionRange,
   type UndeliverableEvent,
 } from '@strandline/core';
-import { AlreadySettled } from '../delivery/session/already-settled.js';
-import { PipelineError } from '../support/errors.js';
-import { inLog, isLogPosition } from '../support/position.js';
-import type { OperationsContext } from './context.js';
+import {
+  AlreadySettled,
+  inLog,
+  isLogPosition,
+  PipelineError,
+  type OperationsContext,
+} from '@strandline/delivery';
 
 /** Milliseconds to wait for the server to release the log of a process that has just stopped. */
 const RELEASE_TIMEOUT = 10_000;

@@ -1,11 +1,13 @@
 import type { HistoryEntry, DeadLetterState, Position } from '@strandline/core';
+import {
+  pages,
+  validated,
+  type DeadLetterClient,
+  type HistoryConfig,
+  type OperationsContext,
+} from '@strandline/delivery';
+import { isLogSpan } from '@strandline/recovery';
 import { z } from 'zod';
-import type { HistoryConfig } from '../config/history.js';
-import { validated } from '../config/validation.js';
-import { isLogSpan } from '../delivery/history/spans.js';
-import { pages } from '../support/pages.js';
-import type { OperationsContext } from './context.js';
-import type { DeadLetterClient } from './dead-letters.js';
 
 export interface RecordedEvent {
   readonly id: string;

@@ -1,10 +1,6 @@
 import type { LogReaderRequest, LogState, Position, SourceIdentity } from '@strandline/core';
-import type { LogTarget } from '../recovery/replay/options.js';
-import { checkTarget, resolveTarget } from '../recovery/replay/targets.js';
-import { requireTime, TIME_EXAMPLES } from '../recovery/replay/time.js';
-import { PipelineError } from '../support/errors.js';
-import { repairOf } from '../support/position.js';
-import type { OperationsContext } from './context.js';
+import { PipelineError, repairOf, type OperationsContext } from '@strandline/delivery';
+import { checkTarget, requireTime, resolveTarget, TIME_EXAMPLES, type LogTarget } from '@strandline/recovery';
 
 export interface LocatedPosition {
   readonly position: Position;

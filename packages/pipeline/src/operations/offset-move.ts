@@ -1,5 +1,5 @@
 import type { LogState, Offset, OffsetChange, Position, PositionRange } from '@strandline/core';
-import { isLogPosition } from '../support/position.js';
+import { isLogPosition } from '@strandline/delivery';
 import { tryCompare } from './locate.js';
 
 /** The effect of changing an offset. */

@@ -1,6 +1,6 @@
 import { NEWER_FORMAT_REMEDY, newerFormatProblem, type Offset, type OffsetChange } from '@strandline/core';
+import { PipelineError } from '@strandline/delivery';
 import { z } from 'zod';
-import { PipelineError } from '../support/errors.js';
 
 const record = z.object({
   format: z.literal('strandline-offset'),

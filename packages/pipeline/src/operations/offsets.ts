@@ -7,15 +7,18 @@ import {
   type Position,
   type ReplacedOffset,
 } from '@strandline/core';
-import { loadProgress, withSettledAhead, type ProgressConfig } from '../delivery/checkpoint/progress.js';
-import { rangesInLog } from '../delivery/checkpoint/log-relation.js';
-import type { LogTarget } from '../recovery/replay/options.js';
-import { PipelineError } from '../support/errors.js';
-import { isLogPosition } from '../support/position.js';
-import { recordsOf, replacing } from '../support/progress.js';
-import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
-import { withoutRefuted } from '../delivery/history/timeline.js';
-import type { OperationsContext } from './context.js';
+import {
+  isLogPosition,
+  loadProgress,
+  PipelineError,
+  rangesInLog,
+  recordsOf,
+  replacing,
+  withSettledAhead,
+  type OperationsContext,
+  type ProgressConfig,
+} from '@strandline/delivery';
+import { HistoryNotes, listsOf, withoutRefuted, type LogTarget } from '@strandline/recovery';
 import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';

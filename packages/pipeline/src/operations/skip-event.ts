@@ -8,12 +8,14 @@ import {
   type Source,
   type UndeliverableEvent,
 } from '@strandline/core';
-import { requireProgress } from '../delivery/checkpoint/progress.js';
-import type { PipelineConfig } from '../config/config.js';
-import { deadLetterError } from '../delivery/dead-letters/failure.js';
-import { partitionOf } from '../delivery/partitions/aggregate-position.js';
-import { PipelineError } from '../support/errors.js';
-import type { OperationsContext } from './context.js';
+import {
+  deadLetterError,
+  partitionOf,
+  PipelineError,
+  requireProgress,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import { cannotSkip, findUndeliverable } from './find-undeliverable.js';
 
 export interface SkipOptions {

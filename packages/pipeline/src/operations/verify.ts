@@ -1,22 +1,28 @@
-import type { PipelineConfig } from '../config/config.js';
-import { HistoryNotes, type Doubt } from '../delivery/history/notes.js';
-import { asGap, refuteLog } from '../recovery/verify/change-of-server.js';
-import { Comparison } from '../recovery/verify/comparison.js';
-import { openContext, type VerifyContext } from '../recovery/verify/context.js';
-import { CHANGED_IDS, standingDoubts } from '../recovery/verify/findings.js';
-import { distinct, notedDoubts, type OpenGap } from '../recovery/coverage/gaps.js';
+import { PipelineError, Tasks, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import {
+  acceptReformatted,
+  asGap,
+  CHANGED_IDS,
+  Comparison,
+  distinct,
+  HistoryNotes,
+  notedDoubts,
+  openContext,
   planRepair,
+  refuteLog,
+  standingDoubts,
+  verdictOf,
   withRepairLock,
+  type Doubt,
+  type OpenGap,
   type PlannedRepair,
   type PlanRequest,
-} from '../recovery/verify/plan-repair.js';
-import { acceptReformatted } from '../recovery/verify/reformatted.js';
-import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
-import { PipelineError } from '../support/errors.js';
-import { Tasks } from '../support/promises.js';
-import { verdictOf } from '../recovery/coverage/coverage.js';
-import type { OperationsContext } from './context.js';
+  type RepairOptions,
+  type RepairReport,
+  type VerifyContext,
+  type VerifyOptions,
+  type VerifyReport,
+} from '@strandline/recovery';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
 import { mustNotRun } from './offsets.js';
 

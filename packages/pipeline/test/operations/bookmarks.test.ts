@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { offsetAt } from '../helpers/fixtures.js';
+import { offsetAt } from '../../../delivery/test/helpers/fixtures.js';
 import { offsetHarness } from './offset-harness.js';
-import { IDENTITY } from '../helpers/scripted-log.js';
+import { IDENTITY } from '../../../delivery/test/helpers/scripted-log.js';
 
 describe('a bookmark', () => {
   it('defaults to the end of the log, and needs no running pipeline', async () => {

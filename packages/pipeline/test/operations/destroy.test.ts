@@ -2,7 +2,7 @@ import type { Offset, OffsetStore, PipelineResource, Source } from '@strandline/
 import { memoryOffsets } from '@strandline/stores/local';
 import { describe, expect, it } from 'vitest';
 import { definePipeline } from '../../src/api/define-pipeline.js';
-import { recordingLog, noSource } from '../helpers/fixtures.js';
+import { recordingLog, noSource } from '../../../delivery/test/helpers/fixtures.js';
 
 /** A pipeline `shop` with an offset, on a source that keeps a slot for it. */
 async function retired(adapt: (store: OffsetStore) => OffsetStore = (store) => store) {

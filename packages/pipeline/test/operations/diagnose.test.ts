@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { UserCode } from '../../src/config/user-code.js';
-import { CallOrigin } from '../../src/support/call-origin.js';
+import { UserCode } from '../../../delivery/src/config/user-code.js';
+import { CallOrigin } from '../../../delivery/src/support/call-origin.js';
 import { findingsOf } from '@strandline/core';
 import { diagnosePipeline, PIPELINE_CHECKS } from '../../src/operations/diagnose.js';
 

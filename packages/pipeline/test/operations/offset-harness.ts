@@ -1,8 +1,8 @@
 import type { Bookmark, BookmarkStore, Offset, OffsetStore, ReplacedOffset } from '@strandline/core';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
-import { event, FakeStore, recordingLog } from '../helpers/fixtures.js';
-import { ScriptedLog } from '../helpers/scripted-log.js';
+import { event, FakeStore, recordingLog } from '../../../delivery/test/helpers/fixtures.js';
+import { ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
 
 /** An offset store that supports `replace`, and remembers the replaced offset. */
 class ReplaceableStore extends FakeStore {

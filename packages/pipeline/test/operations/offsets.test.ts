@@ -1,9 +1,9 @@
 import { StrandlineError, type InstanceReport } from '@strandline/core';
 import { describe, expect, it, test } from 'vitest';
 import type { OffsetClient } from '../../src/operations/offsets.js';
-import { offsetAt, position } from '../helpers/fixtures.js';
+import { offsetAt, position } from '../../../delivery/test/helpers/fixtures.js';
 import { offsetHarness } from './offset-harness.js';
-import { IDENTITY } from '../helpers/scripted-log.js';
+import { IDENTITY } from '../../../delivery/test/helpers/scripted-log.js';
 
 const range = (first: number, last = first) => ({ first: position(first), last: position(last) });
 

@@ -2,8 +2,8 @@ import type { IdentityRequest } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { expect, test } from 'vitest';
 import type { Pipeline } from '../../src/api/pipeline.js';
-import { withResolvers } from '../../src/support/promises.js';
-import { offsetAt } from '../helpers/fixtures.js';
+import { withResolvers } from '../../../delivery/src/support/promises.js';
+import { offsetAt } from '../../../delivery/test/helpers/fixtures.js';
 import { offsetHarness } from './offset-harness.js';
 
 test.each<[string, 'compareIdentity' | 'inspect', (pipeline: Pipeline) => Promise<unknown>]>([

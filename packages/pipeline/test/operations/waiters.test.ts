@@ -2,8 +2,8 @@ import { StrandlineError } from '@strandline/core';
 import { expect, test } from 'vitest';
 import type { FinalState } from '../../src/operations/wait/event-states.js';
 import { Waiters } from '../../src/operations/wait/waiters.js';
-import { digestOf, HandledEvents, type EventName } from '../../src/support/handled-events.js';
-import { SILENT_LOG } from '../../src/telemetry/logger.js';
+import { digestOf, HandledEvents, type EventName } from '../../../delivery/src/support/handled-events.js';
+import { SILENT_LOG } from '../../../delivery/src/telemetry/logger.js';
 
 function setUp(stateOf: (event: EventName) => FinalState | undefined = () => undefined) {
   const handled = new HandledEvents();

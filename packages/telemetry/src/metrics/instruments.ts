@@ -1,5 +1,5 @@
 import type { PipelineState } from '@strandline/pipeline';
-import { stderrQueue } from '@strandline/pipeline/stderr';
+import { stderrQueue } from '@strandline/delivery/stderr';
 import { DELIVERY } from './delivery.js';
 import { each, flag, isOwner, one, owned, type Instrument } from './instrument.js';
 import type { MetricsSnapshot } from './snapshots.js';

@@ -14,8 +14,8 @@ import {
   offsetAt,
   STEADY,
   until,
-} from '../../../pipeline/test/helpers/fixtures.js';
-import { ScriptedStream } from '../../../pipeline/test/helpers/scripted-stream.js';
+} from '../../../delivery/test/helpers/fixtures.js';
+import { ScriptedStream } from '../../../delivery/test/helpers/scripted-stream.js';
 import { HISTOGRAMS } from '../../src/metrics/histograms.js';
 import { INSTRUMENTS } from '../../src/metrics/instruments.js';
 import { openTelemetryMetrics } from '../../src/metrics/open-telemetry.js';

@@ -16,8 +16,8 @@ import {
   offsetAt,
   STEADY,
   until,
-} from '../../../pipeline/test/helpers/fixtures.js';
-import { ScriptedStream, sourceOf } from '../../../pipeline/test/helpers/scripted-stream.js';
+} from '../../../delivery/test/helpers/fixtures.js';
+import { ScriptedStream, sourceOf } from '../../../delivery/test/helpers/scripted-stream.js';
 import { errorTypeOf, exceptionOf } from '../../src/tracing/attributes.js';
 import type { TracingOptions } from '../../src/tracing/options.js';
 import { producerOf } from '../../src/tracing/producer-context.js';

@@ -48,8 +48,8 @@ export const CI = {
     // The long unit suites, except that of outages
     'packages/core/*',
     'packages/kafka/*',
-    'packages/pipeline/test/delivery/dead-letters/*',
-    'packages/pipeline/test/delivery/origins/*',
+    'packages/delivery/test/dead-letters/*',
+    'packages/pipeline/test/origins/*',
   ],
   /**
    * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on MySQL with at least one release, and the
@@ -73,7 +73,7 @@ export interface Part {
 const POSTGRES = ['packages/postgres/', 'packages/source-kit/', 'packages/sql/'];
 const MYSQL = ['packages/mysql/', 'packages/source-kit/', 'packages/sql/'];
 const SOURCES = [...POSTGRES, ...MYSQL];
-const RECOVERY = ['packages/pipeline/src/recovery/', 'packages/stores/'];
+const RECOVERY = ['packages/recovery/', 'packages/stores/'];
 const CLI = ['packages/cli/', 'packages/admin/', 'packages/telemetry/'];
 
 /**

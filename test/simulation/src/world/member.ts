@@ -1,11 +1,5 @@
 import type { Logger, OffsetStore } from '@strandline/core';
-import type { PipelineOptions } from '@strandline/pipeline';
-import {
-  parsePipelineOptions,
-  pipelineOf,
-  type Pipeline,
-  type PipelineConfig,
-} from '@strandline/pipeline/parsed';
+import { configure, LivePipeline, type PipelineConfig, type PipelineOptions } from '@strandline/delivery';
 import type { Machine, Scheduled } from '../clock.js';
 import { Handlers } from './handlers.js';
 import { simulatedLetters } from './dead-letters.js';
@@ -30,7 +24,7 @@ export class Member implements Machine {
   clockSkew = 0;
   session: LockConnection | null = null;
   stream: Stream | null = null;
-  readonly #pipeline: Pipeline | null;
+  readonly #pipeline: LivePipeline | null;
 
   /**
    * @param index the index of the process
@@ -43,7 +37,7 @@ export class Member implements Machine {
     readonly life: number,
     config: PipelineConfig | null,
   ) {
-    this.#pipeline = config === null ? null : pipelineOf({ ...config, ...partsOf(world, this) });
+    this.#pipeline = config === null ? null : new LivePipeline({ ...config, ...partsOf(world, this) });
   }
 
   get name(): string {
@@ -55,7 +49,7 @@ export class Member implements Machine {
     return this.stream?.isUnconfirmed === true;
   }
 
-  get pipeline(): Pipeline {
+  get pipeline(): LivePipeline {
     if (this.#pipeline === null) throw new Error('nobody has a pipeline');
     return this.#pipeline;
   }
@@ -101,7 +95,7 @@ export function configOf(world: World): PipelineConfig {
   const batch = options.batch === 1 ? undefined : { max: options.batch, ...across };
   const inBurst = burst && { retry: burst.retry, onFailure: burst.onFailure, parking: undefined };
   const drawn = { ...common, ...defaults, ...inBurst, batch };
-  return parsePipelineOptions(drawn as PipelineOptions);
+  return configure(drawn as PipelineOptions);
 }
 
 /** The source, stores and handler of one process. */

@@ -1,6 +1,6 @@
 import { StrandlineError, type Controls, type Offset, type OffsetStore } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
-import type { PipelineConfig } from '@strandline/pipeline/parsed';
+import type { PipelineConfig } from '@strandline/delivery';
 import { MemoryDeadLetters } from '@strandline/test-kit/memory-dead-letters';
 import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';

@@ -1,8 +1,8 @@
 import { parseAddress, type Address } from '@strandline/admin/address';
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
-import { reserveForCommand } from '@strandline/pipeline/starts';
-import { stderrQueue } from '@strandline/pipeline/stderr';
+import { reserveForCommand } from '@strandline/delivery/starts';
+import { stderrQueue } from '@strandline/delivery/stderr';
 import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes } from '../../process/exit-codes.js';
 import { createLog, isVerbose, type LogLevel } from '../../output/log.js';

@@ -9,7 +9,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
-import { inOwnContext } from '../../support/call-origin.js';
+import { inOwnContext } from '@strandline/delivery';
 import type { RouteTable } from './route-table.js';
 
 /** Only the context of a batch has `fail`. */

@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { cut, PermanentError, type OutboxEvent } from '@strandline/core';
+import { PipelineError } from '@strandline/delivery';
 import { describeIssues } from '@strandline/outbox';
-import { PipelineError } from '../../support/errors.js';
 
 type EventErrorCode =
   /** The payload does not match its route's schema. Not retried. Fix the schema and retry the event, or fix the producer and skip it. */

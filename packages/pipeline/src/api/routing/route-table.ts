@@ -8,9 +8,8 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { checked, failureOf } from '@strandline/core/mistakes';
+import { TypeList, validated } from '@strandline/delivery';
 import { z } from 'zod';
-import { TypeList } from '../../config/type-list.js';
-import { validated } from '../../config/validation.js';
 import { invalidPayload, unknownType } from './errors.js';
 
 /** A route's handler, whose arguments the public types have checked. */

@@ -1,7 +1,5 @@
 import { shortError, type PipelineResource } from '@strandline/core';
-import type { PipelineConfig } from '../../config/config.js';
-import { PipelineError } from '../../support/errors.js';
-import type { OperationsContext } from '../context.js';
+import { PipelineError, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import { planRemoval } from './plan.js';
 
 /** A resource that a server keeps for the pipeline, and the result of removing it. */

@@ -4,8 +4,7 @@ import {
   type RegisteredPipeline,
   type SourceResources,
 } from '@strandline/core';
-import type { PipelineConfig } from '../../config/config.js';
-import type { OperationsContext } from '../context.js';
+import type { OperationsContext, PipelineConfig } from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 

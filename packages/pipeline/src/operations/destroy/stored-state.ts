@@ -1,6 +1,5 @@
 import type { OffsetStore, PipelineResource } from '@strandline/core';
-import type { PipelineConfig } from '../../config/config.js';
-import { changeControls } from '../../delivery/state/change-controls.js';
+import { changeControls, type PipelineConfig } from '@strandline/delivery';
 
 /** The pipeline's rows in the SQL store, table by table. */
 export async function sqlResources(

@@ -7,19 +7,18 @@ import type {
   RecordedEntry,
   RecordedId,
 } from '@strandline/core';
-import type { PipelineConfig } from '../../config/config.js';
-import { hasChecksum, withAccepted } from '../../delivery/history/entries.js';
-import { isVoid } from '../../delivery/history/generations.js';
-import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import { isCut } from '../../delivery/history/spans.js';
-import { unlessStopped } from '../../support/errors.js';
-import type { EventName } from '../../support/handled-events.js';
-import { UNKNOWN_KEY } from '../../support/undeliverable.js';
-import type { OperationsContext } from '../context.js';
-import type { DeadLetterOperations } from '../dead-letters.js';
+import {
+  isLogPosition,
+  rowsWithIds,
+  UNKNOWN_KEY,
+  unlessStopped,
+  type DeadLetterOperations,
+  type EventName,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { hasChecksum, isCut, isVoid, ROWS_PER_QUERY, withAccepted } from '@strandline/recovery';
 import { inspect } from '../locate.js';
-import { rowsWithIds } from '../../support/current-rows.js';
-import { isLogPosition } from '../../support/position.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
 

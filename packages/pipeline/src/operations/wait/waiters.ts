@@ -1,12 +1,18 @@
 import type { Duration } from '@strandline/core';
 import { duration } from '@strandline/core/schemas';
 import { pause } from '@strandline/core/timing';
+import {
+  digestOf,
+  errorFields,
+  isRetryable,
+  MAX_TIMEOUT,
+  PipelineError,
+  validated,
+  type EventName,
+  type HandledEvents,
+  type OperationsContext,
+} from '@strandline/delivery';
 import { z } from 'zod';
-import { MAX_TIMEOUT, validated } from '../../config/validation.js';
-import { errorFields } from '../../support/error-fields.js';
-import { isRetryable, PipelineError } from '../../support/errors.js';
-import { digestOf, type EventName, type HandledEvents } from '../../support/handled-events.js';
-import type { OperationsContext } from '../context.js';
 import type { EventStates, FinalState } from './event-states.js';
 
 export interface WaitOptions {

@@ -1,9 +1,9 @@
 import { DeferError, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { route, routeEffect } from '../../../src/api/routing/route.js';
-import { SessionHarness, type Options } from '../../helpers/session-harness.js';
-import { keysOf } from '../../helpers/fixtures.js';
-import { pass, sleep, useManualClock } from '../../helpers/manual-clock.js';
+import { SessionHarness, type Options } from '../../../../delivery/test/helpers/session-harness.js';
+import { keysOf } from '../../../../delivery/test/helpers/fixtures.js';
+import { pass, sleep, useManualClock } from '../../../../delivery/test/helpers/manual-clock.js';
 
 type Handle = (events: readonly OutboxEvent[], ctx: BatchContext) => Promise<void>;
 

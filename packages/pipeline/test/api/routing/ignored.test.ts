@@ -1,15 +1,15 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
-import { Mistakes } from '../../../src/config/mistakes.js';
-import { CallOrigin } from '../../../src/support/call-origin.js';
-import { PipelineFilter } from '../../../src/config/filter.js';
-import { BatchCallContext } from '../../../src/delivery/engine/batch-context.js';
-import { handlerScope, CallContext } from '../../../src/delivery/engine/handler-context.js';
+import { Mistakes } from '../../../../delivery/src/config/mistakes.js';
+import { CallOrigin } from '../../../../delivery/src/support/call-origin.js';
+import { PipelineFilter } from '../../../../delivery/src/config/filter.js';
+import { BatchCallContext } from '../../../../delivery/src/engine/batch-context.js';
+import { handlerScope, CallContext } from '../../../../delivery/src/engine/handler-context.js';
 import { route, routeEffect } from '../../../src/api/routing/route.js';
 import type { Router } from '../../../src/api/routing/types.js';
-import { event, recordingLog, keysOf } from '../../helpers/fixtures.js';
-import { SessionHarness } from '../../helpers/session-harness.js';
-import { pass, useManualClock } from '../../helpers/manual-clock.js';
+import { event, recordingLog, keysOf } from '../../../../delivery/test/helpers/fixtures.js';
+import { SessionHarness } from '../../../../delivery/test/helpers/session-harness.js';
+import { pass, useManualClock } from '../../../../delivery/test/helpers/manual-clock.js';
 
 const IGNORE = { unknown: 'ignore' } as const;
 const scope = handlerScope(

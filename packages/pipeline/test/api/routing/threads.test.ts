@@ -1,12 +1,12 @@
 import { deferralOf, isRefusal } from '@strandline/core';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { configure } from '../../../src/api/configure.js';
-import type { PipelineOptions } from '../../../src/config/options.js';
-import { BatchCallContext } from '../../../src/delivery/engine/batch-context.js';
-import { handlerScope } from '../../../src/delivery/engine/handler-context.js';
-import { closeHandlers, openHandlers, type AnyHandler } from '../../../src/delivery/engine/handlers.js';
-import { event, FakeStore, recordingLog } from '../../helpers/fixtures.js';
-import { ScriptedLog } from '../../helpers/scripted-log.js';
+import { configure } from '../../../../delivery/src/configure.js';
+import type { PipelineOptions } from '../../../../delivery/src/config/options.js';
+import { BatchCallContext } from '../../../../delivery/src/engine/batch-context.js';
+import { handlerScope } from '../../../../delivery/src/engine/handler-context.js';
+import { closeHandlers, openHandlers, type AnyHandler } from '../../../../delivery/src/engine/handlers.js';
+import { event, FakeStore, recordingLog } from '../../../../delivery/test/helpers/fixtures.js';
+import { ScriptedLog } from '../../../../delivery/test/helpers/scripted-log.js';
 
 const { log } = recordingLog();
 const config = configure({

@@ -1,0 +1,43 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { CheckpointStore, SourceIdentity, SourceStream } from '@strandline/core';
+import { storedAs, type PipelineConfig } from '../config/config.js';
+import { checkpointId, fieldsOf, recordsOf, unbound, type Records } from '../support/progress.js';
+import { rangesOn } from './ahead.js';
+import { checkpointsOf, type ClaimedProgress } from './progress.js';
+
+export interface FirstCheckpoint {
+  readonly store: CheckpointStore;
+  /** The server of the store; null if the store cannot name it. */
+  readonly server: string | null;
+  readonly id: string;
+  /** The checkpoint that the saved offset names, if its settled ranges still hold. */
+  readonly follows: string | null;
+  readonly identity: SourceIdentity;
+}
+
+/** Stores where a session begins, before it admits an event. Null if the pipeline keeps no checkpoints. */
+export async function firstCheckpoint(
+  config: PipelineConfig,
+  stream: SourceStream,
+  { saved, offset: claimed, server }: ClaimedProgress,
+  records: Records,
+): Promise<FirstCheckpoint | 'fenced' | null> {
+  const store = checkpointsOf(config);
+  if (store === undefined) return null;
+  const { epoch, revision, watermark, completed } = stream.offset;
+  // After a fork, or when the source renumbers its rows, it drops ranges.
+  const holds =
+    saved !== null &&
+    watermark === claimed?.watermark &&
+    isDeepStrictEqual(completed, rangesOn(server, saved));
+  const follows = holds ? (recordsOf(saved.identity).checkpoint ?? null) : null;
+  // The store has failed over since the offset was claimed with the ranges that applied to the former server.
+  if (((await store.server?.()) ?? null) !== server) return 'fenced';
+  const first = {
+    id: checkpointId(epoch, revision),
+    follows,
+    identity: unbound({ ...stream.identity, ...fieldsOf(records) }),
+  };
+  const result = await store.save({ pipeline: storedAs(config), epoch }, { ...first, watermark });
+  return result === 'fenced' ? result : { ...first, store, server };
+}

@@ -1,0 +1,178 @@
+import { StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
+import type { Intervention, InterventionOptions } from '../session/interventions.js';
+import { editControls, type Edit } from '../state/change-controls.js';
+import { entryKey, NAMED_HANDLERS, replayHolds } from '../state/replay-holds.js';
+import { errorFields } from '../support/error-fields.js';
+import { isSameKey } from '../support/short-key.js';
+import { requireSession, type OperationsContext } from './context.js';
+import { checkKey, commandOf, withHeld, withoutHeld, type CommandOptions } from './control-limits.js';
+
+/** The result of an operator command. */
+export interface CommandResult {
+  /** False if it was already in that state. The earlier command's name and note are then kept. */
+  readonly changed: boolean;
+  /**
+   * True if this process owns the pipeline and has applied the command. Another owner applies it within about
+   * a second.
+   */
+  readonly here: boolean;
+}
+
+/**
+ * Operator commands. Holds and the pause are kept in the SQL store, or in the offset store without one. They
+ * work from any process that has the pipeline's definition, survive restarts, and are loaded by a new owner
+ * before it calls a handler. `retry`, `park` and `skip` act on pending events, and work only in the owner. A
+ * running handler is never interrupted.
+ *
+ * Throws the stores' errors, `PIPELINE_IDENTITY`, `PIPELINE_CONTROL` for an exceeded limit, and
+ * `PIPELINE_CONTROLS_MOVED`.
+ */
+export interface ControlClient {
+  /** Returns the stored pause and holds. */
+  controls(): Promise<Controls>;
+  /** Stops starting handlers, for live events and dead letters. The log is read until the window is full. */
+  pause(options?: CommandOptions): Promise<CommandResult & { readonly paused: Order }>;
+  /** Ends the pause. `was` is the pause that ended, or null. */
+  resume(): Promise<CommandResult & { readonly was: Order | null }>;
+  /**
+   * Makes the key's events and dead letters wait, in order, until it is released; other keys continue. The
+   * key need not have events yet. Its pending events occupy the window and hold back the offset; park the key
+   * to free them.
+   */
+  hold(key: string, options?: CommandOptions): Promise<CommandResult & { readonly held: HeldKey }>;
+  /**
+   * Resumes a held key. With `replay:<name>` it abandons that replay: its keys resume, and it no longer keeps rows from being pruned.
+   * `was` is the hold that ended, or null.
+   */
+  release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }>;
+  /**
+   * Retries the first event of a key immediately. A halted key gets all its attempts again. Throws
+   * `PIPELINE_KEY_UNKNOWN`, `PIPELINE_KEY_STATE` if there is nothing to retry, and `PIPELINE_NOT_OWNER`.
+   */
+  retry(key: string, options?: Pick<InterventionOptions, 'position'>): Promise<Intervention>;
+  /**
+   * Moves the key's pending and future events to the dead-letter table, in order, until an operator releases
+   * it. It first waits for a running handler. Throws the errors of `retry`, and `PIPELINE_KEY_BUSY`,
+   * `PIPELINE_NO_LETTERS` and `PIPELINE_LETTERS_FULL`.
+   */
+  park(key: string, options?: InterventionOptions): Promise<Intervention>;
+  /**
+   * Moves only the key's first event to the dead-letter table, and the key continues. Throws the errors of
+   * `park`.
+   */
+  skip(key: string, options?: InterventionOptions): Promise<Intervention>;
+}
+
+export class ControlOperations implements ControlClient {
+  readonly #context: OperationsContext;
+  readonly #unpin: (replay: string) => Promise<boolean>;
+
+  constructor(context: OperationsContext, unpin: (replay: string) => Promise<boolean>) {
+    this.#context = context;
+    this.#unpin = unpin;
+  }
+
+  async controls(): Promise<Controls> {
+    const { name, offsets } = this.#context;
+    return offsets.controls.load(name);
+  }
+
+  async pause(options: CommandOptions = {}): Promise<CommandResult & { readonly paused: Order }> {
+    const command = commandOf(options);
+    const { name, identity, sqlControls, log } = this.#context;
+    await identity.check('stop');
+    try {
+      return await this.#pause(command);
+    } catch (error) {
+      if (sqlControls === null || !(error instanceof StrandlineError) || error.code !== 'LETTERS_UNAVAILABLE')
+        throw error;
+      const before = await sqlControls.pauseInOffsetStore(name, command);
+      log.warn(
+        { err: errorFields(error) },
+        'Cannot reach the SQL store; the pause is in the offset store, without name and note.',
+      );
+      return { paused: before ?? command, changed: before === null, here: false };
+    }
+  }
+
+  async #pause(command: Order): Promise<CommandResult & { readonly paused: Order }> {
+    let paused = command;
+    const { changed, here } = await this.#change((read) => {
+      paused = read.paused ?? command;
+      return read.paused === null ? { paused: command, held: read.held } : null;
+    });
+    return { paused, changed, here };
+  }
+
+  async resume(): Promise<CommandResult & { readonly was: Order | null }> {
+    await this.#context.identity.check();
+    let was: Order | null = null;
+    const { changed, here } = await this.#change(({ paused, held }) => {
+      was = paused;
+      return paused === null ? null : { paused: null, held };
+    });
+    return { was, changed, here };
+  }
+
+  async hold(key: string, options: CommandOptions = {}): Promise<CommandResult & { readonly held: HeldKey }> {
+    checkKey(key);
+    const command = { key, ...commandOf(options) };
+    await this.#context.identity.check('stop');
+    let held: HeldKey = command;
+    const { changed, here } = await this.#change((read) => {
+      const known = read.held.find((one) => isSameKey(one.key, key));
+      held = known ?? command;
+      return known === undefined ? withHeld(read, command) : null;
+    });
+    return { held, changed, here };
+  }
+
+  async release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }> {
+    await this.#context.identity.check();
+    let was: HeldKey | null = null;
+    const edit: Edit = (read) => {
+      was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
+      if (was !== null) return withoutHeld(read, was.key);
+      const ofReplay = replayHolds(read).filter(({ replay }) => entryKey(replay, undefined) === key);
+      const entries = new Set(ofReplay.map(({ entry }) => entry));
+      was = ofReplay[0]?.entry ?? null;
+      return was && { paused: read.paused, held: read.held.filter((entry) => !entries.has(entry)) };
+    };
+    const result = await this.#change(edit);
+    const [, replay] = /^replay:([^:]+)/.exec(key) ?? [];
+    if (replay === undefined) return { ...result, was };
+    const { name, offsets } = this.#context;
+    if (!result.changed) await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);
+    // Any keys that it still holds keep a pin of their own.
+    const wasPinned = await this.#unpin(replay);
+    return { ...result, was, changed: wasPinned || (was as HeldKey | null) !== null };
+  }
+
+  async retry(key: string, options: Pick<InterventionOptions, 'position'> = {}): Promise<Intervention> {
+    return (await requireSession(this.#context, key)).interventions.retry(key, options);
+  }
+
+  async park(key: string, options: InterventionOptions = {}): Promise<Intervention> {
+    return (await requireSession(this.#context, key)).interventions.giveUp(key, 'park', options);
+  }
+
+  async skip(key: string, options: InterventionOptions = {}): Promise<Intervention> {
+    return (await requireSession(this.#context, key)).interventions.giveUp(key, 'skip', options);
+  }
+
+  async #change(edit: Edit): Promise<CommandResult> {
+    const { name, offsets, runner, sqlControls } = this.#context;
+    const sessions = runner.sessions();
+    const outcome = { changed: false };
+    await editControls(offsets.controls, name, sessions, (read) => {
+      const by = edit(read);
+      outcome.changed = by !== null;
+      return by;
+    });
+    // An earlier attempt may have reached the SQL store, but not the copy that older processes read.
+    if (!outcome.changed) await sqlControls?.sync(name);
+    // A session that has begun meanwhile may have read the controls before this change.
+    const current = runner.sessions();
+    return { ...outcome, here: current.length > 0 && current.every((one) => sessions.includes(one)) };
+  }
+}

@@ -1,0 +1,91 @@
+import { shortError } from '@strandline/core';
+import { unknownEvent } from '../session/interventions.js';
+import {
+  eventOf,
+  deadLetterViewOf,
+  liveViewOf,
+  LISTED_DEAD_LETTERS,
+  type KeyView,
+} from '../status/key-view.js';
+import { listStrands, type StrandList, type StrandQuery } from '../status/strand-list.js';
+import { isSameKey } from '../support/short-key.js';
+import { hasKey, notOwner, requireSession, sessionWith, type OperationsContext } from './context.js';
+import type { DeadLetterClient } from './dead-letters.js';
+
+/** The default and the maximum length of a payload that is shown, in characters. */
+const DEFAULT_PAYLOAD_LENGTH = 16 * 1024;
+const MAX_PAYLOAD_LENGTH = 1024 * 1024;
+
+/** The payload of a pending event. */
+export interface PayloadView {
+  /** Its exact text, possibly truncated; null if the event has no payload. */
+  readonly text: string | null;
+  /** The length of the full text, in characters. */
+  readonly length: number;
+  readonly cut: boolean;
+}
+
+/** Inspects a pipeline's keys. Only the owner has their live events. */
+export class KeyOperations {
+  readonly #context: OperationsContext;
+  readonly #deadLetters: DeadLetterClient | null;
+
+  constructor(context: OperationsContext, deadLetters: DeadLetterClient | null) {
+    this.#deadLetters = deadLetters;
+    this.#context = context;
+  }
+
+  async list(query: StrandQuery): Promise<StrandList> {
+    const sessions = this.#context.runner.sessions();
+    if (sessions.length === 0) throw await notOwner(this.#context);
+    return listStrands(sessions, query);
+  }
+
+  async key(key: string): Promise<KeyView> {
+    const { name, offsets, happenings } = this.#context;
+    const session = sessionWith(this.#context, key) ?? null;
+    const isHere = session !== null && hasKey(session, key);
+    const [controls, letters, owned] = await Promise.all([
+      // The owner has the controls even while the store is unreachable.
+      session?.controls?.current ?? offsets.controls.load(name),
+      this.#deadLettersOf(key),
+      isHere || (session !== null && this.#ownsAllPartitions()),
+    ]);
+    const live = session === null ? { strand: null, waiting: [], parked: null } : liveViewOf(session, key);
+    return {
+      key,
+      owned,
+      ...live,
+      ...letters,
+      held: controls.held.find((one) => isSameKey(one.key, key)) ?? null,
+      paused: controls.paused,
+      happenings: happenings.of(key),
+    };
+  }
+
+  async payload(key: string, position: string, limit = DEFAULT_PAYLOAD_LENGTH): Promise<PayloadView> {
+    const session = await requireSession(this.#context, key);
+    const event = eventOf(session, key, position);
+    if (event === null) throw unknownEvent(key, position);
+    const text = event.payloadText;
+    if (text === null) return { text, length: 0, cut: false };
+    const shown = text.slice(0, Math.max(0, Math.min(limit, MAX_PAYLOAD_LENGTH)));
+    return { text: shown, length: text.length, cut: shown.length < text.length };
+  }
+
+  async #deadLettersOf(key: string): Promise<Pick<KeyView, 'letters' | 'lettersError'>> {
+    if (this.#deadLetters === null) return { letters: null, lettersError: null };
+    try {
+      const letters = await this.#deadLetters.list({ key }, { limit: LISTED_DEAD_LETTERS });
+      return { letters: letters.map(deadLetterViewOf), lettersError: null };
+    } catch (error) {
+      return { letters: null, lettersError: shortError(error) };
+    }
+  }
+
+  /** Otherwise a key without events here may belong to another process. */
+  async #ownsAllPartitions(): Promise<boolean> {
+    const { runner } = this.#context;
+    return runner.sessions().length === (await runner.storedNames().catch(() => null))?.length;
+  }
+}

@@ -1,0 +1,68 @@
+import { invariant, RateLimiter } from '@strandline/core';
+import { refuseInvalidText } from '@strandline/core/files';
+import { checked } from '@strandline/core/mistakes';
+import type { PipelineConfig } from './config/config.js';
+import { PipelineFilter } from './config/filter.js';
+import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from './config/options.js';
+import { Mistakes } from './config/mistakes.js';
+import { isPartitioned, parseOptions } from './config/schema.js';
+import { warnIfStub } from './config/stub-handler.js';
+import { UserCode } from './config/user-code.js';
+import { AggregateLog } from './partitions/aggregate-log.js';
+import { ThreadPool } from './threads/pool.js';
+import { CallOrigin } from './support/call-origin.js';
+import { withOwnEvents } from './support/own-events.js';
+
+/** Parses the options, then builds their adapters: a thread pool for handler modules, one log for a partitioned source. */
+export function configure(options: AnyPipelineOptions | LoadingPipelineOptions): PipelineConfig {
+  const parsed = parseOptions(options);
+  const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
+  const { retryable } = retry;
+  const mistakes = new Mistakes(parsed.onMistake === 'fail');
+  refuseInvalidText(mistakes.fails);
+  const pool = threads && new ThreadPool({ threads, handlerTimeout, batch, mistakes });
+  const callable = (given: Handler | URL): Handler => {
+    if (!(given instanceof URL)) return given;
+    invariant(pool !== undefined, 'a module has no thread to run in');
+    return pool.handler(given);
+  };
+  const handlers = Object.fromEntries(
+    Object.entries(parsed.handlers).map(([name, given]) => [name, callable(given)]),
+  );
+  const origin = new CallOrigin();
+  const handle = parsed.handle && callable(parsed.handle);
+  const onReplayStart = (options as AnyPipelineOptions).onReplayStart?.bind(options);
+  const given = handle === undefined ? parsed.load : { handle, handlers, onReplayStart };
+  invariant(given !== undefined, 'the options have no handler');
+  const code = new UserCode(given, origin);
+  // Bound, so that `this` works in it. A bound function has no properties, so the parts come from the originals.
+  const bound = handle === undefined ? code.handle : checked(warnIfStub(handle)).bind(options);
+  // A thread decodes its own events, and checks its handler.
+  const isolated = handle && parsed.handle instanceof URL ? handle : withOwnEvents(bound);
+  const filter = parsed.filter && new PipelineFilter(parsed.filter, origin, mistakes);
+  const store = parsed.history && deadLetters?.history?.('required');
+  // Declares the table, so that `migrate` and `doctor` cover it.
+  if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
+  if ('keyMapping' in source) deadLetters?.keyMappings?.();
+  return Object.freeze({
+    ...parsed,
+    source: isPartitioned(source) ? new AggregateLog(source) : source,
+    partitioned: isPartitioned(source) ? source : undefined,
+    threads: pool,
+    dispatchSlice: 10,
+    rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
+    handle: filter?.guard(isolated) ?? isolated,
+    filter,
+    retry: retryable
+      ? { ...retry, retryable: (error: unknown) => origin.run(() => retryable(error)) }
+      : retry,
+    code,
+    origin,
+    mistakes,
+    batch,
+    deadLetters,
+    log,
+    history: store && parsed.history && Object.freeze({ ...parsed.history, store }),
+    prune: prune && Object.freeze(prune),
+  });
+}

@@ -1,0 +1,133 @@
+import { createHash } from 'node:crypto';
+import {
+  OwnershipLostError,
+  StrandlineError,
+  type DeadLetter,
+  type KeyMapping,
+  type Logger,
+} from '@strandline/core';
+import { storedAs, type PipelineConfig } from '../config/config.js';
+import { errorFields } from '../support/error-fields.js';
+import { PipelineError } from '../support/errors.js';
+import { UNKNOWN_KEY } from '../support/undeliverable.js';
+import { recomputeKeys, type RecomputeRequest } from './recompute-keys.js';
+import type { ClaimedTable } from './table.js';
+import { UndeliverableLetters } from './undeliverable-letters.js';
+
+/** Dead letters checked when only a key function's behaviour can have changed, and when no mapping is recorded. */
+const SAMPLE = 200;
+const FIRST_SAMPLE = 10_000;
+
+/**
+ * Refuses to start while dead letters wait under keys that the present mapping would not give them: later events of the same
+ * entity would have another key, and overtake them. Throws `PIPELINE_KEY_MAPPING`. For the same reason, dead letters without a
+ * key move to the keys that a changed mapping gives them. Returns whether any did.
+ */
+export async function checkKeyMapping(
+  config: PipelineConfig,
+  claimed: ClaimedTable,
+  context: { readonly log: Logger; readonly signal: AbortSignal },
+  beforeChange: () => Promise<void>,
+): Promise<boolean> {
+  const { keyMapping: mapping } = config.source;
+  if (mapping === undefined) return false;
+  const { store, fence } = claimed;
+  const record = store.keyMappings?.();
+  const recorded = await record?.load(fence.pipeline).catch(unlessMissing(context.log));
+  await compare(mapping, recorded ?? null, { ...context, config, store, parkedKeys: claimed.keys.length });
+  const isChanged = typeof recorded === 'string' && recorded !== mapping.description;
+  const hasMoved = (isChanged || mapping.isComputed) && (await moveToKeys(config, claimed, context));
+  if (isChanged) await beforeChange();
+  if (recorded !== undefined && recorded !== mapping.description)
+    await record?.save(fence, mapping.description).catch(unlessMissing(context.log));
+  return hasMoved;
+}
+
+async function moveToKeys(
+  config: PipelineConfig,
+  { store, fence, keys }: ClaimedTable,
+  context: { readonly log: Logger; readonly signal: AbortSignal },
+): Promise<boolean> {
+  if (!keys.some(({ key }) => key === UNKNOWN_KEY)) return false;
+  const letters = new UndeliverableLetters({
+    // No event has been admitted yet.
+    into: (_, store) => store(null),
+    ...context,
+    config,
+    write: (query) => query(store, fence),
+  });
+  const moved = await letters.resolveUnknownKey();
+  context.signal.throwIfAborted();
+  if (moved === null) throw new OwnershipLostError('The dead-letter table has a newer owner.');
+  return moved > 0;
+}
+
+/** The same check without a claim, for doctor. It changes nothing. */
+export async function previewKeyMapping(mapping: KeyMapping, request: MappingRequest): Promise<void> {
+  const { config, store, log } = request;
+  const recorded = await store
+    .keyMappings?.()
+    .load(storedAs(config), { readOnly: true })
+    .catch(unlessMissing(log));
+  await compare(mapping, recorded ?? null, request);
+}
+
+interface MappingRequest extends RecomputeRequest {
+  readonly parkedKeys: number;
+}
+
+async function compare(mapping: KeyMapping, recorded: string | null, request: MappingRequest): Promise<void> {
+  if (request.parkedKeys === 0 || request.config.parking.acceptKeyMapping === idOf(mapping)) return;
+  const isSame = recorded === mapping.description;
+  if (isSame && !mapping.isComputed) return;
+  const isChanged = !isSame && recorded !== null;
+  let unverified = 0;
+  let left = isChanged ? Infinity : isSame ? SAMPLE : FIRST_SAMPLE;
+  for await (const { letter, key } of recomputeKeys(request)) {
+    // Without its row, a dead letter is judged by the record or, failing that, by its form.
+    const isPlausible = isSame || (!isChanged && mapping.couldProduce(letter.event));
+    if (key === null ? !isPlausible : key !== letter.event.key)
+      throw refusal(request.parkedKeys, mapping, isChanged ? recorded : null, letter, key !== null);
+    if (key === null) unverified += 1;
+    left -= 1;
+    if (left === 0) break;
+  }
+  if (recorded === null && unverified > 0) {
+    request.log.warn(
+      { unverified, mapping: mapping.description },
+      'cannot confirm the key mapping of dead letters whose outbox rows are gone: if it has changed, new events can overtake them',
+    );
+  }
+}
+
+function refusal(
+  parkedKeys: number,
+  mapping: KeyMapping,
+  recorded: string | null,
+  { id }: DeadLetter,
+  isCertain: boolean,
+): Error {
+  const change = `The key mapping has changed${recorded === null ? '' : ` from ${recorded}`} to ${mapping.description}`;
+  const evidence = isCertain
+    ? `Dead letter ${id} would now have another key`
+    : `Dead letter ${id} may now have another key (its outbox row cannot be read)`;
+  return new PipelineError(
+    'PIPELINE_KEY_MAPPING',
+    `${change} while dead letters wait (parked keys: ${String(parkedKeys)}). ${evidence}, so new events could overtake it.`,
+    `Start with the previous mapping, run strandline dead-letters retry (or discard --key KEY) until dead-letters list --state waiting is empty, then change the mapping. If the keys are the same, or their order does not matter, set parking: { acceptKeyMapping: '${idOf(mapping)}' } instead.`,
+  );
+}
+
+/** Names one mapping, so that an acceptance left in the config does not cover the next change. */
+function idOf({ description }: KeyMapping): string {
+  return createHash('sha256').update(description).digest('hex').slice(0, 8);
+}
+
+/** A role without DDL rights keeps running without the record. */
+function unlessMissing(log: Logger): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof StrandlineError) || error.code !== 'LETTERS_SCHEMA') throw error;
+    log.info({ err: errorFields(error) }, 'the key mapping is not recorded: run strandline migrate');
+    return undefined;
+  };
+}

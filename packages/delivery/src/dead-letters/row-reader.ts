@@ -1,0 +1,37 @@
+import type { Logger, OutboxEvent, OutboxReader } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { currentRows } from '../support/current-rows.js';
+
+/** Reads the rows of undeliverable events for any number of keys, on one connection that is open only while they wait. */
+export class RowReader {
+  readonly #open: () => Promise<OutboxReader | undefined>;
+  #outbox: OutboxReader | undefined;
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor({ name, source }: PipelineConfig, log: Logger, signal: AbortSignal) {
+    this.#open = async () => (await source.outbox?.({ pipeline: name, signal, log })) ?? undefined;
+  }
+
+  /** See `currentRows`. Every result is null for a source without a table. */
+  read(events: readonly OutboxEvent[]): Promise<(OutboxEvent | null)[]> {
+    this.#waiting += 1;
+    const rows = this.#last.then(async () => {
+      try {
+        this.#outbox ??= await this.#open();
+        return this.#outbox === undefined ? events.map(() => null) : await currentRows(this.#outbox, events);
+      } finally {
+        this.#waiting -= 1;
+        if (this.#waiting === 0) await this.#close();
+      }
+    });
+    this.#last = rows.catch(() => undefined);
+    return rows;
+  }
+
+  async #close(): Promise<void> {
+    const outbox = this.#outbox;
+    this.#outbox = undefined;
+    await outbox?.close();
+  }
+}

@@ -1,0 +1,245 @@
+import {
+  FailingHead,
+  isKnownOutage,
+  isRetryable,
+  isSameError,
+  PROBE_RULES,
+  shortError,
+  type ShortError,
+  type FailureCharge,
+  type OutboxEvent,
+  type PermitWaiter,
+  type Probe,
+  type Strand,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import type { CallQueue } from './call-queue.js';
+import type { BreakerStatus, Destination } from './destination.js';
+import type { CallContext } from './handler-context.js';
+import { isRefused } from './refusals.js';
+import type { SkipTrial } from './skip-trial.js';
+
+export interface GateCharge extends FailureCharge {
+  /** The breaker or a rate limit explains the failure, so it has spent no attempt and needs no warning of its own. */
+  readonly excused: boolean;
+}
+
+/** Milliseconds. An inbox that cannot use its database defers its events more often than this. */
+const INBOX_WAIT_SHOWN_FOR = 2_000;
+
+/** A call that an outage has cut off also fails before another one succeeds, but it spends only an attempt or two. */
+const ATTEMPTS_ALONE = 3;
+
+/** During a known outage, a key's backoff stops growing at that of this attempt: 3.2 s on default settings. */
+const OUTAGE_BACKOFF_STEPS = 6;
+
+/** A session's access to the destination. The dispatcher asks it before each handler call, and reports the outcome. */
+export class CallGate {
+  /** The breaker's record of each event that has failed. */
+  readonly heads = new WeakMap<OutboxEvent, FailingHead>();
+  /** An untried key in the window that still receives events, and so is likely to be healthy. */
+  activeKey: string | null = null;
+  readonly #config: PipelineConfig;
+  readonly #queue: CallQueue;
+  readonly #destination: Destination;
+  readonly #dispatcher: PermitWaiter;
+  readonly #trial: SkipTrial | null;
+  #probes = 0;
+  #inboxRefusedAt = -Infinity;
+  #hasSucceededSince = true;
+  /** The number of the call that has succeeded last. */
+  #lastSuccess = 0;
+  #wasThrottled = false;
+  /** What the latest call that met an outage has thrown. */
+  #outageError: unknown;
+  #inboxError: unknown;
+  /** The key that an operator wants probed. */
+  #urgent: string | null = null;
+
+  /** @param dispatch called when the dispatcher, having been refused, may start a call */
+  constructor(config: PipelineConfig, queue: CallQueue, dispatch: () => void, trial: SkipTrial | null) {
+    this.#config = config;
+    this.#trial = trial;
+    this.#queue = queue;
+    this.#destination = queue.destination;
+    this.#dispatcher = { wake: dispatch };
+  }
+
+  status(): BreakerStatus {
+    return this.#destination.status();
+  }
+
+  /** Other routes may go on succeeding, and an attempt to connect may take long, so either sign is enough. */
+  get awaitsInbox(): boolean {
+    return !this.#hasSucceededSince || performance.now() - this.#inboxRefusedAt < INBOX_WAIT_SHOWN_FOR;
+  }
+
+  /** The destination has asked all keys to wait, and no call has had another outcome since. */
+  get wasThrottled(): boolean {
+    return this.#wasThrottled;
+  }
+
+  /** Null unless there is an outage. Keys that fail alone are probes too, but their errors are not its cause. */
+  get outageError(): ShortError | null {
+    if (this.isPaused || this.#wasThrottled)
+      return this.#outageError === undefined ? this.status().lastError : shortError(this.#outageError);
+    return this.awaitsInbox && this.#inboxError !== undefined ? shortError(this.#inboxError) : null;
+  }
+
+  /**
+   * When an event that keeps failing is given up for good, by a limit in the config: `always`, or only if no outage excuses
+   * it. Null if its key is retried for ever.
+   */
+  get givesUp(): 'always' | 'outside outages' | null {
+    const { recovery, onFailure, retry, countsEveryCall } = this.#config;
+    if (recovery.slowRetry !== null && onFailure !== 'skip') return null;
+    if (countsEveryCall || retry.maxElapsed < Infinity) return 'always';
+    return retry.attempts < Infinity ? 'outside outages' : null;
+  }
+
+  /** Whether the event has kept failing while other calls succeeded. */
+  failsAlone(event: OutboxEvent): boolean {
+    const head = this.heads.get(event);
+    return (
+      head !== undefined &&
+      (head.isPoison || (head.attempts >= ATTEMPTS_ALONE && head.firstCall <= this.#lastSuccess))
+    );
+  }
+
+  /** @param cause undefined if the inbox has not tried its database for this event */
+  inboxRefused(cause: unknown): void {
+    this.#inboxError = cause ?? this.#inboxError;
+    this.#inboxRefusedAt = performance.now();
+    this.#hasSucceededSince = false;
+  }
+
+  /** All keys wait, for an outage or because the destination has asked for it. No key is to blame for its backlog. */
+  get isPaused(): boolean {
+    return this.#destination.isOpen || this.#destination.isThrottled;
+  }
+
+  /** Milliseconds for which the breaker has been open; 0 while it is closed. */
+  get openFor(): number {
+    return this.#destination.openFor;
+  }
+
+  /** Whether the dispatcher may start a call now. After a refusal it must call `serve`. */
+  allows(): boolean {
+    if (this.#urgent !== null && this.#destination.isOpen) {
+      const now = performance.now();
+      if (this.#destination.readyAt(now, true) <= now) return true;
+    }
+    return this.#queue.allows(this.#dispatcher);
+  }
+
+  /** Null unless the dispatcher's next call is a probe. */
+  nextProbe(): Probe | null {
+    if (!this.#destination.isOpen) return null;
+    const trial = this.#probes % PROBE_RULES === PROBE_RULES - 1 ? this.#trial?.key : null;
+    const active = this.#probes % (2 * PROBE_RULES) === 0 ? this.activeKey : null;
+    return { sequence: this.#probes, key: this.#urgent ?? trial ?? active };
+  }
+
+  /** The dispatcher starts a call. Returns its number, for `CallContext.call`. */
+  begin(): number {
+    this.#probes = this.#destination.isOpen ? this.#probes + 1 : 0;
+    if (this.#probes === 0) this.#trial?.reset();
+    this.#urgent = null;
+    return this.#destination.begin();
+  }
+
+  /** If the breaker is open, makes the key its next probe, without the delay. */
+  probeWith(key: string): void {
+    if (this.#destination.isOpen) this.#urgent = key;
+  }
+
+  /** Wakes the waiters that may start a call. */
+  serve(): void {
+    this.#queue.serve();
+  }
+
+  /** The dispatcher starts no more calls. */
+  leave(): void {
+    this.#queue.leave(this.#dispatcher);
+  }
+
+  /** If the error is a refusal, and the breaker opens before the next success, calls `retry` when it closes again. */
+  refundAfterOutage(error: unknown, retry: () => void): void {
+    if (isRefused(this.#config.retry, error)) this.#destination.afterOutage(retry);
+  }
+
+  /** The event has used up its retries before, or was singled out in a batch, so its failures cannot open the breaker. */
+  failedBefore(event: OutboxEvent): void {
+    this.#headOf(event).isPoison = true;
+  }
+
+  /** A dead letter cannot open the breaker with the error that it was stored with. */
+  storedWith(event: OutboxEvent, error: ShortError): void {
+    this.#headOf(event).storedError = error;
+  }
+
+  /** @param event the first one of a batch */
+  succeeded(event: OutboxEvent, { call, attempt, didWork }: CallContext): void {
+    this.#hasSucceededSince = true;
+    this.#wasThrottled = false;
+    if (didWork) this.#lastSuccess = call;
+    const head = attempt > 1 ? this.heads.get(event) : undefined;
+    // An ignored event that has failed before depends on something that works again, such as the database of an inbox.
+    if (didWork || head !== undefined) this.#destination.succeeded(call, head);
+    else this.#destination.ignored(call);
+  }
+
+  /** The call was deferred, or not made after all. */
+  withdrawn({ call }: CallContext): void {
+    this.#destination.withdrawn(call);
+  }
+
+  /** A timeout counts towards opening the breaker at once, because the handler may never end. */
+  timedOut(event: OutboxEvent, { call }: CallContext, error: unknown): void {
+    this.#outageError = error;
+    this.#destination.failed(call, event.key, this.#headOf(event), error);
+  }
+
+  /** Pauses all keys if the handler has asked for it. */
+  obeyRateLimit({ rateLimited, notBefore }: CallContext): void {
+    if (rateLimited === 'pipeline') this.#destination.throttle(notBefore);
+  }
+
+  /** @param hasSuccessor another event waits for the strand's head */
+  failed(strand: Strand, ctx: CallContext, error: unknown, hasSuccessor: boolean): GateCharge {
+    const { retry, countsEveryCall } = this.#config;
+    const { key, attempt } = strand;
+    const head = this.#headOf(strand.head.event);
+    // A halted event that is retried starts with a full set.
+    if (attempt === 1) head.attempts = 0;
+    if (head.storedError !== null) head.isPoison ||= isSameError(head.storedError, shortError(error));
+    this.obeyRateLimit(ctx);
+    const isTransient = isRetryable(retry, error);
+    const isEvidence = ctx.rateLimited === null && (isTransient || isRefused(retry, error));
+    if (isEvidence) this.#destination.ended(ctx.call);
+    else this.withdrawn(ctx);
+    const isOutage = isEvidence && this.#destination.failed(ctx.call, key, head, error);
+    this.#wasThrottled = ctx.rateLimited === 'pipeline';
+    if (this.#wasThrottled || (isOutage && !this.failsAlone(strand.head.event))) this.#outageError = error;
+    // A key that a refusal has parked is released again if the breaker opens, but a skip cannot be undone.
+    const mustBeSure = isEvidence && this.#trial !== null && this.#destination.isSuspect(head);
+    const retryable = isTransient || isOutage || mustBeSure;
+    if (countsEveryCall) return { retryable, attempts: attempt, excused: false };
+    // The breaker excuses nothing while few keys fail or others succeed, as when one queue of several is full.
+    if (isEvidence && isKnownOutage(error)) {
+      const steps = isOutage ? 0 : Math.min(attempt, OUTAGE_BACKOFF_STEPS, retry.attempts - 1);
+      return { retryable, attempts: steps, excused: isOutage };
+    }
+    const isOnTrial =
+      isOutage && this.#destination.isOpen && this.#trial?.failed(strand, hasSuccessor) === true;
+    const excused = retryable && (isOutage || ctx.rateLimited !== null) && !isOnTrial;
+    if (!excused) head.attempts += 1;
+    return { retryable, attempts: head.attempts, excused };
+  }
+
+  #headOf(event: OutboxEvent): FailingHead {
+    const head = this.heads.get(event) ?? new FailingHead();
+    this.heads.set(event, head);
+    return head;
+  }
+}

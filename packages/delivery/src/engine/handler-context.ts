@@ -1,0 +1,252 @@
+import { randomUUID } from 'node:crypto';
+import {
+  CALL_RECORD,
+  millisecondsOf,
+  type CallRecord,
+  type Duration,
+  type HandlerContext,
+  type Logger,
+  type Mistake,
+  type OutboxEvent,
+  type ReplayRun,
+  type RetryAfterOptions,
+} from '@strandline/core';
+import { failureOf } from '@strandline/core/mistakes';
+import type { PipelineConfig } from '../config/config.js';
+import { MAX_TIMEOUT } from '../config/validation.js';
+import type { WatchedCall } from '../telemetry/call-watch.js';
+import { idempotencyKey } from './idempotency-key.js';
+
+/** Whether one key or the whole pipeline waits after a rate-limited call. Null for any other call. */
+export type RateLimited = 'key' | 'pipeline' | null;
+
+export const RATE_LIMITED: readonly RateLimited[] = [null, 'key', 'pipeline'];
+
+/** The arguments of `ctx.retryAfter`. */
+export interface RetryDelay {
+  /** The least delay of the next attempt, in milliseconds. */
+  readonly notBefore: number;
+  readonly rateLimited: RateLimited;
+}
+
+/** @throws RangeError */
+export function retryDelayOf(delay: Duration, options?: RetryAfterOptions): RetryDelay {
+  const notBefore = millisecondsOf(delay);
+  if (!(notBefore >= 0 && notBefore <= MAX_TIMEOUT)) {
+    throw new RangeError(
+      `ctx.retryAfter(${String(delay)}): the delay must be 0 to ${String(MAX_TIMEOUT)} milliseconds.`,
+    );
+  }
+  const rateLimited = options?.rateLimited ?? null;
+  if (!RATE_LIMITED.includes(rateLimited))
+    throw new RangeError("ctx.retryAfter: rateLimited must be 'key' or 'pipeline'.");
+  return { notBefore, rateLimited };
+}
+
+const UNUSED_DELAY: Mistake = {
+  code: 'HANDLER_RETRY_AFTER',
+  message:
+    'A handler called ctx.retryAfter and then succeeded, so its event is not retried. Write ctx.retryAfter(delay); throw error.',
+};
+
+export interface HandlerScope {
+  readonly pipeline: string;
+  /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
+  readonly eventsOf: string;
+  readonly sessionId?: string | undefined;
+  /** Replaces what the two names say. */
+  readonly replay?: boolean | undefined;
+  readonly replayRun?: ReplayRun | null | undefined;
+  readonly outboxServer?: string | null | undefined;
+  readonly storeServers?: string | null | undefined;
+  readonly isBatched: boolean;
+  readonly acrossKeys: boolean;
+  readonly log: Logger;
+  readonly mistakes: PipelineConfig['mistakes'];
+  /** Everything that committed before this time is settled and saved. Null when unknown. */
+  settledBefore: string | null;
+}
+
+export function handlerScope(
+  { name, batch, replayRun, mistakes }: Pick<PipelineConfig, 'name' | 'batch' | 'replayRun' | 'mistakes'>,
+  log: Logger,
+  eventsOf: string = name,
+  outboxServer: string | null = null,
+  storeServers: string | null = null,
+): HandlerScope {
+  return {
+    pipeline: name,
+    eventsOf,
+    sessionId: randomUUID(),
+    replayRun,
+    outboxServer,
+    storeServers,
+    isBatched: batch !== undefined,
+    acrossKeys: batch?.across !== undefined,
+    log,
+    mistakes,
+    settledBefore: null,
+  };
+}
+
+/**
+ * The context of one handler call. The signal and the logger are created on demand: most handlers use neither, and an
+ * AbortController per event would cost more than the rest of the dispatch.
+ */
+export class CallContext implements HandlerContext, CallRecord {
+  readonly attempt: number;
+  readonly #head: OutboxEvent;
+  readonly #scope: HandlerScope;
+  #controller: AbortController | null = null;
+  #aborted: ((reason: unknown) => void) | null = null;
+  #mark: 'ignored' | 'handled' | null = null;
+  #replay: boolean | undefined;
+  #replayRun: ReplayRun | undefined;
+  /** The least delay of the next attempt, in milliseconds. */
+  notBefore = 0;
+  rateLimited: RateLimited = null;
+  /** The number that the `CallGate` has given this call. */
+  call = 0;
+  /** Set if a diagnostics channel has a subscriber for this call. */
+  watched: WatchedCall | null = null;
+  unfinished: Set<Promise<void>> | null = null;
+  hasEnded = false;
+
+  /** @param head the event, or the first one of a batch */
+  constructor(head: OutboxEvent, attempt: number, scope: HandlerScope) {
+    this.attempt = attempt;
+    this.#head = head;
+    this.#scope = scope;
+    (this as { [CALL_RECORD]?: CallRecord })[CALL_RECORD] = this;
+  }
+
+  /** False if every event that the call settles by returning was ignored. */
+  get didWork(): boolean {
+    return this.#mark !== 'ignored';
+  }
+
+  /** How many of the events that the call settles by returning were ignored. */
+  get ignoredCount(): number {
+    return this.#mark === 'ignored' ? 1 : 0;
+  }
+
+  /** Whether a delay was set for a failure that has not been reported. */
+  protected get hasUnusedDelay(): boolean {
+    return this.notBefore > 0 || this.rateLimited !== null;
+  }
+
+  get mistakes(): HandlerScope['mistakes'] {
+    return this.#scope.mistakes;
+  }
+
+  /** To be called when the handler has returned. Null if that is a success, and otherwise a promise that rejects. */
+  failureIn(result: unknown): Promise<never> | null {
+    const failure = result === undefined && this.unfinished === null ? null : failureOf(result, this);
+    if (failure === null && this.hasUnusedDelay) this.mistakes.report(UNUSED_DELAY);
+    return failure;
+  }
+
+  markIgnored(_event: OutboxEvent): void {
+    this.#mark ??= 'ignored';
+  }
+
+  markHandled(_event: OutboxEvent): void {
+    this.#mark = 'handled';
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+
+  get pipeline(): string {
+    return this.#scope.pipeline;
+  }
+
+  /** The pipeline whose event it is. */
+  get eventsOf(): string {
+    return this.#scope.eventsOf;
+  }
+
+  get sessionId(): string | undefined {
+    return this.#scope.sessionId;
+  }
+
+  get storeServers(): string | null {
+    return this.#scope.storeServers ?? null;
+  }
+
+  get outboxServer(): string | null {
+    return this.#scope.outboxServer ?? null;
+  }
+
+  get replay(): boolean {
+    return this.#replay ?? this.#scope.replay ?? this.#scope.eventsOf !== this.#scope.pipeline;
+  }
+
+  setReplay(replay: boolean): void {
+    this.#replay = replay;
+  }
+
+  get replayRun(): ReplayRun | null {
+    return this.#replayRun ?? this.#scope.replayRun ?? null;
+  }
+
+  setReplayRun(run: ReplayRun | undefined): void {
+    this.#replayRun = run;
+  }
+
+  get settledBefore(): string | null {
+    return this.#scope.settledBefore;
+  }
+
+  get idempotencyKey(): string {
+    return this.idempotencyKeyOf(this.#head);
+  }
+
+  idempotencyKeyOf(event: OutboxEvent): string {
+    return idempotencyKey(this.#scope.eventsOf, event);
+  }
+
+  get log(): Logger {
+    const { key, position } = this.#head;
+    return this.#scope.log.child({ key, position, attempt: this.attempt });
+  }
+
+  retryAfter(delay: Duration, options?: RetryAfterOptions): void {
+    this.setRetryDelay(retryDelayOf(delay, options));
+  }
+
+  retryEventAfter(_event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void {
+    this.retryAfter(delay, options);
+  }
+
+  setRetryDelay({ notBefore, rateLimited }: RetryDelay): void {
+    this.notBefore = notBefore;
+    this.rateLimited = rateLimited;
+  }
+
+  abort(reason: unknown): void {
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+    this.#aborted?.(reason);
+  }
+
+  /** Registers one listener for the abort, without creating a signal. */
+  onAbort(listener: (reason: unknown) => void): void {
+    this.#aborted = listener;
+    if (this.#controller?.signal.aborted === true) listener(this.#controller.signal.reason);
+  }
+
+  /** Like `onAbort`, but it keeps the earlier listeners. */
+  addAbortListener(listener: (reason: unknown) => void): void {
+    const earlier = this.#aborted;
+    this.onAbort(listener);
+    if (earlier === null) return;
+    const both = (reason: unknown): void => {
+      earlier(reason);
+      listener(reason);
+    };
+    this.#aborted = both;
+  }
+}

@@ -1,0 +1,129 @@
+import { Executor, Permits, type Logger, type OutboxEvent, type SourceStream } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { canonicalKey } from '../support/short-key.js';
+import type { PipelineLabels } from '../telemetry/channels.js';
+import { Counters } from '../telemetry/counters.js';
+import { Happenings } from '../telemetry/happenings.js';
+import { hasOutboxTable, outboxServerOf } from '../support/outbox-server.js';
+import { CallGate } from './call-gate.js';
+import { CallQueue } from './call-queue.js';
+import { Destination } from './destination.js';
+import { handlerScope, type HandlerScope } from './handler-context.js';
+import { OwnershipGuard } from './ownership-guard.js';
+import { SharedWindow } from './shared-window.js';
+import { SkipTrial } from './skip-trial.js';
+
+/** The only way for a component to call up into its session. */
+interface SessionSignals {
+  /** Events were settled or a handler call ended, so waiting components should check again. */
+  readonly settled: () => void;
+  /** There may be handlers to start or dead letters to store. */
+  readonly dispatch: () => void;
+  /** Ends the session with an error, after a drain. */
+  readonly failed: (error: unknown) => void;
+  /** Another process may own the log: ends the session and aborts its handlers. */
+  readonly lost: (error: unknown) => void;
+}
+
+export interface SharedLimits {
+  readonly permits: Permits;
+  readonly window: SharedWindow;
+  /** All partitions call the same destination, so they have one circuit breaker. */
+  readonly calls: CallQueue;
+  /** Handler calls for dead letters, if `parking.concurrency` is set. */
+  readonly releases: Permits;
+}
+
+export function sharedLimits(config: PipelineConfig, log: Logger): SharedLimits {
+  return {
+    permits: new Permits(config.concurrency),
+    window: new SharedWindow(config.window),
+    calls: callQueue(config, log),
+    releases: new Permits(config.parking.concurrency),
+  };
+}
+
+function callQueue(config: PipelineConfig, log: Logger): CallQueue {
+  return new CallQueue(new Destination(config, log));
+}
+
+export interface ContextOptions {
+  readonly config: PipelineConfig;
+  readonly stream: SourceStream;
+  readonly log: Logger;
+  /** Given when they outlive the session. */
+  readonly counters?: Counters;
+  readonly happenings?: Happenings;
+  readonly shared?: SharedLimits | undefined;
+  /** See `CallRecord.storeServers`. */
+  readonly storeServers?: string | null;
+  /** In a replay, the pipeline whose events are replayed. */
+  readonly replayOf?: string;
+  /** Whether a failure of the event is expected. It then gets no retry, and is no sign of an outage. */
+  readonly expectsFailure?: (event: OutboxEvent) => boolean;
+}
+
+/** The state that all components of one ownership session share. */
+export class SessionContext {
+  readonly config: PipelineConfig;
+  readonly stream: SourceStream;
+  readonly log: Logger;
+  readonly counters: Counters;
+  readonly happenings: Happenings;
+  readonly shared: SharedLimits | undefined;
+  readonly expectsFailure: ContextOptions['expectsFailure'];
+  readonly executor: Executor;
+  readonly guard: OwnershipGuard;
+  readonly gate: CallGate;
+  readonly scope: HandlerScope;
+  /** Included in every diagnostics message. */
+  readonly labels: PipelineLabels;
+  /** Admission waits for capacity, so no batch can grow until a call ends. */
+  isLogPaused = false;
+
+  constructor(
+    options: ContextOptions,
+    readonly signals: SessionSignals,
+  ) {
+    const { config, stream, log, shared, replayOf } = options;
+    this.config = config;
+    this.stream = stream;
+    this.log = log;
+    this.counters = options.counters ?? new Counters();
+    this.happenings = options.happenings ?? new Happenings();
+    this.shared = shared;
+    this.expectsFailure = options.expectsFailure;
+    const waiter = { wake: signals.dispatch };
+    const { storedConcurrency } = config.recovery;
+    this.executor = new Executor({
+      start: stream.offset.watermark,
+      concurrency: config.concurrency,
+      shared: shared && { permits: shared.permits, waiter },
+      stored:
+        storedConcurrency === null
+          ? undefined
+          : { concurrency: storedConcurrency, shared: shared && { permits: shared.releases, waiter } },
+      batch: config.batch?.max ?? 1,
+      acrossKeys: config.batch?.across && {
+        maxBytes: config.batch.maxBytes,
+        groupOf: config.threads?.threadOf,
+      },
+      retry: config.retry,
+      abbreviate: canonicalKey,
+      random: Math.random,
+    });
+    const prove = stream.proveOwnership?.bind(stream) ?? null;
+    this.guard = new OwnershipGuard({ log, prove, confirmed: signals.dispatch });
+    const trial = config.onFailure === 'skip' && replayOf === undefined ? new SkipTrial() : null;
+    this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch, trial);
+    const server = hasOutboxTable(stream.identity) ? outboxServerOf(stream.identity) : null;
+    this.scope = handlerScope(config, log, replayOf, server, options.storeServers);
+    this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
+  }
+
+  /** To be called after changing the executor from outside the dispatcher. */
+  advance(): void {
+    this.signals.settled();
+    this.signals.dispatch();
+  }
+}

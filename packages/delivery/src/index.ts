@@ -1,0 +1,205 @@
+export { deadLetterPages, moveEarlierDeadLetters } from './checkpoint/earlier-dead-letters.js';
+export type { HistoryMarker } from './checkpoint/final-release.js';
+export {
+  isDiscarded,
+  isOtherLog,
+  isSameLog,
+  isSameServer,
+  rangesInLog,
+  relationTo,
+  serverOf,
+} from './checkpoint/log-relation.js';
+export { OffsetClaim } from './checkpoint/offset-claim.js';
+export {
+  checkpointsOf,
+  loadProgress,
+  progressOf,
+  requireProgress,
+  withSettledAhead,
+  type ProgressConfig,
+  type SavedProgress,
+} from './checkpoint/progress.js';
+export type { OperationsContext } from './commands/context.js';
+export type { CommandOptions } from './commands/control-limits.js';
+export type { CommandResult, ControlClient } from './commands/controls.js';
+export {
+  DeadLetterOperations,
+  type DeadLetterClient,
+  type DeadLetterPageOptions,
+} from './commands/dead-letters.js';
+export type { ErrorGroup, ErrorGroups } from './commands/error-groups.js';
+export type { PayloadView } from './commands/keys.js';
+export type { RetriedKeys } from './commands/retry-all.js';
+export type { BatchOptions, CrossKeyBatchOptions, PerKeyBatchOptions } from './config/batch.js';
+export type { BreakerOptions } from './config/breaker.js';
+export { storedAs, type PipelineConfig } from './config/config.js';
+export { env } from './config/environment.js';
+export { PipelineFilter, type FilterOption } from './config/filter.js';
+export type { HistoryConfig, HistoryOptions } from './config/history.js';
+export type {
+  AnyPipelineOptions,
+  BatchHandler,
+  BatchPipelineOptions,
+  Handler,
+  LoadedHandlers,
+  LoadHandlers,
+  LoadingPipelineOptions,
+  LogKeys,
+  PipelineOptions,
+  ReplayStart,
+  ThreadedPipelineOptions,
+} from './config/options.js';
+export { pruneSchema, type PruneConfig, type PruneOptions } from './config/prune.js';
+export { pipelineName } from './config/schema.js';
+export type { StartFromConfig, StartFromOptions } from './config/start-from.js';
+export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
+export { TypeList } from './config/type-list.js';
+export { MAX_TIMEOUT, validated } from './config/validation.js';
+export { configure } from './configure.js';
+export { deadLetterError } from './dead-letters/failure.js';
+export { previewKeyMapping } from './dead-letters/key-mapping-guard.js';
+export { BatchCallContext, succeededIn } from './engine/batch-context.js';
+export { callInParts } from './engine/call-in-parts.js';
+export type { BreakerStatus } from './engine/destination.js';
+export { failureFields } from './engine/failures.js';
+export { CallContext } from './engine/handler-context.js';
+export {
+  handleOnly,
+  NOT_CALLED,
+  openHandlers,
+  refusingUndeliverable,
+  type AnyHandler,
+} from './engine/handlers.js';
+export { idempotencyKey } from './engine/idempotency-key.js';
+export { reportsLostEffects } from './engine/lost-effects.js';
+export type { Rebuilt, Recorder, Recording } from './engine/recorder.js';
+export { SessionContext, sharedLimits, type SharedLimits } from './engine/session-context.js';
+export { LivePipeline } from './live-pipeline.js';
+export { AggregateReader } from './partitions/aggregate-log.js';
+export { identityIn, joinPositions, partitionOf, requirePositions } from './partitions/aggregate-position.js';
+export { mapValues, openAll, partitionNumbers } from './partitions/per-partition.js';
+export { Lifecycle } from './runners/lifecycle.js';
+export { LogRunner } from './runners/log-runner.js';
+export type {
+  EarlierLog,
+  Recovery,
+  RecoveryStatus,
+  RunnerParts,
+  RunnerRecovery,
+} from './runners/recovery.js';
+export { AlreadySettled } from './session/already-settled.js';
+export { Background, type BackgroundWork } from './session/background.js';
+export type { Intervention, InterventionOptions } from './session/interventions.js';
+export { Session } from './session/session.js';
+export { loadAnyOffset } from './state/any-offset.js';
+export { changeControls, editControls } from './state/change-controls.js';
+export { keyDigest, LEFT_OUT } from './state/redact.js';
+export {
+  byReplay,
+  ENDED_REPLAY,
+  entryKey,
+  NAMED_HANDLERS,
+  receiptOf,
+  REPLAY_PROCESS,
+  replayHoldOf,
+  replayHolds,
+  splitHolds,
+  type ReplayHold,
+  type ReplayHoldView,
+} from './state/replay-holds.js';
+export { mergeDetails } from './status/aggregate.js';
+export { errorText } from './status/error-text.js';
+export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';
+export { InstanceReporter, type InstanceView } from './status/instance-reporter.js';
+export { KeyExplainer, type KeySources, type StuckKey } from './status/key-facts.js';
+export type { DeadLetterView, KeyView, WaitingEvent } from './status/key-view.js';
+export { QUESTIONS, type KeyActions, type KeyWait } from './status/key-wait.js';
+export { NO_DETAILS } from './status/observer.js';
+export type { Problem, ProblemCode, Severity } from './status/problem-codes.js';
+export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
+export {
+  PruneTracker,
+  type PauseKind,
+  type PrunePause,
+  type PruneState,
+  type PruneStatus,
+} from './status/prune-status.js';
+export { rootCausesOf, type RootCause } from './status/root-causes.js';
+export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
+export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
+export type { StrandView } from './status/strand-view.js';
+export { TrendMonitor } from './status/trends.js';
+export { inOwnContext } from './support/call-origin.js';
+export { currentRows, referenceOf, rowsWithIds } from './support/current-rows.js';
+export { errorFields } from './support/error-fields.js';
+export {
+  addToProblem,
+  isRetryable,
+  PipelineError,
+  problemOf,
+  unlessStopped,
+  type PipelineErrorCode,
+} from './support/errors.js';
+export { digestOf, HandledEvents, type EventName } from './support/handled-events.js';
+export { outboxServerOf } from './support/outbox-server.js';
+export { overlay } from './support/overlay.js';
+export { withOwnEvents } from './support/own-events.js';
+export { pages } from './support/pages.js';
+export {
+  decodePosition,
+  earlierPosition,
+  inLog,
+  isLogPosition,
+  olderRowPosition,
+  precedesLog,
+  recordedPosition,
+  repairOf,
+  repairPosition,
+  type Compare,
+  type OlderRowPosition,
+  type RepairPosition,
+} from './support/position.js';
+export {
+  decodeProgress,
+  fieldsOf,
+  recordsOf,
+  replacing,
+  withoutRecords,
+  type Progress,
+  type Records,
+} from './support/progress.js';
+export { Condition, Tasks } from './support/promises.js';
+export { isSameKey, shortKey } from './support/short-key.js';
+export { TopN } from './support/top-n.js';
+export { parkable, parkedError, UNKNOWN_KEY, withError, withFields } from './support/undeliverable.js';
+export {
+  CHANNELS,
+  listen,
+  type BatchMessage,
+  type CommitMessage,
+  type DeadLettersMessage,
+  type KeyMessage,
+  type OwnershipLostMessage,
+  type OwnershipMessage,
+  type PauseMessage,
+  type PipelineLabels,
+  type ReconnectMessage,
+  type ResumeMessage,
+  type StateMessage,
+  type StrandlineEventName,
+  type StrandlineEvents,
+  type StuckMessage,
+  type ThreadMessage,
+} from './telemetry/channels.js';
+export type { StoredReason, Totals } from './telemetry/counters.js';
+export {
+  HandlerCall,
+  type CallWrapper,
+  type HandlerCallKind,
+  type HandlerCallOutcome,
+  type Timing,
+} from './telemetry/handler-call.js';
+export { Happenings, type KeyHistoryEntry, type KeyHistoryKind } from './telemetry/happenings.js';
+export type { HungCall } from './telemetry/hung-calls.js';
+export { hashedKey } from './telemetry/logger.js';
+export type { PauseReason, PipelineState } from './telemetry/states.js';

@@ -1,0 +1,262 @@
+import type { HandlerParts, Logger, OffsetStore, Source } from '@strandline/core';
+import type { OperationsContext } from './commands/context.js';
+import { ControlOperations, type ControlClient } from './commands/controls.js';
+import { DeadLetterOperations } from './commands/dead-letters.js';
+import { errorGroups, type ErrorGroups } from './commands/error-groups.js';
+import { IdentityGuard } from './commands/identity.js';
+import { KeyOperations, type PayloadView } from './commands/keys.js';
+import { resolveKey } from './commands/resolve-key.js';
+import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
+import type { PipelineConfig } from './config/config.js';
+import { releaseFinally } from './checkpoint/final-release.js';
+import { closeHandlers } from './engine/handlers.js';
+import { StateRouter } from './state/state-router.js';
+import { Lifecycle } from './runners/lifecycle.js';
+import { LogRunner } from './runners/log-runner.js';
+import { PartitionedRunner } from './runners/partitioned-runner.js';
+import { NO_RECOVERY, type Recovery } from './runners/recovery.js';
+import type { Runner } from './runners/runner.js';
+import { hasTwin, isReserved, startedPipelines } from './runners/starts.js';
+import type { InstanceDetails } from './status/instance-details.js';
+import { InstanceReporter, type InstanceView } from './status/instance-reporter.js';
+import type { KeyView } from './status/key-view.js';
+import type { PipelineStatus } from './status/status.js';
+import type { StrandList, StrandQuery } from './status/strand-list.js';
+import { TrendMonitor } from './status/trends.js';
+import { HandledEvents } from './support/handled-events.js';
+import { emit } from './telemetry/channels.js';
+import type { Totals } from './telemetry/counters.js';
+import type { GroupingLog } from './telemetry/grouping-log.js';
+import { Happenings } from './telemetry/happenings.js';
+import { defaultLogger, pipelineLogger } from './telemetry/logger.js';
+import type { PipelineState } from './telemetry/states.js';
+
+const STARTED_TWICE =
+  'this pipeline was started twice in one process, and the first copy keeps delivering with its own code. After a hot reload, stop it before you start the new one: await globalThis.pipeline?.stop(); globalThis.pipeline = pipeline';
+
+/** What a subclass builds on. */
+export interface LiveParts {
+  /** With the offset store that keeps the pause and holds in the SQL store. */
+  readonly config: PipelineConfig;
+  readonly context: OperationsContext;
+  readonly runner: Runner;
+  readonly state: StateRouter;
+  readonly handled: HandledEvents;
+  /** The id under which this process reports. */
+  readonly instance: string;
+}
+
+/**
+ * The composition root of delivery: one lifecycle, a runner for the kind of source, the status, and the commands on keys and dead
+ * letters. It runs by itself. The public `Pipeline` extends it with recovery, and documents its methods.
+ */
+export class LivePipeline {
+  readonly deadLetters: DeadLetterOperations | null;
+  readonly control: ControlClient;
+  readonly #config: PipelineConfig;
+  readonly #recovery: Recovery;
+  readonly #context: OperationsContext;
+  readonly #log: GroupingLog;
+  readonly #lifecycle: Lifecycle;
+  readonly #runner: Runner;
+  readonly #state: StateRouter;
+  readonly #keys: KeyOperations;
+  readonly #retryAll: RetryAll;
+  readonly #reporter: InstanceReporter;
+  readonly #handled = new HandledEvents();
+  readonly #monitor = new TrendMonitor();
+  #reconnectsSeen = 0;
+
+  constructor(configured: PipelineConfig, recovery: Recovery = NO_RECOVERY) {
+    const { name, source, partitioned, deadLetters, parking } = configured;
+    const log = pipelineLogger(configured.log ?? defaultLogger(), configured.logKeys, name);
+    configured.mistakes.log = log;
+    const state = new StateRouter(configured, log);
+    const config = { ...configured, offsets: state.offsets };
+    const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.close() });
+    const happenings = new Happenings();
+    const onReplayHold = (): void => {
+      this.#reporter.changed();
+    };
+    const handled = config.history && this.#handled;
+    const options = { config, log, lifecycle, happenings, recovery, onReplayHold, handled };
+    const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
+    const { offsets } = runner;
+    const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
+    const context = { ...parts, identity: new IdentityGuard(parts, config), sqlControls: state.sqlControls };
+    this.#state = state;
+    this.#config = config;
+    this.#recovery = recovery;
+    this.#context = context;
+    this.#log = log;
+    this.#lifecycle = lifecycle;
+    this.#runner = runner;
+    this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
+    this.control = new ControlOperations(context, (replay) => recovery.unpin(config, replay));
+    this.#keys = new KeyOperations(context, this.deadLetters);
+    this.#retryAll = new RetryAll(context, this.deadLetters);
+    this.#reporter = new InstanceReporter({
+      register: offsets.instances,
+      pipeline: name,
+      log,
+      snapshot: this.#report,
+      tick: () => {
+        this.#monitor.sample(this.status(), performance.now());
+      },
+    });
+  }
+
+  // Getters, so that logging a pipeline does not print its source and stores.
+  get name(): string {
+    return this.#config.name;
+  }
+
+  get source(): Source {
+    return this.#config.source;
+  }
+
+  get offsets(): OffsetStore {
+    return this.#runner.offsets;
+  }
+
+  get handlerParts(): readonly HandlerParts[] {
+    return this.#config.code.parts;
+  }
+
+  get log(): Logger {
+    return this.#log;
+  }
+
+  get finished(): Promise<void> {
+    return this.#lifecycle.finished;
+  }
+
+  async start(): Promise<void> {
+    if (isReserved(this.name)) {
+      this.#log.info({}, 'start() is ignored, because this process is a strandline command');
+      return;
+    }
+    await this.#lifecycle.start(() => {
+      this.#config.origin.capture();
+      startedPipelines().add(this.#context);
+      this.#state.start();
+      this.#reporter.start();
+      this.starting();
+      return this.#runner.run();
+    });
+    // Two pipelines of one name on different databases both run, and are no mistake.
+    const isShared = this.#lifecycle.state === 'standby' || this.#config.partitioned !== undefined;
+    if (isShared && hasTwin(this.#context)) this.#log.warn({}, STARTED_TWICE);
+  }
+
+  stop(): Promise<void> {
+    return this.#lifecycle.stop({ wait: !this.insideHandler() });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  status(): PipelineStatus {
+    return { ...this.#runner.status(), offsetsReached: this.#reporter.reachesStore };
+  }
+
+  details(): InstanceDetails {
+    const storeHazard = this.#config.deadLetters?.hazard;
+    return {
+      ...this.#runner.details(),
+      mistakes: this.#config.mistakes.list(),
+      trends: this.#monitor.trends(performance.now()),
+      ...(this.#state.isSqlStoreUnwritable && { sqlStoreUnwritable: true }),
+      ...(storeHazard && { storeHazard }),
+    };
+  }
+
+  setStalledAfter(milliseconds: number): void {
+    this.#monitor.stalledAfter = milliseconds;
+  }
+
+  totals(): Totals {
+    return this.#runner.totals();
+  }
+
+  strands(query: StrandQuery = {}): Promise<StrandList> {
+    return this.#keys.list(query);
+  }
+
+  errors(): Promise<ErrorGroups> {
+    return errorGroups(this.#context, this.deadLetters);
+  }
+
+  retryAll(): Promise<RetriedKeys> {
+    return this.#retryAll.run();
+  }
+
+  resolveKey(text: string): Promise<string> {
+    return resolveKey(this.#context, this.deadLetters, text);
+  }
+
+  key(key: string): Promise<KeyView> {
+    return this.#keys.key(key);
+  }
+
+  payload(key: string, position: string, limit?: number): Promise<PayloadView> {
+    return this.#keys.payload(key, position, limit);
+  }
+
+  protected parts(): LiveParts {
+    const [config, context, runner, state] = [this.#config, this.#context, this.#runner, this.#state];
+    return { config, context, runner, state, handled: this.#handled, instance: this.#reporter.id };
+  }
+
+  /** Called just before the runner starts. */
+  protected starting(): void {}
+
+  /** A stop that user code calls must not wait for that code. */
+  protected insideHandler(): boolean {
+    return (
+      this.#config.code.isClosing || this.#runner.sessions().some(({ dispatcher }) => dispatcher.calling)
+    );
+  }
+
+  /** What this process tells the others. */
+  protected reported(details: InstanceDetails): InstanceView['details'] {
+    return details;
+  }
+
+  /** Resolves when the handlers and stores have no other user, so that they can be closed. */
+  protected idle(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  protected async close(): Promise<void> {
+    const { state } = this.#lifecycle;
+    startedPipelines().delete(this.#context);
+    const isReachable = await this.#reporter.end(state === 'failed' ? 'failed' : 'left');
+    await this.idle();
+    this.#log.flush();
+    await closeHandlers(this.#config, this.#log);
+    if (state === 'stopped' && isReachable)
+      await releaseFinally(this.#config, this.#recovery.historyMarker, this.#log);
+    await this.offsets.close();
+    await this.deadLetters?.close();
+    await this.#config.deadLetters?.close();
+  }
+
+  readonly #stateChanged = (state: PipelineState, before: PipelineState): void => {
+    if (state !== before)
+      emit('strandline:state:change', () => ({ pipeline: this.name, replay: null, state, before }));
+    this.#reporter.changed();
+  };
+
+  /** Called about once a second. Sources only count their reconnects, so this is also where those are noticed. */
+  readonly #report = (): InstanceView => {
+    const details = this.details();
+    const reconnects = (this.#config.partitioned ? this.totals() : details.source)?.reconnects ?? 0;
+    if (reconnects > this.#reconnectsSeen)
+      emit('strandline:source:reconnected', () => ({ pipeline: this.name, replay: null, reconnects }));
+    this.#reconnectsSeen = reconnects;
+    this.#retryAll.serveRequests(details);
+    return { state: this.#lifecycle.state, epoch: this.#runner.epoch, details: this.reported(details) };
+  };
+}

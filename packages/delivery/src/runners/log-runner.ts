@@ -1,0 +1,260 @@
+import {
+  OwnershipLostError,
+  StrandlineError,
+  type OffsetStore,
+  type OpenRequest,
+  type SourceStream,
+} from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { ControlMemory } from '../checkpoint/control-memory.js';
+import { OffsetClaim } from '../checkpoint/offset-claim.js';
+import { checkpointsOf } from '../checkpoint/progress.js';
+import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
+import { storedAs } from '../config/config.js';
+import { openHandlers } from '../engine/handlers.js';
+import type { SharedLimits } from '../engine/session-context.js';
+import { Background } from '../session/background.js';
+import { Session } from '../session/session.js';
+import type { InstanceDetails } from '../status/instance-details.js';
+import { Observer } from '../status/observer.js';
+import { statusOf, type RunnerStatus } from '../status/status.js';
+import { errorFields } from '../support/error-fields.js';
+import { emit } from '../telemetry/channels.js';
+import { Counters, type Totals } from '../telemetry/counters.js';
+import type { Lifecycle } from './lifecycle.js';
+import { claimStore, type Ownership } from './ownership.js';
+import type { RunnerRecovery } from './recovery.js';
+import { Restarts } from './restarts.js';
+import { StoreServers } from './store-servers.js';
+import type { Runner, RunnerOptions } from './runner.js';
+
+/** Milliseconds. */
+const MAX_REOPEN_DELAY = 10_000;
+
+type Acquired = Ownership & { readonly background: Background };
+
+interface LogRunnerOptions extends RunnerOptions {
+  /** For a partition: the pipeline's lifecycle, and the limits shared with the other partitions. */
+  readonly parent?: Lifecycle;
+  readonly shared?: SharedLimits;
+}
+
+/** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
+export class LogRunner implements Runner {
+  readonly offsets: OffsetStore;
+  readonly #options: LogRunnerOptions;
+  readonly #counters = new Counters();
+  readonly #observer = new Observer();
+  readonly #restarts = new Restarts();
+  readonly #controls: ControlMemory;
+  readonly #recovery: RunnerRecovery;
+  readonly #storeServers: StoreServers;
+  /** The current session or, unless `#owned`, the last one. */
+  #session: Session | null = null;
+  #owned = false;
+  /** The error code of the last attempt to open, while it is being retried. */
+  #notOpened: string | null = null;
+
+  constructor(options: LogRunnerOptions) {
+    const { config, lifecycle, log, recovery } = options;
+    this.#options = options;
+    this.offsets = config.offsets;
+    this.#storeServers = new StoreServers(checkpointsOf(config));
+    this.#controls = new ControlMemory(this.offsets.controls, config.name, log);
+    this.#recovery = recovery.forRunner({ config, signal: lifecycle.signal, log, counters: this.#counters });
+  }
+
+  async run(): Promise<void> {
+    const { config, log, lifecycle, parent } = this.#options;
+    if (parent === undefined) await openHandlers(config, log, lifecycle.signal);
+    try {
+      while (!lifecycle.signal.aborted) {
+        const ownership = await this.#acquireWithRetries();
+        this.#restarts.began();
+        if (ownership !== null) await this.#runSession(ownership);
+        const delay = this.#restarts.ended();
+        if (delay > 0) await pause(delay, lifecycle.signal);
+      }
+    } catch (error) {
+      await this.#recovery.close(error, this.#session);
+      throw error;
+    }
+    await this.#recovery.close(null, this.#session);
+  }
+
+  /** Resolves when no handler runs. `run` gives up on handlers that outlast the drain. */
+  async idle(): Promise<void> {
+    await this.#session?.shutdown.idle();
+  }
+
+  get epoch(): number | null {
+    return this.#session?.stream.offset.epoch ?? null;
+  }
+
+  sessions(): readonly Session[] {
+    return this.#owned && this.#session !== null ? [this.#session] : [];
+  }
+
+  storedNames(): Promise<readonly string[]> {
+    return Promise.resolve([storedAs(this.#options.config)]);
+  }
+
+  status(): RunnerStatus {
+    const { config, lifecycle } = this.#options;
+    const own = { state: lifecycle.state, owned: this.#owned, notOpened: this.#notOpened };
+    return statusOf(config, { ...own, ...this.#recovery.status(this.#session) }, this.#session);
+  }
+
+  details(): InstanceDetails {
+    const [session = null] = this.sessions();
+    const { prune, ...recovery } = this.#recovery.status(this.#session);
+    const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, prune ?? undefined);
+    const [notOpened, restarts] = [this.#notOpened, this.#restarts.count];
+    return {
+      ...details,
+      ...(notOpened !== null && { notOpened }),
+      ...(restarts !== undefined && { restarts }),
+      ...recovery,
+    };
+  }
+
+  totals(): Totals {
+    return this.#counters.totals();
+  }
+
+  /**
+   * A pipeline that has worked before retries transient errors. A first start reports them at once, because its config may be
+   * wrong. It waits only for a database that is blocked.
+   */
+  async #acquireWithRetries(): Promise<Acquired | null> {
+    const { lifecycle, parent, log } = this.#options;
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        return await this.#acquire();
+      } catch (error) {
+        if (lifecycle.signal.aborted) return null;
+        const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
+        if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
+        this.#notOpened = error.code;
+        const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
+        log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
+        await pause(delay, lifecycle.signal);
+      }
+    }
+  }
+
+  /**
+   * Claims the log and its offset, then the SQL store. Returns null if the runner must start over, as when another
+   * process took over.
+   */
+  async #acquire(): Promise<Acquired | null> {
+    const { config, lifecycle, log } = this.#options;
+    const [recovery, { signal }] = [this.#recovery, lifecycle];
+    const isNewServer = await recovery.beforeOpen();
+    if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
+    const claim = new OffsetClaim(config, isNewServer);
+    const stream = await this.#openStream(claim).catch((error: unknown) =>
+      error instanceof OwnershipLostError ? undefined : recovery.recover(error, claim.progress.saved),
+    );
+    if (stream === undefined) return null;
+    const background = new Background();
+    try {
+      const [{ progress }, controls] = [claim, this.#controls];
+      const ownership = await claimStore({ config, stream, progress, controls, recovery, signal, log });
+      await recovery.claimed(stream, background);
+      return { ...ownership, background, storeServers: await this.#storeServers.look() };
+    } catch (error) {
+      await background.stop();
+      await stream.close();
+      if (error instanceof OwnershipLostError) return null;
+      throw error;
+    }
+  }
+
+  async #openStream(claim: OffsetClaim): Promise<SourceStream> {
+    const { config, lifecycle, log } = this.#options;
+    const opened = new AbortController();
+    let following: Promise<void> | undefined;
+    const request: OpenRequest = {
+      pipeline: config.name,
+      load: claim.load,
+      hasRun: claim.hasRun,
+      claim: (seed) => claim.claim(seed),
+      standby: (owner) => {
+        if (this.#session !== null) this.#recovery.continued(this.#session);
+        this.#working('standby');
+        // A failure only leaves this server unknown.
+        this.#storeServers.look().catch(() => undefined);
+        log.info({ owner }, 'standing by: another process owns this pipeline');
+        if (checkpointsOf(config) !== undefined) following ??= this.#controls.follow(opened.signal);
+      },
+      signal: lifecycle.signal,
+      log,
+    };
+    try {
+      return await this.#recovery.open(request, () => claim.progress);
+    } catch (error) {
+      throw claim.explain(error);
+    } finally {
+      opened.abort();
+      claim.opened();
+    }
+  }
+
+  async #runSession(ownership: Acquired): Promise<void> {
+    const { config, log, happenings, handled, shared, lifecycle, parent, onReplayHold } = this.#options;
+    const { name: pipeline } = config;
+    const session = new Session({
+      config,
+      log,
+      happenings,
+      shared,
+      onReplayHold,
+      counters: this.#counters,
+      ...ownership,
+    });
+    const { epoch, watermark } = session.stream.offset;
+    if (this.#session !== null) this.#recovery.continued(this.#session);
+    session.executor.strands.onHandled = handled?.add ?? null;
+    this.#session = session;
+    this.#owned = true;
+    this.#counters.begin(session);
+    this.#working('running');
+    emit('strandline:ownership:gained', () => ({ pipeline, replay: null, epoch, position: watermark }));
+    log.info({ position: watermark, epoch }, 'running');
+    for (const work of this.#recovery.workBeside(session)) void ownership.background.start(work);
+    lifecycle.signal.addEventListener('abort', session.shutdown.stop);
+    if (lifecycle.signal.aborted) session.shutdown.stop();
+    let how: 'taken' | 'given-up' = 'given-up';
+    try {
+      await session.run();
+    } catch (error) {
+      if (error instanceof OwnershipLostError) how = 'taken';
+      else if (!(error instanceof StrandlineError)) throw error;
+      else if (!error.transient && !(await this.#recovery.reopensAfter(error, session))) throw error;
+      log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
+    } finally {
+      lifecycle.signal.removeEventListener('abort', session.shutdown.stop);
+      ownership.background.abort();
+      this.#owned = false;
+      session.executor.strands.onHandled = null;
+      handled?.clear();
+      if (session.controls !== null)
+        this.#controls.remember(session.controls.current, session.controls.appliedAt);
+      this.#counters.end();
+      if ((parent ?? lifecycle).signal.aborted) this.#counters.unsavedAtStop += session.committer.unsaved;
+      if (how === 'taken') this.#counters.ownershipsLost += 1;
+      const position = session.executor.progress.watermark;
+      emit('strandline:ownership:lost', () => ({ pipeline, replay: null, epoch, position, how }));
+    }
+  }
+
+  #working(state: 'running' | 'standby'): void {
+    this.#notOpened = null;
+    this.#options.lifecycle.working(state);
+  }
+}
+
+function isTransient(error: unknown): error is StrandlineError {
+  return error instanceof StrandlineError && error.transient;
+}

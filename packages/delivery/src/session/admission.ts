@@ -1,0 +1,172 @@
+import {
+  isUndeliverable,
+  readPart,
+  type OutboxEvent,
+  type Position,
+  type SourceBatch,
+} from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import type { PipelineConfig } from '../config/config.js';
+import { yieldToEventLoop } from '../support/promises.js';
+import { parkable } from '../support/undeliverable.js';
+import { emit } from '../telemetry/channels.js';
+import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { Checkpoint, Committer } from '../engine/committer.js';
+import type { SessionContext } from '../engine/session-context.js';
+import type { Recorder } from '../engine/recorder.js';
+import type { AlreadySettled } from './already-settled.js';
+import type { Backpressure } from './backpressure.js';
+
+/**
+ * Events admitted between yields to the event loop. Without yielding, a backlog on few keys would fill the window before
+ * its first event is handled and reach the old heap, which measured 1.8 times the CPU.
+ */
+const YIELD_EVERY = 512;
+
+/** Milliseconds between attempts to write a full history queue. */
+const HISTORY_RETRY = 100;
+
+interface Components {
+  readonly backpressure: Backpressure;
+  readonly committer: Committer;
+  readonly deadLetters: DeadLetterQueue | null;
+  readonly recorder: Recorder | null;
+  readonly earlier: AlreadySettled;
+}
+
+/** Reads the stream into the executor, leaving out events that an earlier owner has settled. */
+export class Admission {
+  /** The last event admitted or filtered. */
+  newest: OutboxEvent | null = null;
+  readonly #context: SessionContext;
+  readonly #backpressure: Backpressure;
+  readonly #deadLetters: DeadLetterQueue | null;
+  readonly #committer: Committer;
+  readonly #recorder: Recorder | null;
+  readonly #earlier: AlreadySettled;
+
+  constructor(
+    context: SessionContext,
+    { backpressure, committer, deadLetters, recorder, earlier }: Components,
+  ) {
+    this.#context = context;
+    this.#backpressure = backpressure;
+    this.#deadLetters = deadLetters;
+    this.#committer = committer;
+    this.#recorder = recorder;
+    this.#earlier = earlier;
+  }
+
+  /** Everything that committed before this time, by the database's clock, is settled. Null when unknown. */
+  get settledBefore(): string | null {
+    const { stream, executor } = this.#context;
+    if (stream.timesAreOrdered === false) return null;
+    return (executor.progress.oldest ?? this.newest)?.transaction.commitTime ?? null;
+  }
+
+  checkpoint(): Checkpoint {
+    const completed = this.#earlier.joinedTo(this.#context.executor.progress.completed());
+    return { completed, settledBefore: this.settledBefore };
+  }
+
+  /** Reads until the log or the session ends. If it throws, the events admitted so far are still delivered. */
+  async read(): Promise<void> {
+    // Not `for await`: leaving that loop would end the stream, which must stay open until the last confirmation.
+    const batches = this.#context.stream.read({ undeliverable: 'include' })[Symbol.asyncIterator]();
+    let sinceYield = 0;
+    while (!this.#backpressure.isStopped()) {
+      const next = await batches.next();
+      this.#deadLetters?.probes.beforeAdmission();
+      if (next.done === true || this.#backpressure.isStopped()) return;
+      await this.#admit(next.value);
+      if (this.#recorder?.isFull === true) await this.#waitForHistory(this.#recorder);
+      sinceYield += next.value.events.length;
+      if (sinceYield < YIELD_EVERY) continue;
+      sinceYield = 0;
+      await yieldToEventLoop();
+    }
+  }
+
+  /** Events that an earlier owner has settled, and payloads, fill the queue without counting against the window. */
+  async #waitForHistory(recorder: Recorder): Promise<void> {
+    this.#backpressure.publish('offsets');
+    await this.#committer.commit();
+    while (recorder.isFull && !this.#backpressure.isStopped()) {
+      await pause(HISTORY_RETRY);
+      if (!this.#backpressure.isStopped()) await this.#committer.commit();
+    }
+    this.#backpressure.publish(null);
+  }
+
+  #lookUp(event: OutboxEvent): ReturnType<AlreadySettled['lookUp']> {
+    return this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
+  }
+
+  async #admit({ events, passed }: SourceBatch): Promise<void> {
+    const { config, executor, counters, labels, signals } = this.#context;
+    const catchUp = this.#deadLetters?.catchUp;
+    let duplicates = 0;
+    let filtered = 0;
+    const parks = config.onUndeliverable === 'park';
+    // In an async function, `for…of` allocates a result for each element.
+    for (let index = 0, read = events[0]; read !== undefined; read = events[++index]) {
+      const event = parks ? parkable(read) : read;
+      catchUp?.reached(event);
+      let known = this.#lookUp(event);
+      let isFiltered = false;
+      if (known === 'new') {
+        if (!parks && isUndeliverable(event)) {
+          signals.dispatch();
+          throw event.undeliverable(skipAdvice(config, event.position));
+        }
+        isFiltered = config.filter?.rejects(event) === true;
+        if (!isFiltered && this.#backpressure.blocks(event.key)) {
+          await this.#backpressure.waitForCapacity(event.key);
+          if (this.#backpressure.isStopped()) return;
+          // A probe of the circuit breaker may have settled it meanwhile.
+          known = this.#lookUp(event);
+        }
+      }
+      if (known === 'new') {
+        if (isFiltered) {
+          executor.progress.pass(event.position);
+          counters.filtered += 1;
+          counters.types.of(event.type).filtered += 1;
+          filtered += 1;
+        } else (this.#deadLetters?.probes ?? executor).admit(event);
+        this.#recorder?.add(event, isFiltered);
+        this.newest = event;
+      } else {
+        if (known === 'settled') {
+          executor.progress.pass(event.position);
+          // Unless it is parked, an undeliverable event is settled only by an operator's skip, and is never delivered.
+          if (parks || !isUndeliverable(event))
+            this.#recorder?.add(event, config.filter?.rejects(event) === true);
+        }
+        duplicates += 1;
+      }
+      catchUp?.admitted(event);
+    }
+    if (passed !== null && this.#earlier.lookUp(passed) !== 'behind') {
+      executor.progress.pass(passed);
+      this.#recorder?.passed(passed);
+      catchUp?.passed(passed);
+    }
+    counters.duplicates += duplicates;
+    const admitted = events.length - duplicates - filtered;
+    if (events.length > 0) emit('strandline:batch:admitted', () => ({ ...labels, admitted, duplicates }));
+    signals.dispatch();
+  }
+}
+
+/** The commands that take a pipeline past one undeliverable event, quoted for a POSIX shell. */
+function skipAdvice(
+  { name, deadLetters }: Pick<PipelineConfig, 'name' | 'deadLetters'>,
+  position: Position,
+): string {
+  const quoted = `'${position.replaceAll("'", String.raw`'\''`)}'`;
+  const command = `strandline offsets skip ${quoted} --pipeline ${readPart(name)?.pipeline ?? name}`;
+  const skip = `\nTo skip only this event, run this and start the pipeline again:\n${command} --yes`;
+  if (deadLetters === undefined) return skip;
+  return `\nTo park such events and let other keys continue, set onUndeliverable: 'park'.\nTo keep only this event as a dead letter, run this and start the pipeline again:\n${command} --dead-letter --yes${skip}`;
+}

@@ -1,0 +1,225 @@
+import {
+  requireDuration,
+  type Duration,
+  type DeadLetterResult,
+  type Strand,
+  type StrandState,
+} from '@strandline/core';
+import { within } from '@strandline/core/timing';
+import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { HeadWriter } from '../dead-letters/head-writer.js';
+import type { SessionContext } from '../engine/session-context.js';
+import { PipelineError } from '../support/errors.js';
+import { Condition } from '../support/promises.js';
+import type { ControlSync } from './control-sync.js';
+
+/** Milliseconds to wait for a running handler call, and then for the dead-letter table. */
+const DEFAULT_WAIT = 5_000;
+
+export interface InterventionOptions {
+  /**
+   * How long to wait for the key's running handler and for the dead-letter table. The key starts no new call
+   * meanwhile. Default 5 s.
+   */
+  readonly wait?: Duration;
+  /** The expected position of the key's first event. If another event is first by now, nothing is changed. */
+  readonly position?: string;
+}
+
+/** The result of retrying, parking or skipping a key. */
+export interface Intervention {
+  readonly key: string;
+  /** The position of the affected event. */
+  readonly position: string;
+  /**
+   * `under way`: the dead-letter table has not answered yet. The key waits, and the command completes when it
+   * does.
+   */
+  readonly outcome: 'done' | 'under way';
+}
+
+/** Why a key in this state is not retried. */
+const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, readonly [string, string]>> = {
+  ready: ['is already queued to run', 'There is nothing to retry.'],
+  running: ['has a running handler', 'Wait for the handler to finish.'],
+  stuck: [
+    'has a handler that timed out and is still running',
+    'Wait for the handler to end, and make sure that it observes ctx.signal.',
+  ],
+  exhausted: [
+    'is being stored in the dead-letter table',
+    'Wait until it is stored, then run strandline dead-letters retry.',
+  ],
+  held: ['is held', 'Release the key, which retries its first event immediately.'],
+};
+
+/** Operator commands on the head of a live strand. None of them touches an event whose handler is running. */
+export class Interventions {
+  readonly #context: SessionContext;
+  readonly #deadLetters: DeadLetterQueue | null;
+  readonly #heads: HeadWriter | undefined;
+  readonly #controls: ControlSync | null;
+  readonly #callEnded = new Condition();
+  #closed = false;
+
+  constructor(context: SessionContext, deadLetters: DeadLetterQueue | null, controls: ControlSync | null) {
+    this.#context = context;
+    this.#deadLetters = deadLetters;
+    this.#heads = deadLetters?.heads;
+    this.#controls = controls;
+  }
+
+  /** Retries a head in backoff at once, or a halted one with a full set of attempts. An open breaker probes with it. */
+  retry(key: string, options: InterventionOptions): Intervention {
+    const { executor, gate, happenings, log } = this.#context;
+    const strand = this.#strandOf(key, options.position, 'any');
+    const { attempt, state } = strand;
+    const { position } = strand.head.event;
+    if (executor.holds.has(key)) throw notRetried(key, 'held');
+    const awaitsProbe = state === 'ready' && gate.openFor > 0;
+    if (state !== 'halted' && state !== 'backoff' && !awaitsProbe) throw notRetried(key, state);
+    gate.probeWith(key);
+    if (state === 'halted') {
+      this.#restore(strand);
+      executor.failures.tryAfresh(strand);
+    } else executor.failures.tryNow(strand);
+    happenings.add(key, { what: 'retried', position, attempt });
+    log.info({ key, position, attempt }, "retrying the first event of this key at an operator's request");
+    this.#context.advance();
+    return { key, position, outcome: 'done' };
+  }
+
+  /** Stores the head in the dead-letter table, alone (`skip`) or with the key's later events (`park`). */
+  async giveUp(key: string, how: 'park' | 'skip', options: InterventionOptions): Promise<Intervention> {
+    if (this.#heads === undefined) throw noDeadLetterTable(key, how);
+    const deadline = performance.now() + requireDuration(options.wait ?? DEFAULT_WAIT, 'wait');
+    const initial = this.#strandOf(key, options.position);
+    // The operator means the event in flight now, not the one that may be the head after the wait.
+    const expectedPosition = how === 'skip' ? initial.head.event.position : options.position;
+    const release = this.#controls?.holdTemporarily(key);
+    let stored: Promise<DeadLetterResult | null>;
+    let position: string;
+    try {
+      await this.#untilNotRunning(key, deadline);
+      const strand = this.#strandOf(key, expectedPosition);
+      position = strand.head.event.position;
+      if (strand.state === 'exhausted') throw notRetried(key, 'exhausted');
+      if (how === 'skip' && strand.state === 'halted') this.#restore(strand);
+      stored = this.#heads.giveUp(strand, how);
+    } finally {
+      release?.();
+    }
+    const result = (await within(Math.max(0, deadline - performance.now()), stored)) ? await stored : null;
+    if (result === 'full') throw tableFull(key, position);
+    return { key, position, outcome: result === 'stored' ? 'done' : 'under way' };
+  }
+
+  /** The dead-letter table was changed by a command in this process. */
+  tableChanged(): void {
+    this.#deadLetters?.pollNow();
+  }
+
+  settled(): void {
+    this.#callEnded.notify();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#callEnded.notify();
+  }
+
+  #restore(strand: Strand): void {
+    if (this.#heads?.restore(strand) !== false) return;
+    throw wrongState(
+      strand.key,
+      'is partly stored in the dead-letter table',
+      'Park the key. Its remaining events are stored when the table has capacity.',
+    );
+  }
+
+  /** Throws `PIPELINE_KEY_BUSY` at the deadline. */
+  async #untilNotRunning(key: string, deadline: number): Promise<void> {
+    for (;;) {
+      const state = this.#context.executor.strands.get(key)?.state;
+      if (state !== 'running' && state !== 'stuck') return;
+      const left = deadline - performance.now();
+      if (left <= 0 || this.#closed) throw busy(key);
+      // Not `within`, which resumes later than admission does: the command would then apply to newly admitted events.
+      const timer = setTimeout(() => {
+        this.#callEnded.notify();
+      }, left);
+      await this.#callEnded.wait();
+      clearTimeout(timer);
+    }
+  }
+
+  /** Only an admitted event can be parked or skipped. Throws `PIPELINE_KEY_UNKNOWN` and `PIPELINE_KEY_STATE`. */
+  #strandOf(key: string, position: string | undefined, origin: 'log' | 'any' = 'log'): Strand {
+    const { executor } = this.#context;
+    const found = executor.strands.get(key);
+    const strand = origin === 'any' || found?.origin === 'log' ? found : undefined;
+    if (strand === undefined && executor.parked.has(key))
+      throw wrongState(
+        key,
+        'is parked',
+        'Its events are in the dead-letter table. Use strandline dead-letters retry, skip or discard.',
+      );
+    if (strand === undefined || (position !== undefined && strand.head.event.position !== position))
+      throw unknownEvent(key, position);
+    return strand;
+  }
+}
+
+function named(key: string): string {
+  return `The key ${JSON.stringify(key.slice(0, 200))}`;
+}
+
+export function unknownEvent(key: string, position?: string): PipelineError {
+  const what =
+    position === undefined
+      ? 'no pending events in this process'
+      : 'no pending event at that position at the head of its queue';
+  return new PipelineError(
+    'PIPELINE_KEY_UNKNOWN',
+    `${named(key)} has ${what}.`,
+    'Its events were already handled or have not been read yet; ' +
+      'refresh and try again. With a partitioned source, another process may own the key.',
+    { key, position },
+  );
+}
+
+function wrongState(key: string, problem: string, remedy: string): PipelineError {
+  return new PipelineError('PIPELINE_KEY_STATE', `${named(key)} ${problem}.`, remedy, { key });
+}
+
+function notRetried(key: string, state: keyof typeof NOT_RETRIED): PipelineError {
+  const [problem, remedy] = NOT_RETRIED[state];
+  return wrongState(key, problem, remedy);
+}
+
+function busy(key: string): PipelineError {
+  return new PipelineError(
+    'PIPELINE_KEY_BUSY',
+    `${named(key)} has a running handler that did not finish in time. Nothing was changed.`,
+    'Hold the key so that no new call starts, and try again when the handler has ended.',
+    { key, transient: true },
+  );
+}
+
+function noDeadLetterTable(key: string, how: 'park' | 'skip'): PipelineError {
+  return new PipelineError(
+    'PIPELINE_NO_LETTERS',
+    `${named(key)} cannot be ${how === 'park' ? 'parked' : 'skipped'}: without a dead-letter table the event would be lost.`,
+    'Hold the key instead, or add deadLetters to the config and restart the pipeline.',
+    { key },
+  );
+}
+
+function tableFull(key: string, position: string): PipelineError {
+  return new PipelineError(
+    'PIPELINE_LETTERS_FULL',
+    `The dead-letter table is full or rejected the event of key ${JSON.stringify(key.slice(0, 200))}.`,
+    'Retry or discard dead letters, or raise parking.limits. The event is still pending in the pipeline.',
+    { key, position },
+  );
+}

@@ -1,0 +1,159 @@
+import { OwnershipLostError } from '@strandline/core';
+import { within } from '@strandline/core/timing';
+import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { Committer } from '../engine/committer.js';
+import type { Dispatcher } from '../engine/dispatcher.js';
+import type { HaltedKeys } from '../engine/halted-keys.js';
+import type { SessionContext } from '../engine/session-context.js';
+import { withResolvers } from '../support/promises.js';
+import type { Background } from './background.js';
+import type { Backpressure } from './backpressure.js';
+import type { ControlSync } from './control-sync.js';
+import type { Interventions } from './interventions.js';
+import type { OffsetKeeper } from './offset-keeper.js';
+
+/** Milliseconds that handlers get after their signal is aborted. */
+const ABORT_GRACE = 5_000;
+const NOT_ENDED = 'handlers did not end in time; their events will be delivered again';
+
+interface Components {
+  readonly backpressure: Backpressure;
+  readonly dispatcher: Dispatcher;
+  readonly committer: Committer;
+  readonly halted: HaltedKeys;
+  readonly deadLetters: DeadLetterQueue | null;
+  readonly controls: ControlSync | null;
+  readonly keeper: OffsetKeeper | null;
+  readonly interventions: Interventions;
+}
+
+/** Ends a session: it drains while this process still owns the log, and abandons its work when ownership is lost. */
+export class Shutdown {
+  readonly #context: SessionContext;
+  readonly #components: Components;
+  readonly #background: Background | undefined;
+  readonly #begun = withResolvers();
+  readonly #stopped = withResolvers();
+  /** The first cause wins. Its error is null after `stop`. */
+  #cause: { readonly error: unknown } | null = null;
+
+  constructor(context: SessionContext, components: Components, background: Background | undefined) {
+    this.#background = background;
+    this.#context = context;
+    this.#components = components;
+  }
+
+  /** Runs `work` until it or the session ends, then shuts down. Rejects with the cause, unless that was `stop`. */
+  async after(work: () => Promise<void>): Promise<void> {
+    const { stream, guard } = this.#context;
+    const onLost = (): void => {
+      this.lose(stream.lost.reason);
+    };
+    stream.lost.addEventListener('abort', onLost);
+    if (stream.lost.aborted) onLost();
+    stream.onDoubt?.(guard.setDisconnected.bind(guard));
+    try {
+      // One race for the whole session: a race per batch kept handled batches alive. Closing the stream ends a pending read.
+      await Promise.race([work(), this.#begun.promise]);
+    } catch (error) {
+      // Not `begin`: the events before a fault in the log are still dispatched.
+      this.#cause ??= { error };
+    }
+    const { error } = this.#cause ?? { error: null };
+    try {
+      await (error instanceof OwnershipLostError ? this.#abandon(error) : this.#drain());
+    } finally {
+      this.#components.backpressure.close();
+      stream.lost.removeEventListener('abort', onLost);
+    }
+    if (error !== null) throw error as unknown;
+  }
+
+  /** Ends the session without an error. */
+  readonly stop = (): void => {
+    this.#stopped.resolve();
+    this.begin(null);
+  };
+
+  /** Stops admission and dispatch. `after` does the rest. */
+  begin(error: unknown): void {
+    if (this.#cause !== null) return;
+    this.#cause = { error };
+    this.#begun.resolve();
+    this.#background?.abort();
+    this.#stopTaking();
+    this.#components.backpressure.stop();
+  }
+
+  /** Aborts the handlers even during a drain, because the new owner may be running the same keys. */
+  lose(error: unknown): void {
+    this.begin(error);
+    this.#abort(error);
+  }
+
+  /** Resolves when no handler runs and nothing is being stored. Unlike `after`, it has no time limit. */
+  async idle(): Promise<void> {
+    await this.#components.dispatcher.idle();
+    await this.#components.deadLetters?.idle();
+  }
+
+  async #drain(): Promise<void> {
+    const { config, guard, signals, stream } = this.#context;
+    if (guard.unconfirmed) this.#stopTaking();
+    signals.dispatch();
+    if (!(await within(config.drainTimeout, this.idle()))) {
+      this.#abort(new Error('The pipeline is stopping, and drainTimeout has expired'));
+      if (!(await within(ABORT_GRACE, this.idle()))) this.#warn(NOT_ENDED);
+    }
+    this.#stopTaking();
+    await this.#components.keeper?.finish();
+    await this.#components.committer.finish();
+    await this.#background?.stop();
+    await this.#close(true);
+    await stream.close();
+  }
+
+  /** Waits for every handler, so that the next session cannot overlap one. After `stop` there is no next session. */
+  async #abandon(error: OwnershipLostError): Promise<void> {
+    const { config, stream } = this.#context;
+    this.#abort(error);
+    this.#components.keeper?.close();
+    await stream.close();
+    // This saves the settled work if no other process has claimed the offset yet, and is fenced otherwise.
+    await this.#components.committer.finish();
+    await this.#background?.stop();
+    const idle = this.idle();
+    void idle.then(() => this.#close(false));
+    if (await within(config.drainTimeout, idle)) return;
+    this.#warn(
+      'handlers are ignoring their abort signal; this process cannot become a standby until they end',
+    );
+    await Promise.race([idle, this.#stopped.promise]);
+    if (!(await within(ABORT_GRACE, idle))) this.#warn(NOT_ENDED);
+  }
+
+  #stopTaking(): void {
+    this.#components.dispatcher.stopTaking();
+    this.#components.halted.stop();
+    this.#components.deadLetters?.stopTaking();
+  }
+
+  #abort(reason: unknown): void {
+    this.#stopTaking();
+    this.#components.dispatcher.inFlight.abort(reason);
+    this.#components.deadLetters?.crashes.abort();
+  }
+
+  async #close(graceful: boolean): Promise<void> {
+    const { dispatcher, controls, interventions, deadLetters } = this.#components;
+    dispatcher.inFlight.close();
+    this.#context.guard.close();
+    controls?.close();
+    interventions.close();
+    await deadLetters?.table.close(graceful);
+  }
+
+  #warn(message: string): void {
+    this.#context.log.warn({ keys: this.#components.dispatcher.inFlight.keys().slice(0, 10) }, message);
+  }
+}

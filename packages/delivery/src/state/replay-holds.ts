@@ -1,0 +1,94 @@
+import type { Controls, HeldKey } from '@strandline/core';
+import { hashedKey } from '../telemetry/logger.js';
+
+/**
+ * A replay through the live handler keeps live events waiting with an entry among the held keys: `replay:<name>` for all
+ * keys, and `replay:<name>:<key>` for one. So it is stored, listed and released like any hold, and is independent of an
+ * operator's hold of the same key.
+ */
+export interface ReplayHold {
+  readonly entry: HeldKey;
+  readonly replay: string;
+  /** Undefined for all keys. */
+  readonly key: string | undefined;
+}
+
+const ENTRY = /^replay:([a-z0-9_-]+)(?::(.*))?$/s;
+/** Distinguishes such an entry from an operator's hold of a business key with the same form. */
+export const REPLAY_PROCESS = 'replay process ';
+
+/** The `by` of a hold whose replay has ended unfinished. */
+export const ENDED_REPLAY = 'replay process (ended)';
+
+/** The suffix of the pipeline's name under which rebuilds through a named handler keep their holds. */
+export const NAMED_HANDLERS = '#replay';
+
+export function entryKey(replay: string, key: string | undefined): string {
+  return key === undefined ? `replay:${replay}` : `replay:${replay}:${key}`;
+}
+
+export function replayHoldOf(entry: HeldKey): ReplayHold | null {
+  const [, replay, key] = (entry.by.startsWith(REPLAY_PROCESS) ? ENTRY.exec(entry.key) : null) ?? [];
+  return replay === undefined ? null : { entry, replay, key };
+}
+
+export function replayHolds({ held }: Pick<Controls, 'held'>): readonly ReplayHold[] {
+  return held.flatMap((entry) => replayHoldOf(entry) ?? []);
+}
+
+/** The holds of each replay. One that replays several keys has hundreds. */
+export function byReplay<Hold extends { readonly replay: string }>(
+  holds: readonly Hold[],
+): [Hold, ...Hold[]][] {
+  const groups = new Map<string, [Hold, ...Hold[]]>();
+  for (const hold of holds)
+    if (groups.get(hold.replay)?.push(hold) === undefined) groups.set(hold.replay, [hold]);
+  return [...groups.values()];
+}
+
+/** A replay's hold, for status displays. */
+export interface ReplayHoldView {
+  readonly replay: string;
+  /** The held key; null for all keys. */
+  readonly key: string | null;
+  /** Releasing this name abandons the replay. */
+  readonly entry: string;
+  /** ISO 8601 UTC. */
+  readonly at: string;
+  /** The replay has failed or was interrupted, and the owner will not finish it. */
+  readonly stopped?: true;
+}
+
+/** Separates the keys that operators hold from the holds of replays, which are stored among them. */
+export function splitHolds(held: readonly HeldKey[]): {
+  readonly operators: readonly HeldKey[];
+  readonly replays: readonly ReplayHoldView[];
+} {
+  return {
+    operators: held.filter((entry) => replayHoldOf(entry) === null),
+    replays: replayHolds({ held }).map(({ replay, key = null, entry }) => ({
+      replay,
+      key,
+      entry: entry.key,
+      at: entry.at,
+      ...(entry.by === ENDED_REPLAY && !entry.note.includes('"automatic":true') && { stopped: true }),
+    })),
+  };
+}
+
+/** The keys that the executor must hold back, for operators and replays together. */
+export function heldBack({ paused, held }: Controls): {
+  readonly all: boolean;
+  readonly keys: ReadonlySet<string>;
+} {
+  const keys = held.map((entry) => (replayHoldOf(entry) ?? entry).key);
+  return {
+    all: paused !== null || keys.includes(undefined),
+    keys: new Set(keys.filter((key) => key !== undefined)),
+  };
+}
+
+/** Names a hold in an instance report, without its key. */
+export function receiptOf({ key, at }: HeldKey): string {
+  return hashedKey(key, at);
+}

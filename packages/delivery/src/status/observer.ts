@@ -1,0 +1,255 @@
+import { cut, shortError } from '@strandline/core';
+import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
+import type { RunningCall } from '../engine/in-flight.js';
+import type { SessionView } from '../session/view.js';
+import { canonicalKey } from '../support/short-key.js';
+import { NO_OUTCOMES } from '../telemetry/counters.js';
+import {
+  MAX_ID_LENGTH,
+  MAX_KEY_LENGTH,
+  MAX_POSITION_LENGTH,
+  MAX_REASON_LENGTH,
+  type InstanceDetails,
+} from './instance-details.js';
+import { LISTED_KEYS, notableKeys, seconds, type FailureNotes } from './notable-keys.js';
+import type { PruneStatus } from './prune-status.js';
+import { RateMeter } from './rates.js';
+import { NO_COUNTS, NO_DEAD_LETTERS, NO_REPAIRS } from './status.js';
+
+export const NO_DETAILS: InstanceDetails = {
+  ...NO_COUNTS,
+  ...NO_OUTCOMES,
+  ...NO_REPAIRS,
+  hung: 0,
+  hungFor: 0,
+  breaker: null,
+  paused: null,
+  watermark: null,
+  settledBefore: null,
+  watermarkAge: null,
+  source: null,
+  offsetsAvailable: true,
+  lettersAvailable: true,
+  suspecting: false,
+  unsaved: 0,
+  full: 0,
+  releasing: 0,
+  overflowing: 0,
+  heldReleased: 0,
+  rates: null,
+  oldest: null,
+  partial: false,
+  turns: [],
+  failing: [],
+  hot: [],
+  parkedKeys: [],
+  fullKeys: [],
+  prune: null,
+  partitions: null,
+  error: null,
+};
+
+/** Builds the instance report from a session's state. Rates and ages come from comparing snapshots, so events pay nothing. */
+export class Observer {
+  readonly #rates = new RateMeter();
+  readonly #ages = new CallAges();
+
+  /**
+   * @param failure the error that stopped the pipeline
+   * @param status the status of this session's pruner
+   */
+  snapshot(
+    session: SessionView | null,
+    failure: unknown = null,
+    status: PruneStatus | null = null,
+  ): InstanceDetails {
+    const error = failure === null ? null : shortError(failure);
+    if (session === null) return { ...NO_DETAILS, error };
+    return {
+      ...this.#detailsOf(session),
+      prune: status === null ? null : pruneDetailsOf(status),
+      partitions: null,
+      error,
+    };
+  }
+
+  #detailsOf(session: SessionView): Omit<InstanceDetails, 'error' | 'prune' | 'partitions'> {
+    const { executor, committer, deadLetters } = session;
+    const { settledBefore } = session.admission;
+    const now = performance.now();
+    const {
+      state,
+      lagBytes,
+      lagEvents = null,
+      reconnects,
+      readOnly,
+      withheld,
+      failure,
+      hazard,
+    } = session.stream.status();
+    const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
+      deadLetters?.status() ?? NO_DEAD_LETTERS;
+    const { gate } = session.dispatcher;
+    const { outageError, givesUp } = gate;
+    const hung = session.counters.hung.list();
+    return {
+      ...executor.counts(),
+      ...NO_REPAIRS,
+      ...session.counters.sessionOutcomes(executor.progress.settled),
+      types: session.counters.types.list(),
+      hung: hung.length,
+      hungFor: seconds(hung[0]?.age ?? 0),
+      breaker: breakerOf(session),
+      ...notableKeys(keysOf(session), now, notesOf(session)),
+      paused: session.backpressure.reason,
+      watermark: cut(executor.progress.watermark, MAX_POSITION_LENGTH),
+      settledBefore,
+      watermarkAge: settledBefore === null ? null : ageOf(settledBefore),
+      source: {
+        state,
+        lagBytes,
+        lagEvents,
+        reconnects,
+        ...(readOnly && { readOnly }),
+        ...(withheld !== undefined && { withheld }),
+        ...(failure !== undefined && { failure }),
+        ...(hazard && { hazard }),
+      },
+      ...(gate.awaitsInbox && { inboxUnavailable: true }),
+      ...(gate.wasThrottled && { throttled: true }),
+      ...(outageError && { outageError }),
+      ...(givesUp && { givesUp }),
+      offsetsAvailable: committer.available,
+      ...(!committer.available && committer.awaitsSqlStore && { sqlStoreUnwritable: true }),
+      lettersAvailable,
+      suspecting,
+      unsaved: committer.unsaved,
+      full: fullKeys.length,
+      releasing: releasing.length,
+      overflowing,
+      heldReleased,
+      rates: this.#rates.snapshot(executor, now),
+      oldest: oldestOf(session),
+      turns: this.#callsOf(session, now),
+      parkedKeys: firstKeys(
+        executor.parked.keys(),
+        (key) => (deadLetters?.stateOf(key) ?? 'parked') === 'parked',
+      ),
+      fullKeys: firstKeys(fullKeys),
+    };
+  }
+
+  #callsOf(session: SessionView, now: number): InstanceDetails['turns'] {
+    const age = this.#ages.snapshot(session.dispatcher.inFlight.calls(), now);
+    const turns: InstanceDetails['turns'] = [];
+    for (const call of session.dispatcher.inFlight.calls()) {
+      const { strand, stuck } = call;
+      const { head, attempt } = strand;
+      turns.push({
+        key: canonicalKey(strand.key),
+        id: cut(head.event.id, MAX_ID_LENGTH),
+        attempt,
+        age: seconds(age(call)),
+        stuck,
+      });
+      if (turns.length === LISTED_KEYS) break;
+    }
+    return turns;
+  }
+}
+
+function* keysOf({ executor, deadLetters }: SessionView): Generator<FailingKey> {
+  yield* executor.strands.values();
+  yield* deadLetters?.failingKeys() ?? [];
+}
+
+function notesOf({ executor: { strands }, dispatcher, halted }: SessionView): FailureNotes {
+  return {
+    retryAt: (key) => halted.retryAt(strands.get(key)),
+    failsAlone(key) {
+      const strand = strands.get(key);
+      return strand !== undefined && dispatcher.gate.failsAlone(strand.head.event);
+    },
+  };
+}
+
+function breakerOf({ dispatcher }: SessionView): InstanceDetails['breaker'] {
+  const { state, since, nextProbeAt, throttledUntil } = dispatcher.gate.status();
+  return { state, since, nextProbeAt, throttledUntil };
+}
+
+function oldestOf({ executor }: SessionView): InstanceDetails['oldest'] {
+  const { oldest } = executor.progress;
+  if (oldest === null) return null;
+  return {
+    key: canonicalKey(oldest.key),
+    id: cut(oldest.id, MAX_ID_LENGTH),
+    position: cut(oldest.position, MAX_POSITION_LENGTH),
+    age: ageOf(oldest.transaction.commitTime),
+  };
+}
+
+/** Two clocks are compared here: the server's, and that of this process. */
+function ageOf(time: string): number {
+  return seconds(Math.max(0, Date.now() - Date.parse(time)));
+}
+
+function firstKeys(keys: Iterable<string>, matches: (key: string) => boolean = () => true): string[] {
+  const some: string[] = [];
+  for (const key of keys) {
+    if (matches(key)) some.push(canonicalKey(key));
+    if (some.length === LISTED_KEYS) break;
+  }
+  return some;
+}
+
+/** The pruner's part of a report, with truncated strings and at most ten blockers. */
+export function pruneDetailsOf(status: PruneStatus): InstanceDetails['prune'] {
+  const { outbox, state, rowsDeleted, partitionsDropped, candidates, oldest, heldBack, paused } = status;
+  return {
+    state,
+    rowsDeleted,
+    partitionsDropped,
+    candidates,
+    oldest,
+    finishedAt: status.finishedAt,
+    outbox: outbox === null ? null : cut(outbox, MAX_ID_LENGTH),
+    heldBack: heldBack
+      .slice(0, LISTED_KEYS)
+      .map(({ who, why }) => ({ who: cut(who, MAX_KEY_LENGTH), why: cut(why, MAX_REASON_LENGTH) })),
+    paused: paused === null ? null : cut(paused.why, MAX_REASON_LENGTH),
+    error:
+      status.error === null
+        ? null
+        : { code: status.error.code, message: cut(status.error.message, MAX_REASON_LENGTH) },
+  };
+}
+
+/** Only the longest-running calls are tracked. */
+const MAX_TRACKED = 1_000;
+
+/**
+ * Measures the age of calls without reading a clock for each: every snapshot remembers the calls that it saw. An age is
+ * accurate to one snapshot interval, and is never too high.
+ */
+export class CallAges {
+  /** Weak, because a call's context holds its events, and most calls end long before the next snapshot. */
+  #seen = new WeakMap<object, number>();
+
+  /** @param calls longest-running first */
+  snapshot(calls: Iterable<RunningCall>, now: number): (call: RunningCall) => number {
+    const seen = new WeakMap<object, number>();
+    let previous: object | null = null;
+    let count = 0;
+    for (const { context } of calls) {
+      // The keys of one batch are consecutive.
+      if (context === previous) continue;
+      previous = context;
+      seen.set(context, this.#seen.get(context) ?? now);
+      count += 1;
+      if (count === MAX_TRACKED) break;
+    }
+    this.#seen = seen;
+    return ({ context }) => now - (seen.get(context) ?? now);
+  }
+}

@@ -1,0 +1,406 @@
+import { byReplay, entryKey } from '../state/replay-holds.js';
+import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
+import type { KeyFacts } from './key-wait.js';
+import { LISTED_KEYS } from './notable-keys.js';
+import {
+  AWAITS_SOURCE,
+  bySeverity,
+  CONSEQUENCES,
+  FIX_IN_TIME,
+  NO_ACTION_HERE,
+  PROBLEMS,
+  SQL_STORE,
+  type Problem,
+  type ProblemCode,
+} from './problem-codes.js';
+import type { PipelineStatus, StartFromStatus } from './status.js';
+
+/** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
+interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'offsetsReached'> {
+  /** The report of this process or, with `stores`, of the owners; null if there is none. */
+  readonly details: InstanceDetails | null;
+  readonly stores?: StoreFacts;
+}
+
+/** The facts that a command has read from the stores and the source. They take precedence over a report. */
+export interface StoreFacts {
+  readonly errors: readonly { readonly place: keyof typeof PLACES; readonly error: string }[];
+  /** The author, time and note of the pause. */
+  readonly pausedBy: string | null;
+  readonly heldKeys: number | null;
+  readonly replayHolds: readonly {
+    readonly replay: string;
+    readonly key: string | null;
+    readonly entry: string;
+    readonly at: string;
+  }[];
+  readonly parkedKeys: number | null;
+  /** Null if there is an owner, or the reports cannot be read. */
+  readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
+  readonly failures: readonly { readonly process: string; readonly error: string | null }[];
+  readonly hasUnreadableOwner: boolean;
+  /** Such as `partitions 2-3`. */
+  readonly unownedPartitions: string | null;
+}
+
+interface Found extends Problem {
+  /** Its possible causes, where the code alone does not tell them. */
+  readonly follows?: readonly ProblemCode[];
+}
+
+/** What a command queries, and the problems by which the owner reports an outage there. */
+const PLACES = {
+  offsets: ['the offset store', ['OFFSETS_UNREACHABLE']],
+  source: ['the source', ['SOURCE_UNREACHABLE', 'REOPENING']],
+  deadLetters: ['the dead-letter table', SQL_STORE],
+} as const;
+
+/** Milliseconds. */
+const REPAIR_SHOWN_FOR = 86_400_000;
+
+const REPAIRING = 'the log has a gap, or the server has changed; comparing the outbox with the history';
+
+const NO_OWNER = {
+  'never ran': 'no process is running the pipeline, and none ever has',
+  stopped: 'no process is running the pipeline',
+  'standbys only': 'there are standbys but no owner is reporting',
+};
+
+const READING_PAUSED: Readonly<Record<string, string>> = {
+  window: 'reading is paused because the window is full',
+  handlers: 'reading is paused until handlers catch up',
+  key: 'reading is paused because one key has too many queued events',
+  offsets: 'reading is paused until the offset can be saved',
+};
+
+/** The problems of a pipeline, the worst first. Health checks list them all, and `rootCausesOf` folds them for a person. */
+export function problemsOf(facts: ProblemFacts): Problem[] {
+  const { details, stores } = facts;
+  const keys = [...keyProblems(facts)];
+  const problems: Found[] = [
+    ...(stores === undefined ? [] : storeProblems(stores)),
+    ...(details === null ? cannotOpen(facts.notOpened) : readinessProblems(details, facts)),
+    ...(details === null
+      ? []
+      : deliveryProblems(
+          details,
+          keys.some(({ severity }) => severity !== 'info'),
+        )),
+    ...keys,
+    ...(details?.startFrom?.caughtUp === false && (stores !== undefined || facts.state !== 'standby')
+      ? [catchingUp(details.startFrom)]
+      : []),
+    ...(details === null ? [] : notices(details)),
+  ];
+  return problems.sort(bySeverity).map((one) => {
+    const { code, severity, message, action } = one;
+    const root = rootOf(one, problems);
+    return { code, severity, message, action, ...(root !== one && { causedBy: root.code }) };
+  });
+}
+
+function rootOf(one: Found, all: readonly Found[]): Found {
+  const listed = CONSEQUENCES.flatMap(([cause, codes]) => (codes.includes(one.code) ? cause : []));
+  const [cause] = (one.follows ?? listed).flatMap((wanted) => all.filter(({ code }) => code === wanted));
+  return cause === undefined ? one : rootOf(cause, all);
+}
+
+/** The outage that all keys wait for, if there is one. */
+export function outageOf(details: InstanceDetails): KeyFacts['outage'] {
+  const { breaker, outageError: error = null } = details;
+  if (breaker?.state === 'open') return { code: 'BREAKER_OPEN', error };
+  if (awaitsInbox(details)) return { code: 'INBOX_UNAVAILABLE', error };
+  return isThrottled(details) ? { code: 'THROTTLED', error } : undefined;
+}
+
+/** Whether a limit in the config gives a failing event up. */
+export function isLimited(details: InstanceDetails | null, isOutage: boolean): boolean {
+  return isOutage ? details?.givesUp === 'always' : details?.givesUp !== undefined;
+}
+
+/** Whether all the failing keys that the report names wait for their broker. */
+export function awaitsBroker({ failing }: InstanceDetails): boolean {
+  return failing.length > 0 && failing.every(({ outage }) => outage === true);
+}
+
+function awaitsInbox({ inboxUnavailable, unsettled, releasing, overflowing }: InstanceDetails): boolean {
+  return inboxUnavailable === true && unsettled + releasing + overflowing > 0;
+}
+
+/** A rate limit also lasts through the calls that find out whether it has ended. */
+function isThrottled({ breaker, throttled, retrying = 0 }: InstanceDetails): boolean {
+  return typeof breaker?.throttledUntil === 'string' || (throttled === true && retrying > 0);
+}
+
+/** Keys that wait for an operator or a scheduled retry. `parked` also counts those that only pass through the table. */
+export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails): number {
+  return Math.max(0, parked - releasing - overflowing);
+}
+
+function* storeProblems(stores: StoreFacts): Generator<Found> {
+  const { errors, failures, noOwner, hasUnreadableOwner, unownedPartitions } = stores;
+  for (const { place, error } of errors) {
+    const [name, follows] = PLACES[place];
+    yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows });
+  }
+  for (const { process, error } of failures)
+    yield problem('FAILED', `the pipeline failed on ${process}${error === null ? '' : `: ${error}`}`);
+  if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
+  else if (noOwner === 'not reporting')
+    yield problem(
+      'OWNER_NOT_REPORTING',
+      "a process holds the pipeline's slot or lock, but does not report as its owner",
+    );
+  else if (noOwner !== null) {
+    const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
+    yield problem('NO_OWNER', NO_OWNER[noOwner], noOwner === 'standbys only' ? { action } : {});
+  }
+  if (unownedPartitions !== null) yield problem('PARTITIONS_UNOWNED', `no process owns ${unownedPartitions}`);
+  if (hasUnreadableOwner)
+    yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
+}
+
+function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Found> {
+  const { state, owned, notOpened, offsetsReached } = facts;
+  const { source, error } = details;
+  if (details.repairing) {
+    const { compared = 0 } = details;
+    yield problem(
+      'REPAIRING',
+      compared === 0 ? REPAIRING : `${REPAIRING} (${String(compared)} rows and entries read)`,
+    );
+    return;
+  }
+  if (state !== 'running' && state !== 'standby') {
+    // Only the code: an error's message may contain a key.
+    const code = typeof error?.code === 'string' ? ` (${error.code})` : '';
+    yield problem(state === 'failed' ? 'FAILED' : 'NOT_RUNNING', `the pipeline is ${state}${code}`);
+    return;
+  }
+  if (notOpened !== null) yield* cannotOpen(notOpened);
+  else if (details.restarts !== undefined)
+    yield problem(
+      'REOPENING',
+      `the pipeline has started over ${String(details.restarts)} times in quick succession`,
+      {
+        action:
+          'Read its log, and check that the addresses of the source, the SQL store and any inbox lead to the primary, and are not balanced over several servers',
+      },
+    );
+  else if (state === 'running' && !owned)
+    yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
+  if (source?.state === 'reconnecting') yield reconnecting(source.failure);
+  else if (source?.readOnly === true)
+    yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
+  else if (source?.withheld !== undefined)
+    yield problem('SOURCE_WITHHOLDING', `the database withholds all events: ${source.withheld}`);
+  for (const hazard of [source?.hazard, details.storeHazard])
+    if (hazard !== undefined) yield problem('SOURCE_UNSAFE', hazard.problem, { action: hazard.remedy });
+  if (awaitsInbox(details))
+    yield problem('INBOX_UNAVAILABLE', 'an inbox cannot write to its database: its events wait');
+  if (!details.offsetsAvailable || !offsetsReached) yield offsetsProblem(details, facts);
+}
+
+function offsetsProblem(details: InstanceDetails, { notOpened, offsetsReached }: ProblemFacts): Found {
+  const message = details.offsetsAvailable ? 'the offset store is unreachable' : 'the offset cannot be saved';
+  if (notOpened?.startsWith('OFFSETS_') === true)
+    return problem('OFFSETS_UNREACHABLE', message, { follows: ['REOPENING'] });
+  const action = 'Make the SQL store writable: the offset is saved only after its checkpoint';
+  const awaitsCheckpoint = offsetsReached && details.sqlStoreUnwritable === true;
+  return problem('OFFSETS_UNREACHABLE', message, awaitsCheckpoint ? { action, follows: SQL_STORE } : {});
+}
+
+function cannotOpen(code: string | null): Problem[] {
+  if (code === null) return [];
+  const advice = code.endsWith('_UNREACHABLE') ? { action: AWAITS_SOURCE } : {};
+  return [problem('REOPENING', `the pipeline failed to open (${code}); retrying`, advice)];
+}
+
+/** A server that answers is not called unreachable. */
+function reconnecting(code: string | undefined): Problem {
+  if (code === undefined || code.endsWith('_UNREACHABLE'))
+    return problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting');
+  const why = code.endsWith('_AUTHENTICATION') ? 'refuses the login' : 'cannot be read';
+  return problem('SOURCE_UNREACHABLE', `the source ${why} (${code}); reconnecting`, {
+    action: 'Check its server, the network and the credentials',
+  });
+}
+
+/** @param areKeysBlocked some keys cannot be delivered, which explains a backlog behind them */
+function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): Generator<Problem> {
+  const { breaker, succeeded, skippedEvents, trends = null } = details;
+  const { stalledAfter, stalledFor, breakerOpenFor, failingFor, logGrowingFor, pendingGrowingFor } =
+    trends ?? NO_TRENDS;
+  const lasts = (duration: number): boolean => duration > 0 && duration >= stalledAfter;
+  const advice = isLimited(details, true) ? { action: FIX_IN_TIME } : {};
+  if (lasts(breakerOpenFor))
+    yield problem(
+      'BREAKER_OPEN',
+      `the destination is failing: the circuit breaker has been open for ${span(breakerOpenFor)}`,
+      advice,
+    );
+  else if (breaker?.state === 'open')
+    yield problem('BREAKER_OPEN', 'the destination is failing: the circuit breaker is open', {
+      ...advice,
+      severity: 'warning',
+    });
+  if (lasts(failingFor) && !lasts(breakerOpenFor))
+    yield problem(
+      'NOTHING_SUCCEEDS',
+      `no event has succeeded for ${span(failingFor)}: events are failing, or waiting as dead letters`,
+      adviceWithoutSuccess(details),
+    );
+  else if (succeeded === 0 && skippedEvents > 1)
+    yield problem('NOTHING_SUCCEEDS', `no event has succeeded, and ${String(skippedEvents)} were skipped`, {
+      severity: 'warning',
+    });
+  if (lasts(stalledFor))
+    yield problem('STALLED', `no pending event has settled for ${span(stalledFor)}${causesOfStall(details)}`);
+  if (lasts(logGrowingFor))
+    yield problem('BACKLOG_GROWING', `the backlog in the log has been growing for ${span(logGrowingFor)}`);
+  else if (lasts(pendingGrowingFor)) {
+    const where =
+      details.releasing + details.overflowing > 0 ? 'the window and the dead-letter table' : 'the window';
+    const message = `the backlog in ${where} has been growing for ${span(pendingGrowingFor)}`;
+    const action = 'Resolve the other warnings first: events are probably collecting behind blocked keys';
+    yield problem('BACKLOG_GROWING', message, areKeysBlocked ? { severity: 'warning', action } : {});
+  }
+}
+
+function adviceWithoutSuccess(details: InstanceDetails): Partial<Problem> {
+  const { paused, retrying = 0, halted, hung, skippedEvents } = details;
+  if (paused === 'operator' || paused === 'replay') return { action: 'End the pause or the replay first' };
+  // An outage of too few keys to open the breaker. One key alone is more likely to have a bad event.
+  const isOutage = retrying > 1 || awaitsBroker(details);
+  return isOutage && halted + hung + skippedEvents + parkedKeysOf(details) === 0
+    ? adviceInOutage(details)
+    : {};
+}
+
+/** For an outage that the circuit breaker does not cover. */
+function adviceInOutage(details: InstanceDetails): Partial<Problem> {
+  return {
+    action: isLimited(details, awaitsBroker(details))
+      ? FIX_IN_TIME
+      : `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`,
+  };
+}
+
+function catchingUp({ pipeline, remaining }: StartFromStatus): Problem {
+  const left =
+    remaining === null || remaining === 0 ? '' : `: ${count(remaining, 'event')} of its history left`;
+  return problem('CATCHING_UP', `the pipeline has not caught up since it started from ${pipeline}${left}`);
+}
+
+function causesOfStall({ running, backoff, exhausted, paused }: InstanceDetails): string {
+  const causes = [
+    running > 0 && `${count(running, 'handler is', 'handlers are')} running`,
+    backoff > 0 && `${count(backoff, 'key is', 'keys are')} waiting to retry`,
+    exhausted > 0 && `${count(exhausted, 'key is', 'keys are')} waiting to be stored as dead letters`,
+    READING_PAUSED[paused ?? ''],
+  ].filter(Boolean);
+  return causes.length === 0 ? '' : `: ${causes.join(', ')}`;
+}
+
+/** Reasons why some keys, or all, are not being delivered. */
+function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
+  const { pausedBy = null, replayHolds = [] } = stores ?? {};
+  if (pausedBy !== null || (stores === undefined && details?.paused === 'operator'))
+    yield problem(
+      'PAUSED',
+      pausedBy === null ? 'an operator has paused the pipeline' : `the pipeline was paused ${pausedBy}`,
+    );
+  for (const [{ replay, key, entry, at }, ...others] of byReplay(replayHolds)) {
+    const keys =
+      others.length > 0 ? count(others.length + 1, 'key') : key === null ? 'all keys' : `key ${key}`;
+    const message = `the replay ${replay} has held ${keys} since ${at}: live events wait until it has finished`;
+    const action = `If it has stopped, start it again, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : entry}`;
+    yield problem('REPLAY_HOLD', message, { action });
+  }
+  if (stores === undefined && details?.paused === 'replay')
+    yield problem('REPLAY_HOLD', 'a replay holds all keys: live events wait until it has finished');
+  const held = stores?.heldKeys ?? (details === null ? 0 : details.held + details.heldReleased);
+  if (held > 0)
+    yield problem('KEYS_HELD', `${count(held, 'key')} held: held events wait until they are released`);
+  const parked = stores?.parkedKeys ?? (details === null ? 0 : parkedKeysOf(details));
+  if (parked > 0)
+    yield problem('KEYS_PARKED', `${count(parked, 'key')} parked: parked events are not delivered`);
+  if (details === null) return;
+
+  const { halted, full, hung, hungFor, failing } = details;
+  if (halted > 0) yield problem('KEYS_HALTED', `${count(halted, 'key')} halted: the offset cannot advance`);
+  if (full > 0)
+    yield problem(
+      'DEAD_LETTERS_FULL',
+      `${count(full, 'key')} reached the dead-letter limit: the offset cannot advance`,
+    );
+  if (!details.lettersAvailable)
+    yield problem(
+      'DEAD_LETTERS_UNREACHABLE',
+      'the dead-letter table is unreachable, or refuses the login or a statement: keys that need it wait',
+    );
+  else if (details.sqlStoreUnwritable === true)
+    yield problem(
+      'SQL_STORE_UNWRITABLE',
+      'the SQL store cannot be written: it is read-only, locked or unreachable, or a privilege is missing',
+    );
+  if (hung > 0)
+    yield problem('HANDLERS_HUNG', `${count(hung, 'handler')} hung, the longest for ${span(hungFor)}`);
+  const retrying = failing.filter(({ state }) => state !== 'halted' && state !== 'held');
+  const [longest] = retrying;
+  if (longest !== undefined) {
+    const keys = details.retrying ?? Math.max(retrying.length, details.backoff + details.exhausted);
+    const isBrief = longest.age < (details.trends ?? NO_TRENDS).stalledAfter;
+    // The report of an older release has no count, and names only the first few.
+    const isExact = details.retrying === undefined ? failing.length < LISTED_KEYS : !details.partial;
+    const message = `${isExact ? '' : 'at least '}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
+    yield problem('KEYS_FAILING', message, {
+      ...(awaitsBroker(details) && adviceInOutage(details)),
+      ...(isBrief && { severity: 'info' }),
+    });
+  }
+}
+
+function* notices(details: InstanceDetails): Generator<Problem> {
+  const { breaker, paused, suspecting, releasing, overflowing, heldReleased, lastRepair } = details;
+  if (lastRepair !== null && Date.now() - Date.parse(lastRepair.at) < REPAIR_SHOWN_FOR) {
+    const { at, code, rows } = lastRepair;
+    yield problem(
+      'GAP_REPAIRED',
+      `a gap in the log (${code}) was repaired at ${at}, with ${count(rows, 'row')} from the table`,
+    );
+  }
+  for (const { code, message } of details.mistakes ?? [])
+    yield problem('MISTAKE', `${code}: ${message.replace(/\.$/, '')}`);
+  const reading = READING_PAUSED[paused ?? ''];
+  if (reading !== undefined) yield problem('READING_PAUSED', reading);
+  if (breaker?.state === 'recovering')
+    yield problem('BREAKER_RECOVERING', 'the circuit breaker has closed, and delivery is ramping up');
+  if (isThrottled(details))
+    yield problem('THROTTLED', `the destination asked to wait until ${breaker?.throttledUntil ?? 'now'}`);
+  if (suspecting)
+    yield problem(
+      'CRASH_SEARCH',
+      'the process crashed repeatedly: events run one at a time to find the cause',
+    );
+  if (releasing + overflowing > heldReleased) {
+    const keys = count(releasing + overflowing - heldReleased, 'key');
+    yield problem(
+      'KEYS_CATCHING_UP',
+      `${keys} being delivered through the dead-letter table, after an overflow or a retry`,
+    );
+  }
+}
+
+function problem(code: ProblemCode, message: string, overrides: Partial<Found> = {}): Found {
+  const [severity, , action] = PROBLEMS[code];
+  return { code, severity, message, action, ...overrides };
+}
+
+function count(number: number, one: string, many = `${one}s`): string {
+  return `${String(number)} ${number === 1 ? one : many}`;
+}
+
+function span(seconds: number): string {
+  return seconds < 600 ? `${String(Math.round(seconds))} s` : `${String(Math.round(seconds / 60))} min`;
+}

@@ -1,0 +1,29 @@
+import { memoryOffsets } from '@strandline/stores/local';
+import { expect, test } from 'vitest';
+import type { PipelineConfig } from '../../src/config/config.js';
+import { OffsetClaim } from '../../src/checkpoint/offset-claim.js';
+
+const seedOf = (database: string) => ({ identity: { database }, watermark: `start of ${database}` });
+
+test.each([
+  ['without', {}],
+  ['with', { history: {} }],
+])('two first starts under one name leave the whole offset of the first, %s a history', async (_, more) => {
+  const offsets = memoryOffsets();
+  const config = { name: 'orders', offsets, ...more } as unknown as PipelineConfig;
+  const [first, second] = [new OffsetClaim(config), new OffsetClaim(config)];
+  expect([await first.load(), await second.load()]).toEqual([null, null]);
+
+  const [, late] = await Promise.all([first.claim(seedOf('a')), second.claim(seedOf('b'))]);
+  expect(late.watermark, 'from which its source learns that it must start over').toBe('start of a');
+  expect(await offsets.load('orders')).toMatchObject(seedOf('a'));
+});
+
+test.each([{}, { history: {} }])('a first start may claim again with another identity: %j', async (more) => {
+  const offsets = memoryOffsets();
+  const claim = new OffsetClaim({ name: 'orders', offsets, ...more } as unknown as PipelineConfig);
+  await claim.load();
+  expect(await claim.claim(seedOf('a'))).toMatchObject({ epoch: 1 });
+  await claim.claim({ ...seedOf('a'), identity: { database: 'a', snapshot: '1' } });
+  expect((await offsets.load('orders'))?.identity).toMatchObject({ snapshot: '1' });
+});

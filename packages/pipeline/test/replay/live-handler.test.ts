@@ -1,0 +1,295 @@
+import { PermanentError, type Offset, type OffsetStore } from '@strandline/core';
+import { memoryOffsets } from '@strandline/stores/local';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { definePipeline } from '../../src/api/define-pipeline.js';
+import type { Pipeline } from '../../src/api/pipeline.js';
+import type { BatchHandler, Handler, PipelineOptions } from '../../../delivery/src/config/options.js';
+import type { ReplayOptions } from '../../../recovery/src/replay/options.js';
+import type { Replay } from '../../../recovery/src/replay/replay.js';
+import { event, gate, recordingLog, STEADY, type Gate } from '../../../delivery/test/helpers/fixtures.js';
+import { ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
+
+/** Processes of one pipeline, whose log has the events a1, b2 and a3. */
+class Cluster {
+  readonly log = new ScriptedLog([event('a', 1), event('b', 2), event('a', 3)]);
+  readonly storage = new Map<string, Offset>();
+  /** Calls that have ended, such as `a4` or `replay a1`. */
+  readonly effects: string[] = [];
+  readonly failing = new Set<string>();
+  readonly pipelines: Pipeline[] = [];
+  readonly gates = new Map<string, Gate>();
+
+  define(options: Partial<PipelineOptions> = {}): Pipeline {
+    const pipeline = definePipeline({
+      name: 'shop',
+      source: this.log,
+      offsets: this.store(),
+      retry: STEADY,
+      log: recordingLog().log,
+      handle: this.handle,
+      ...options,
+    });
+    this.pipelines.push(pipeline);
+    return pipeline;
+  }
+
+  store(): OffsetStore {
+    return memoryOffsets({ storage: this.storage });
+  }
+
+  async start(options: Partial<PipelineOptions> = {}): Promise<Pipeline> {
+    const pipeline = this.define(options);
+    await pipeline.start();
+    return pipeline;
+  }
+
+  async insert(key: string): Promise<void> {
+    this.log.append(event(key, this.log.head + 1));
+    await pass(1);
+  }
+
+  block(call: string): Gate {
+    const made = gate();
+    this.gates.set(call, made);
+    return made;
+  }
+
+  of(key: string): string[] {
+    return this.effects.filter((effect) => effect.replace('replay ', '').startsWith(key));
+  }
+
+  readonly handle: Handler = async ({ key, id }, { replay }) => {
+    const call = `${replay ? 'replay ' : ''}${key}${id}`;
+    await this.gates.get(call)?.promise;
+    if (this.failing.has(call)) throw new PermanentError('broken');
+    this.effects.push(call);
+  };
+}
+
+async function pass(seconds: number): Promise<void> {
+  await vi.advanceTimersByTimeAsync(seconds * 1_000);
+}
+
+async function replayOn(pipeline: Pipeline, options: Partial<ReplayOptions> = {}): Promise<Replay> {
+  const opening = pipeline.replay({ from: 'earliest', ...options });
+  opening.then(({ finished }) => finished).catch(() => undefined);
+  await pass(4);
+  return opening;
+}
+
+let cluster: Cluster;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  cluster = new Cluster();
+});
+
+afterEach(async () => {
+  for (const blocked of cluster.gates.values()) blocked.open();
+  const stopped = Promise.all(cluster.pipelines.map((pipeline) => pipeline.stop()));
+  await pass(2);
+  await stopped;
+  vi.useRealTimers();
+});
+
+describe.each(['the owner', 'another process'])('a replay through the live handler in %s', (where) => {
+  async function processes(options: Partial<PipelineOptions> = {}): Promise<[Pipeline, Pipeline]> {
+    const owner = await cluster.start(options);
+    return [owner, where === 'the owner' ? owner : cluster.define(options)];
+  }
+
+  it('holds the live events of its key, and no others', async () => {
+    const [owner, replayer] = await processes();
+    const slow = cluster.block('replay a3');
+    await replayOn(replayer, { key: 'a' });
+    await cluster.insert('a');
+    await cluster.insert('b');
+    expect(cluster.effects).toEqual(['replay a1', 'b5']);
+    slow.open();
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3', 'a4']);
+    expect((await owner.control.controls()).held).toEqual([]);
+  });
+
+  it('of all keys waits for a running live handler, and ends with its event', async () => {
+    const [, replayer] = await processes();
+    const slow = cluster.block('a4');
+    await cluster.insert('a');
+    await replayOn(replayer);
+    await cluster.insert('b');
+    expect(cluster.effects).toEqual(['replay b2']);
+    slow.open();
+    await pass(4);
+    expect(cluster.of('a')).toEqual(['a4', 'replay a1', 'replay a3', 'replay a4']);
+    expect(cluster.of('b')).toEqual(['replay b2', 'b5']);
+  });
+
+  it('waits for every key of a running batch across keys', async () => {
+    const handle: BatchHandler = async (events, ctx) => {
+      for (const one of events) await cluster.handle(one, ctx);
+    };
+    const options = { batch: { across: 'keys' }, handle } as unknown as Partial<PipelineOptions>;
+    const [, replayer] = await processes(options);
+    const slow = cluster.block('b4');
+    await cluster.insert('b');
+    await replayOn(replayer);
+    expect(cluster.of('b')).toEqual([]);
+    slow.open();
+    await pass(4);
+    expect(cluster.of('b')).toEqual(['b4', 'replay b2', 'replay b4']);
+  });
+
+  it('runs onReplayStart only when no live handler runs, and gives up on one that hangs', async () => {
+    const [owner, replayer] = await processes({ onReplayStart: () => cluster.effects.push('truncate') });
+    cluster.block('a4');
+    await cluster.insert('a');
+    const refused = replayer.replay({ from: 'earliest' }).catch((error: unknown) => error);
+    await pass(70);
+    expect(await refused).toMatchObject({ code: 'REPLAY_BUSY' });
+    expect([cluster.effects, owner.status().paused]).toEqual([[], null]);
+  });
+
+  it("neither ends an operator's hold nor is ended by its release", async () => {
+    const [owner, replayer] = await processes();
+    await owner.control.hold('a');
+    const slow = cluster.block('replay a3');
+    await replayOn(replayer, { key: 'a' });
+    await owner.control.release('a');
+    await cluster.insert('a');
+    await pass(1);
+    await owner.control.hold('a');
+    slow.open();
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+  });
+
+  it.for([{ key: 'a' }, { handler: 'other' }])("ignores an operator's hold, with %o", async (options) => {
+    const [owner, replayer] = await processes({ handlers: { other: (...call) => cluster.handle(...call) } });
+    await owner.control.hold('a');
+    expect((await replayOn(replayer, options)).status().state).toBe('completed');
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+  });
+
+  it('waits for a key that an operator holds', async () => {
+    const [owner, replayer] = await processes();
+    await owner.control.hold('a');
+    const dry = await replayOn(replayer, { dryRun: true });
+    expect(dry.status()).toMatchObject({ state: 'completed', events: 3 });
+    const replay = await replayOn(replayer);
+    expect(cluster.effects).toEqual(['replay b2']);
+    expect(replay.status()).toMatchObject({ state: 'running', heldKeys: 1 });
+    await owner.control.release('a');
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+    expect(replay.status()).toMatchObject({ state: 'completed', heldKeys: 0 });
+  });
+
+  it('obeys a hold that is placed while it runs, and can be stopped meanwhile', async () => {
+    const [owner, replayer] = await processes();
+    const slow = cluster.block('replay a1');
+    const replay = await replayOn(replayer);
+    await owner.control.hold('a');
+    await pass(2);
+    slow.open();
+    await pass(3);
+    void replay.stop();
+    await pass(2);
+    expect(cluster.of('a')).toEqual(['replay a1']);
+    expect(replay.status().state).toBe('interrupted');
+  });
+
+  it('records allowIncomplete and fromTable in its hold, and passes its target to the hook', async () => {
+    const starts: unknown[] = [];
+    const [owner, replayer] = await processes({ onReplayStart: (start) => starts.push(start) });
+    await expect(replayer.replay({ from: { time: '1h' }, fromTable: true })).rejects.toThrow('whole range');
+    cluster.block('replay a1');
+    await replayOn(replayer, { allowIncomplete: true });
+    const [hold] = (await owner.control.controls()).held;
+    expect(JSON.parse(hold?.note ?? '')).toMatchObject({ allowIncomplete: true, fromTable: false });
+    expect(starts).toMatchObject([{ handler: null, isLive: true }]);
+  });
+
+  it('keeps its key after a failure, until it is resumed', async () => {
+    const [, replayer] = await processes();
+    cluster.failing.add('replay a3');
+    await expect((await replayOn(replayer, { key: 'a' })).finished).rejects.toMatchObject({
+      code: 'REPLAY_FAILED',
+    });
+    cluster.failing.clear();
+    await cluster.insert('a');
+    await pass(60);
+    expect(cluster.effects).toEqual(['replay a1']);
+    await replayOn(replayer, { key: 'a' });
+    expect(cluster.effects).toEqual(['replay a1', 'replay a3', 'a4']);
+  });
+
+  it('cannot be resumed once it was abandoned', async () => {
+    const [owner, replayer] = await processes();
+    cluster.failing.add('replay a3');
+    await replayOn(replayer, { key: 'a' });
+    await owner.control.release('replay:shop-replay:a');
+    await cluster.insert('a');
+    await expect(replayOn(replayer, { key: 'a' })).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
+    await cluster.insert('a');
+    expect(cluster.effects).toEqual(['replay a1', 'a4', 'a5']);
+  });
+});
+
+describe('a replay', () => {
+  it('whose process has died is finished by the owner, without onReplayStart', async () => {
+    const onReplayStart = (): number => cluster.effects.push('truncate');
+    await cluster.start({ onReplayStart });
+    const offsets = cluster.store();
+    const dead = cluster.block('replay a1');
+    const handle: Handler = () => dead.promise;
+    await replayOn(cluster.define({ offsets, onReplayStart, handle }), { key: 'a' });
+    await offsets.close();
+    cluster.gates.clear();
+    cluster.gates.set('the dead process', dead);
+    await cluster.insert('a');
+    await pass(30);
+    expect(cluster.effects).toEqual(['truncate', 'replay a1', 'replay a3', 'a4']);
+  });
+
+  it('waits for an earlier one of the same key', async () => {
+    const slow = cluster.block('replay a3');
+    await replayOn(cluster.define(), { key: 'a' });
+    await replayOn(cluster.define(), { as: 'second' });
+    slow.open();
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3', 'replay a1', 'replay a3']);
+  });
+
+  it('runs in sequence with others that start at the same moment', async () => {
+    const replayer = await cluster.start();
+    for (const as of ['one', 'two']) void replayer.replay({ from: 'earliest', key: 'a', as });
+    await pass(10);
+    expect(cluster.effects).toEqual(['replay a1', 'replay a3', 'replay a1', 'replay a3']);
+  });
+
+  it('into a separate handler runs beside live events of its key', async () => {
+    const slow = cluster.block('the separate handler');
+    await replayOn(await cluster.start(), { key: 'a', handler: () => slow.promise });
+    await cluster.insert('a');
+    expect(cluster.effects).toEqual(['a4']);
+  });
+
+  it('recognizes the live handler under another name', async () => {
+    const owner = await cluster.start({ handlers: { again: cluster.handle } });
+    cluster.block('replay a1');
+    await replayOn(owner, { handler: 'again', key: 'a' });
+    await cluster.insert('a');
+    expect(cluster.effects).toEqual([]);
+  });
+
+  it('stores no key that logKeys hides', async () => {
+    const owner = await cluster.start({ logKeys: 'none' });
+    await cluster.insert('secret');
+    cluster.block('replay secret4');
+    await replayOn(owner, { key: 'secret' });
+    expect(JSON.stringify([[...cluster.storage], await owner.control.controls()])).not.toContain('secret');
+    expect(owner.status().paused).toBe('replay');
+    await owner.control.pause();
+    expect(owner.status().paused).toBe('operator');
+  });
+});

@@ -1,0 +1,118 @@
+import type { Position } from '@strandline/core';
+import { decodePosition, earlierPosition, isLogPosition, recordedPosition } from '@strandline/delivery';
+import { gapName } from '../history/notes.js';
+import type { Step } from '../history/sequence.js';
+import { notRecorded, type Stretch } from '../history/stretches.js';
+import type { Timeline } from '../history/timeline.js';
+import { planOf } from '../history/spans.js';
+import { stateOf } from './gaps.js';
+
+export interface Range {
+  readonly after: Position;
+  readonly until: Position;
+  /** If the range was given by times, ISO 8601: a snapshot or repair belongs to it only if it began in between. */
+  readonly since?: string | null | undefined;
+  readonly before?: string | null | undefined;
+}
+
+/** A position in the log of one generation. */
+interface Point {
+  readonly generation: number;
+  readonly position: Position;
+}
+
+/**
+ * Divides a range into the parts that the history has and those that it lacks. A repaired gap is neither.
+ *
+ * @param repeats receives the stretches that are left out because a repair in the range stands for them
+ */
+export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[] = []): readonly Stretch[] {
+  const order = (a: Point, b: Point): number =>
+    a.generation - b.generation || timeline.compare(a.position, b.position);
+  const { point: from, table } = locate(timeline, range.after);
+  const { point: to } = locate(timeline, range.until);
+  const steps = timeline.steps.slice(table && timeline.steps.indexOf(table)).filter((step) => {
+    const { generation, span } = step;
+    const start = { generation, position: step.start };
+    if (step === table) return true;
+    if (!step.isTable) return order({ generation, position: step.end }, from) >= 0 && order(start, to) <= 0;
+    const began = span.since ?? '';
+    if ((began !== '' && began < (range.since ?? '')) || began > (range.before ?? began)) return false;
+    // A position that follows a snapshot also precedes a repair there, because a repair begins at the saved offset.
+    return order(start, from) >= (planOf(span) === null ? 1 : 0) && order(start, to) <= 0;
+  });
+  const stretches: Stretch[] = [];
+  let [reached, after] = [from, table === undefined ? range.after : logPositionOf(table, table.end)];
+  let repeated: readonly Step[] = [];
+  for (const step of steps) {
+    const { generation } = step;
+    const start = { generation, position: step.start };
+    const startText = logPositionOf(step, step.start);
+    if (order(reached, start) < 0) {
+      if (isBridged(timeline, step, steps)) repeated = repeatsOfRepair(timeline, step, steps);
+      else stretches.push({ step: null, after, through: startText });
+      [reached, after] = [start, startText];
+    }
+    if (step.isTable) {
+      stretches.push({ step, after: step === table ? range.after : timeline.startOf(step), through: after });
+      continue;
+    }
+    const end = { generation, position: step.end };
+    const through = order(end, to) < 0 ? end : to;
+    if (order(reached, through) >= 0) continue;
+    const stretch = { step, after, through: timeline.positionIn(step, through.position) };
+    (repeated.includes(step) ? repeats : stretches).push(stretch);
+    [reached, after] = [through, stretch.through];
+  }
+  return order(reached, to) < 0 ? [...stretches, { step: null, after, through: range.until }] : stretches;
+}
+
+/** The step that follows a gap may itself be outside the range, as a repair that began before its first time is. */
+function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): boolean {
+  const isAt = ({ generation, start }: Step): boolean =>
+    generation === step.generation && start === step.start;
+  const follower = timeline.steps
+    .slice(0, timeline.steps.indexOf(step) + 1)
+    .findLast(({ followsGap }) => followsGap);
+  return (
+    follower !== undefined &&
+    isAt(follower) &&
+    !follower.followsExpired &&
+    // A repair that was planned at the end of the gap comes first there, but what it lacks is in the note of the span after it.
+    !timeline.steps.some(
+      (other) => isAt(other) && ['doubtful', 'unrecorded'].includes(stateOf(timeline, other)),
+    ) &&
+    stateOf(timeline, follower, among) === 'repaired'
+  );
+}
+
+/**
+ * The steps that were recorded inside a repaired gap, after the offset was moved back into it. The repair has their events too, behind
+ * older ones of the same keys.
+ */
+function repeatsOfRepair({ notes }: Timeline, step: Step, among: readonly Step[]): readonly Step[] {
+  const plan = notes.gaps.get(gapName(step.span))?.plan ?? null;
+  const repair = among.find(({ span }) => plan !== null && planOf(span) === plan);
+  const rest = among.slice(among.indexOf(step));
+  const end = rest.findIndex(({ span }) => repair === undefined || span.id <= repair.span.id);
+  return rest.slice(0, Math.max(0, end));
+}
+
+function logPositionOf({ generation, span }: Step, position: Position): Position {
+  return generation === 0 ? position : earlierPosition(span.id, position);
+}
+
+function locate({ steps }: Timeline, text: Position): { readonly point: Point; readonly table?: Step } {
+  const at = decodePosition(text);
+  if (at.kind === 'log') return { point: { generation: 0, position: text } };
+  const earlier = at.kind === 'earlier log' ? at.recorded : null;
+  const plan = at.kind === 'repair' ? at.plan : null;
+  const step = steps.find(({ span, generation, isTable }) =>
+    earlier === null ? generation === 0 && isTable && planOf(span) === plan : span.id === earlier.span,
+  );
+  if (step === undefined) throw notRecorded(text);
+  const { generation } = step;
+  if (isLogPosition(recordedPosition(text)))
+    return { point: { generation, position: recordedPosition(text) } };
+  return { point: { generation, position: step.start }, table: step };
+}

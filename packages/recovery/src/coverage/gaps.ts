@@ -1,0 +1,169 @@
+import type { Position } from '@strandline/core';
+import { decodeProgress, repairOf } from '@strandline/delivery';
+import { gapName, type Doubt, type GapNote } from '../history/notes.js';
+import { hasExpired, planOf, reachesLog } from '../history/spans.js';
+import type { Step } from '../history/sequence.js';
+import type { Timeline } from '../history/timeline.js';
+import type { BaselineList } from '../repair/baseline.js';
+
+/**
+ * A gap is a part of the log that the history lacks. The span that follows it names it, and a note (`GapNote`) records what is
+ * known about it. The note outlasts the span, so that a possible loss is still reported when the history has expired.
+ *
+ * ```
+ *  offset moved past it ──► open ──► planned ──► repaired
+ *  log lost ─────────────────────────►  │
+ *                                       └──────► doubtful
+ *  owner without a history ──► unrecorded
+ * ```
+ *
+ * - `open`: nobody has looked for its rows. The next owner notes it when it begins a span away from the last one.
+ * - `planned`: a repair has listed its missing rows, and they are not all recorded yet. The plan may also have been abandoned.
+ * - `repaired`: that repair's span is finished, or no row was missing. This is not stored: the note says `repaired` from the
+ *   planning on, and the spans show whether it came true.
+ * - `doubtful`: a repair has found that the table may lack some of its events. That is final. An operator's acceptance quiets
+ *   `verify`, but a replay still cannot have those events.
+ * - `unrecorded`: its events were delivered, and cannot be replayed. Until a baseline hides its rows, a repair treats it as open.
+ */
+export type GapState = 'open' | 'planned' | 'repaired' | 'doubtful' | 'unrecorded';
+
+/**
+ * The state of the gap before a step.
+ *
+ * @param among the steps in which the repair must lie. A replay of a range without that repair lacks the gap's events.
+ */
+export function stateOf(
+  timeline: Timeline,
+  { span, generation, start }: Step,
+  among: readonly Step[] = timeline.steps,
+): GapState {
+  const note = timeline.notes.gaps.get(gapName(span));
+  if (note !== undefined && note.doubts.length > 0) return 'doubtful';
+  // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
+  const isOldRepair = planOf(span) !== null && !timeline.request.history.payloads;
+  const noted = note?.state ?? (isOldRepair ? 'repaired' : 'open');
+  // A restore has taken the note of a repair that was just beginning. Another one has replaced it since.
+  const isReplacement = (other: Step): boolean =>
+    other.span.id > span.id &&
+    other.generation === generation &&
+    other.start === start &&
+    other.isTable &&
+    reachesLog(other.span) &&
+    stateOf(timeline, other, among) === 'repaired';
+  if (noted === 'open' && planOf(span) !== null && among.some(isReplacement)) return 'repaired';
+  if (noted !== 'repaired') return noted;
+  if (hasExpired(span)) return 'planned';
+  if (note?.plan === null) return 'repaired';
+  // The note names the plan that was made last, which may never have run: a second process can rewrite the note, and then find
+  // that the first has moved the offset. A repair that has finished at the end of the gap has its rows too.
+  const isAtEnd = (other: Step): boolean =>
+    other.span.id >= span.id && other.generation === generation && other.start === start;
+  const hasRows = (other: Step): boolean => {
+    const plan = planOf(other.span);
+    return plan !== null && reachesLog(other.span) && (plan === note?.plan || isAtEnd(other));
+  };
+  return among.some(hasRows) ? 'repaired' : 'planned';
+}
+
+/** A gap behind the saved offset, whose rows no repair has looked for. */
+export interface OpenGap {
+  readonly name: string;
+  /** The oldest span after it, which need not be the next one if the offset has gone back. 0 if entries that followed it have expired. */
+  readonly span: number;
+  /** Set if it ends at the saved offset, where no span has begun yet. */
+  readonly endsAt?: Position;
+  readonly isAccepted: boolean;
+  /**
+   * No event can have overtaken a row of this gap, so repairing it reorders nothing. Either a new start snapshot has delivered the
+   * table since, or the pipeline has got no further than the gap's own repair, which a newer gap has interrupted.
+   */
+  readonly isCovered: boolean;
+  /** The existing rows were recorded again afterwards, which hides those of the gap. */
+  readonly isHidden: boolean;
+}
+
+/**
+ * The gaps that `verify` must look into: those of the timeline, and those whose spans have expired.
+ *
+ * @param watermark where a start would resume. Unless the log has a gap there, a repair that it is in will still deliver its rows.
+ */
+export function openGaps(
+  timeline: Timeline,
+  baseline: readonly BaselineList[],
+  watermark: Position,
+  hasGap: boolean,
+): readonly OpenGap[] {
+  const { steps, notes, compare } = timeline;
+  const scannedAt =
+    baseline
+      .flatMap(({ scope, takenAt }) => (scope === 'all' ? (takenAt ?? []) : []))
+      .toSorted()
+      .at(-1) ?? '';
+  const repair = repairOf(watermark);
+  const lastSnapshot = steps.findLast(({ isTable, span }) => isTable && planOf(span) === null)?.span.id ?? 0;
+  const open = (name: string, span: number, note: GapNote | undefined, isAhead = false): OpenGap => ({
+    name,
+    span,
+    isAccepted: note?.isAccepted === true,
+    isCovered:
+      (note?.state === 'repaired' && (repair !== null || isAhead)) || (span > 0 && span <= lastSnapshot),
+    isHidden: note !== undefined && note.at <= scannedAt,
+  });
+  const { gaps } = notes;
+  const found: OpenGap[] = [];
+  const recorded = new Set<string>();
+  for (const [index, step] of steps.entries()) {
+    const { span, followsGap, generation, start } = step;
+    const name = gapName(span);
+    if (hasExpired(span) || recorded.has(name) || step === steps[0]) continue;
+    recorded.add(name);
+    const note = gaps.get(name);
+    // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
+    const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
+    if (isAhead && !(hasGap && note?.state === 'repaired')) continue;
+    const state = stateOf(timeline, step);
+    // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
+    const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
+    const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
+    // The start that noted an unrecorded gap can fail before it records the existing rows. If the log is lost next, no baseline ever
+    // hides the rows of the gap, and the repair delivers them. A store that is restored during a start leads here.
+    const isUnscanned = hasGap && state === 'unrecorded' && (note?.at ?? '') > scannedAt;
+    const isOpen = state === 'open' || state === 'planned' || isUnscanned;
+    if (followsGap && isOpen && !wasDelivered && !isRepairing)
+      found.push({ ...open(name, span.id, note, isAhead), span: oldestSpan(steps.slice(index)) });
+  }
+  const endsAt = movedPastHistory(timeline);
+  if (endsAt !== null) {
+    const name = String(timeline.nextSpan);
+    const note = notes.gap(name, endsAt);
+    // A repair with rows moves the offset, so one that is noted here was abandoned before that.
+    if (note?.state !== 'repaired' || note.plan !== null)
+      found.push({ ...open(name, Infinity, note), endsAt });
+    recorded.add(name);
+  }
+  for (const [name, note] of gaps)
+    if (note.state === 'open' && !recorded.has(name)) found.push(open(name, 0, note));
+  return found;
+}
+
+/** The doubts that repairs have left, and that no operator has accepted. */
+export function notedDoubts(gaps: ReadonlyMap<string, GapNote>): readonly Doubt[] {
+  return [...gaps.values()].flatMap(({ doubts, isAccepted }) => (isAccepted ? [] : doubts));
+}
+
+export function distinct(doubts: readonly Doubt[]): readonly Doubt[] {
+  return [...new Map(doubts.map((doubt) => [doubt.code, doubt])).values()];
+}
+
+/** The watermark, if an operator has set it beyond the history and no owner has started there yet. */
+function movedPastHistory({ offset, steps, compare }: Timeline): Position | null {
+  const last = steps.at(-1);
+  if (offset === null || last === undefined) return null;
+  const { at, isCommitted } = decodeProgress(offset);
+  if (isCommitted || at.kind !== 'log') return null;
+  return last.generation < 0 || compare(offset.watermark, last.end) > 0 ? offset.watermark : null;
+}
+
+function oldestSpan(steps: readonly Step[]): number {
+  return Math.min(...steps.map(({ span }) => span.id));
+}

@@ -1,0 +1,52 @@
+import { rowsWithIds } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
+import { ROWS_PER_QUERY } from '../history/restore.js';
+import type { Timeline } from '../history/timeline.js';
+import { IdJoin } from '../support/id-join.js';
+import { baselineLists, idsOf } from '../repair/baseline.js';
+import { openGaps } from './gaps.js';
+import type { FoundRows, RowSearch } from './older-rows.js';
+
+/**
+ * Finds the rows that a search has taken for older ones, although nothing shows that they are. Returns the id of one for each key
+ * that has any. Without keys, the answer for all is under `undefined`.
+ *
+ * A row is older than a range if its event was recorded before it, if the baseline lists it, or if it can belong to an open gap,
+ * which precedes the range. Any other row was never delivered, and its place is unknown. If a key has had the events 1, 2 and 4,
+ * and a repair has passed over 3, then putting that row first would rebuild the key as 3, 1, 2, 4.
+ */
+export async function findMissedRows(
+  timeline: Timeline,
+  { outbox, keys }: RowSearch,
+  found: FoundRows,
+): Promise<ReadonlyMap<string | undefined, string>> {
+  const { request, offset, state } = timeline;
+  const { name: pipeline, history, opening } = request;
+  const missed = new Map<string | undefined, string>();
+  const lists = listsOf(request);
+  if (found.count === 0 || lists === undefined) return missed;
+  const baseline = await baselineLists(lists, pipeline);
+  // Until the baseline is complete, any row may be older.
+  if (baseline.length === 0 || baseline.some(({ takenAt }) => takenAt === null)) return missed;
+  const gaps = openGaps(timeline, baseline, offset?.watermark ?? state.head, false);
+  if (gaps.some(({ endsAt }) => endsAt === undefined)) return missed;
+  const wanted = keys && new Set([...found.ofKeys.values()].flat());
+  const join = new IdJoin();
+  try {
+    for await (const page of found.join.unmatched(ROWS_PER_QUERY)) {
+      const ids = page.filter((id) => wanted?.has(id) !== false);
+      const recorded = ids.length === 0 ? null : await history.store.lookUp(pipeline, ids);
+      await join.addRows(ids.filter((id) => recorded?.has(id) === false));
+    }
+    if (join.rows === 0) return missed;
+    for (const { list } of baseline)
+      for await (const ids of idsOf(lists, pipeline, list)) await join.addKnown('preexisting', ids);
+    await join.join(opening.signal);
+    for await (const ids of join.unmatched(ROWS_PER_QUERY))
+      for (const row of await rowsWithIds(outbox, ids))
+        if (row !== null && !missed.has(keys && row.key)) missed.set(keys && row.key, row.id);
+    return missed;
+  } finally {
+    await join.close();
+  }
+}

@@ -1,0 +1,137 @@
+import type { OutboxReader, Position } from '@strandline/core';
+import { UNKNOWN_KEY } from '@strandline/delivery';
+import { expiredAmong } from '../history/expired-keys.js';
+import { listsOf } from '../history/notes.js';
+import type { Timeline } from '../history/timeline.js';
+import type { Omission } from './coverage.js';
+import {
+  beganLate,
+  entriesUpTo,
+  hasLostRows,
+  stateOfOlderRows,
+  stateOfUntrackedRows,
+} from './deleted-rows.js';
+import { mayHaveHadRows } from './first-rows.js';
+import { stateOf } from './gaps.js';
+import { findMissedRows } from './missed-rows.js';
+import { findOlderRows, orderProblems, type FoundRows } from './older-rows.js';
+import { mayHaveChangedServer } from './unchecked-log.js';
+
+export interface OlderRange {
+  /** Where the history takes over. */
+  readonly after: Position;
+  /** False if the range is meant to begin with the pipeline's first event, and the history begins later. */
+  readonly isOrigin: boolean;
+  /** Null if the table may not be looked at. */
+  readonly outbox: OutboxReader | null;
+  /** Its older rows are part of the range. Otherwise a key that has one is incomplete. */
+  readonly fromTable: boolean;
+  readonly isStrict: boolean;
+  /** Judges each of these keys separately. Without them, the range is judged as a whole. */
+  readonly keys: ReadonlySet<string> | undefined;
+  /** Where the rows of the recorded events must exist up to, if the history began late. Default: `after`. */
+  readonly keptUntil?: Position;
+}
+
+export interface OlderEvents {
+  /** Null if the table did not have to be searched. The caller closes its join. */
+  readonly rows: FoundRows | null;
+  /** For one of the given keys or, if none were given, for the range. */
+  omissionsOf(key?: string): readonly Omission[];
+}
+
+/**
+ * Judges the events that precede a range in the history: whether there are any, whether the table has them all, and whether
+ * their order is known.
+ *
+ * The list of expired keys is asked first. A key that is not in it has lost nothing, whatever became of the table. For any other key
+ * only the table can answer, and one deleted row is enough to make it fail, because nothing shows whose row that was.
+ */
+export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): Promise<OlderEvents> {
+  const { isOrigin, outbox, fromTable, isStrict, keys } = range;
+  const expired = isOrigin ? new Set<string>() : await expiredKeys(timeline, range);
+  const mayHaveExpired = (key: string | undefined): boolean =>
+    expired === null || (key !== undefined && expired.has(key));
+  const isTableAsked = expired === null || expired.size > 0;
+  const hasGaps = timeline.notes.gaps.size > 0 || timeline.steps.some(({ followsGap }) => followsGap);
+  const mayHaveMissed = timeline.notes.hadTableMark && mayHaveChangedServer(timeline);
+  const isSearched = fromTable
+    ? !isStrict || isTableAsked || hasGaps || mayHaveMissed || (await mayHaveHadRows(timeline))
+    : !isOrigin && (expired === null ? !hasLostRows(timeline.notes) : hasGaps);
+  const search = outbox && isSearched ? { ...range, outbox } : null;
+  const rows = search && (await findOlderRows(timeline, search));
+  try {
+    // After the search, so that a row that is deleted in between is missed by neither.
+    const lost = isTableAsked ? await lostEvents(timeline, range, rows) : null;
+    const unordered = search && rows && fromTable ? await orderProblems(search, rows) : null;
+    const missed = search && rows && fromTable ? await findMissedRows(timeline, search, rows) : null;
+    const omissionsOf = (key?: string): readonly Omission[] => {
+      const isLeftOut =
+        !fromTable && key !== undefined && (expired?.has(key) === true || rows?.ofKeys.has(key) === true);
+      const problem = unordered?.get(keys && key);
+      const id = missed?.get(keys && key);
+      const cause = mayHaveExpired(key) ? lost : null;
+      if (isLeftOut && cause !== 'rows deleted') return [{ cause: outbox ? 'rows left out' : 'left out' }];
+      return [
+        ...(cause === null ? [] : [{ cause }]),
+        ...(id === undefined ? [] : [{ cause: 'row missed', id } as const]),
+        ...(problem === undefined ? [] : [{ cause: 'order unknown', problem } as const]),
+      ];
+    };
+    return { rows, omissionsOf };
+  } catch (error) {
+    await rows?.join.close();
+    throw error;
+  }
+}
+
+/** Those of the keys that have a recorded event before the range. Null if that is unknown, or if events were never recorded. */
+async function expiredKeys(timeline: Timeline, { after, keys }: OlderRange): Promise<Set<string> | null> {
+  const { request, notes, steps } = timeline;
+  const lists = listsOf(request);
+  if (keys === undefined || lists === undefined || beganLate(timeline)) return null;
+  if ([...notes.gaps.values()].some(({ state, doubts }) => state !== 'repaired' || doubts.length > 0))
+    return null;
+  if (steps.some((step) => step.followsGap && stateOf(timeline, step) !== 'repaired')) return null;
+  // Entries that are past the retention are no part of the range, although they may not be deleted yet. They are read first, because
+  // expiry moves their keys to the list.
+  const early = new Set<string>();
+  const isRemapped = notes.keysChangedAt !== '';
+  for await (const entries of entriesUpTo(
+    timeline,
+    after,
+    isRemapped ? undefined : new Set([...keys, UNKNOWN_KEY]),
+  ))
+    for (const { key, transaction } of entries) {
+      if (key === UNKNOWN_KEY || transaction.commitTime < notes.keysChangedAt) return null;
+      if (keys.has(key)) early.add(key);
+    }
+  const listed = await expiredAmong({ lists, store: request.history.store, pipeline: request.name }, keys);
+  return listed && new Set([...early, ...listed]);
+}
+
+/** Null if the table has every event that precedes the range. */
+async function lostEvents(
+  timeline: Timeline,
+  { outbox, after, keptUntil = after, fromTable, isStrict }: OlderRange,
+  rows: FoundRows | null,
+): Promise<'left out' | 'rows deleted' | 'rows unknown' | 'rows untracked' | null> {
+  if (outbox === null) return 'left out';
+  if (rows?.deleted !== undefined || hasLostRows(timeline.notes)) return 'rows deleted';
+  // The list has named the keys whose events are left out, so their rows need no check.
+  if (rows === null && !fromTable) return null;
+  const isLate = beganLate(timeline);
+  // The rows of a gap that no repair has listed were never recorded, so only other rows show whether the table keeps them.
+  const hasGap = [...timeline.notes.gaps.values()].some(({ state }) => state !== 'repaired');
+  const state = await stateOfOlderRows(
+    timeline,
+    outbox,
+    hasGap ? timeline.state.head : isLate ? keptUntil : after,
+  );
+  if (state === 'deleted') return 'rows deleted';
+  if (state === 'changed' || (hasGap && state === 'unseen')) return 'rows unknown';
+  if (!isLate) return null;
+  const untracked = await stateOfUntrackedRows(timeline, outbox);
+  if (untracked === null) return 'rows unknown';
+  return untracked === 'kept' || (untracked === 'presumed' && !isStrict) ? null : 'rows untracked';
+}

@@ -1,0 +1,157 @@
+import {
+  isUndeliverable,
+  type HistoryEntry,
+  type OutboxEvent,
+  type OutboxReader,
+  type Position,
+} from '@strandline/core';
+import { isLogPosition, PipelineError, rowsWithIds } from '@strandline/delivery';
+import { ROWS_PER_QUERY } from '../history/restore.js';
+import { entriesOf } from '../history/stretches.js';
+import { Timeline } from '../history/timeline.js';
+import { IdJoin } from '../support/id-join.js';
+import { readUnreadIds } from '../repair/unread-ids.js';
+import { RECENT, RowOrder } from './row-order.js';
+import { stretchesOf } from './divide.js';
+import { excludedIds } from './first-rows.js';
+
+/** The ids of the given keys' older rows are kept in memory. */
+const MAX_OLDER_ROWS = 2_000_000;
+
+export interface RowSearch {
+  readonly outbox: OutboxReader;
+  readonly after: Position;
+  /** Without them, the rows of all keys count. */
+  readonly keys: ReadonlySet<string> | undefined;
+  /** The rows are to be replayed. Otherwise it only matters which keys have one. */
+  readonly fromTable: boolean;
+  /** Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot, and doubts their order sooner. */
+  readonly isStrict: boolean;
+}
+
+/** The outbox rows that neither the history nor the unread log has after a position. */
+export interface FoundRows {
+  /** Their ids are unmatched in it, in the order of a repair. Those of other keys are too. The caller closes it. */
+  readonly join: IdJoin;
+  /** For each of the given keys that has such rows: their ids, with `fromTable`. */
+  readonly ofKeys: ReadonlyMap<string, readonly string[]>;
+  /** The rows that count. */
+  readonly count: number;
+  /** The id of a row that was deleted during the search, so that its key is unknown. */
+  readonly deleted: string | undefined;
+  readonly undeliverable: string | undefined;
+  readonly order: RowOrder;
+}
+
+/** Searches again by another column if the history shows that the present one does not follow commit order, as a repair does. */
+export async function findOlderRows(timeline: Timeline, search: RowSearch): Promise<FoundRows> {
+  const { outbox, fromTable } = search;
+  const { name: pipeline, history } = timeline.request;
+  for (;;) {
+    const join = new IdJoin();
+    try {
+      const order = new RowOrder(
+        { outbox, history: history.store, pipeline, isStrict: search.isStrict },
+        false,
+      );
+      const recent = await joinRows(timeline, search, join);
+      const found = await readRows(timeline, search, join, order, fromTable ? recent : []);
+      if (order.replaceable.length === 0 || outbox.avoid === undefined) return found;
+      for (const { table, column } of order.replaceable) await outbox.avoid(table, column);
+    } catch (error) {
+      await join.close();
+      throw error;
+    }
+    await join.close();
+  }
+}
+
+/** Why the order of the rows is unknown, for each key with several rows. Without keys, the answer for all is under `undefined`. */
+export async function orderProblems(
+  { outbox, keys, isStrict }: RowSearch,
+  { order, ofKeys }: FoundRows,
+): Promise<ReadonlyMap<string | undefined, string>> {
+  const problems = new Map<string | undefined, string>();
+  const { problem, columnProblem, hasPair } = order;
+  if (problem === null || !hasPair) return problems;
+  if (keys === undefined) return problems.set(undefined, problem);
+  // A column that misleads concerns every key. A tie concerns only the key of its rows.
+  for (const [key, ids] of ofKeys) {
+    const pairs = ids.slice(1).map((id, index) => ({ id, previous: ids[index] ?? null }));
+    let found = pairs.length === 0 ? null : columnProblem;
+    for (let from = 0; found === null && from < pairs.length; from += ROWS_PER_QUERY)
+      found = (await outbox.orderProblem?.(pairs.slice(from, from + ROWS_PER_QUERY), isStrict)) ?? null;
+    if (found !== null) problems.set(key, found);
+  }
+  return problems;
+}
+
+/** Reads in the order that makes `verify` exact. Returns the newest entries of the log, in commit order. */
+async function joinRows(
+  { request, state, compare }: Timeline,
+  { outbox, after, isStrict }: RowSearch,
+  join: IdJoin,
+): Promise<readonly HistoryEntry[]> {
+  const { opening } = request;
+  for await (const ids of outbox.scan('insertion')) await join.addRows(ids);
+  const end = await outbox.logEnd();
+  // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
+  const precedesRange = (position: Position): boolean =>
+    isLogPosition(after) && compare(position, after) <= 0;
+  await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), {
+    skips: precedesRange,
+  });
+  const timeline = await Timeline.read(request, state);
+  let recent: readonly HistoryEntry[] = [];
+  for (const stretch of stretchesOf(timeline, { after, until: end })) {
+    for await (const entries of entriesOf(timeline, stretch, { content: false })) {
+      const ids = entries.map(({ id }) => id);
+      await join.addKnown('delivered', ids);
+      if (stretch.step?.isTable === false) recent = [...recent, ...entries].slice(-RECENT);
+    }
+  }
+  if (isStrict)
+    for await (const ids of excludedIds(timeline, outbox)) await join.addKnown('preexisting', ids);
+  await join.join(opening.signal);
+  // A new generation of the log can have recorded a row again.
+  const seen = new Set<string>();
+  return recent.filter(({ id }) => !seen.has(id) && seen.add(id));
+}
+
+async function readRows(
+  { request }: Timeline,
+  { outbox, keys, fromTable }: RowSearch,
+  join: IdJoin,
+  order: RowOrder,
+  recent: readonly HistoryEntry[],
+): Promise<FoundRows> {
+  if (recent.length > 0) order.learn(recent, (await outbox.orderValues?.(recent.map(({ id }) => id))) ?? []);
+  const ofKeys = new Map<string, string[]>();
+  let [deleted, undeliverable]: (string | undefined)[] = [];
+  let count = 0;
+  for await (const ids of join.unmatched(ROWS_PER_QUERY)) {
+    request.opening.signal.throwIfAborted();
+    const read = await rowsWithIds(outbox, ids);
+    deleted ??= ids[read.indexOf(null)];
+    const rows = read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false);
+    undeliverable ??= rows.find(isUndeliverable)?.id;
+    count += rows.length;
+    for (const { id, key } of keys === undefined ? [] : rows) {
+      const ofKey = ofKeys.get(key) ?? [];
+      ofKeys.set(key, ofKey);
+      if (fromTable) ofKey.push(id);
+    }
+    if (!fromTable) continue;
+    if (keys !== undefined && keys.size > 1 && count > MAX_OLDER_ROWS) throw tooManyRows();
+    await order.check(rows.filter(({ key, position }) => key !== `unordered:${position}`));
+  }
+  return { join, ofKeys, count, deleted, undeliverable, order };
+}
+
+function tooManyRows(): Error {
+  return new PipelineError(
+    'REPLAY_CONFIG',
+    `These keys have more than ${String(MAX_OLDER_ROWS)} outbox rows that are older than the history.`,
+    'Divide the keys among several files, and start the replay with --restart.',
+  );
+}

@@ -1,0 +1,59 @@
+import type { SourceIdentity } from '@strandline/core';
+import { isLogPosition, isSameLog } from '@strandline/delivery';
+import type { Stretch } from '../history/stretches.js';
+import type { Timeline } from '../history/timeline.js';
+import { IdJoin } from '../support/id-join.js';
+import { readIds } from '../repair/unread-ids.js';
+import { beganLate, hasLostRows } from './deleted-rows.js';
+
+/*
+ * After a change of server, only the log that follows the offset is checked against the table. The part before it was read on the
+ * former server, and this one can lack some of it: a MariaDB replica logs nothing that it applies while `log_slave_updates` is off.
+ * The history shows which events that part must have. Once it has expired, only its remembered ids do.
+ */
+
+/** Whether the pipeline may have read the log on another server. Postgres shows a promotion only by its timeline. */
+export function mayHaveChangedServer(timeline: Timeline): boolean {
+  return formerServers(timeline).length > 0 || (timeline.state.identity['timeline'] ?? '1') !== '1';
+}
+
+/** Whether a stretch of the log begins before a change of server, and the present server guarantees nothing about that part. */
+export async function isUnchecked(timeline: Timeline, { after }: Stretch): Promise<boolean> {
+  const { request, notes, state, steps } = timeline;
+  const former = formerServers(timeline);
+  // No owner has run on this server yet, or only one of version 0.4.0 or older.
+  const since = notes.serverSince(state.identity) ?? steps.at(-1)?.end ?? state.head;
+  if (former.length === 0 || !timeline.isInLog(after)) return false;
+  if (isLogPosition(since) && timeline.compare(after, since) >= 0) return false;
+  const recovery = await request.source.recovery?.(request.opening);
+  for (const identity of former)
+    if (notes.hasMoved || (await recovery?.isUnproven?.({ identity, watermark: state.head })) === true)
+      return true;
+  return false;
+}
+
+/** Whether the log may omit delivered events of a stretch that the history lacks. Reads the log from its start if need be. */
+export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promise<boolean> {
+  if (stretch.step !== null || !(await isUnchecked(timeline, stretch))) return false;
+  const { request, notes, state } = timeline;
+  const hasGap = [...notes.gaps.values()].some((gap) => gap.state !== 'repaired');
+  // Each of these leaves events of which no id is remembered.
+  if (hasGap || beganLate(timeline) || hasLostRows(notes)) return true;
+  const { source, opening, history, name } = request;
+  const join = new IdJoin();
+  try {
+    for await (const page of history.store.rememberedChecksums(name))
+      await join.addRows(page.map(({ id }) => id));
+    if (join.rows === 0) return false;
+    const from = { after: state.earliest ?? stretch.after, identity: state.identity };
+    const reader = await source.reader({ ...opening, from });
+    await readIds(reader, state.head, (ids) => join.addKnown('delivered', ids), opening.signal);
+    return (await join.join(opening.signal)).delivered < join.rows;
+  } finally {
+    await join.close();
+  }
+}
+
+function formerServers({ notes, state }: Timeline): readonly SourceIdentity[] {
+  return notes.servers.filter((server) => !isSameLog(server, state.identity, 'same'));
+}

@@ -1,0 +1,188 @@
+import type { HistoryEntry, HistorySegment, HistorySpan, OutboxReader } from '@strandline/core';
+import { parkable, rowsWithIds, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { hasChecksum, withAccepted } from './entries.js';
+import {
+  digestOf,
+  isCurrent,
+  latestNote,
+  NOTE_PREFIX,
+  pagesOf,
+  type ListAddress,
+  type ListNote,
+} from './expired-keys.js';
+import { gapName, HistoryNotes } from './notes.js';
+import { ROWS_PER_QUERY } from './restore.js';
+import { sequenceOf } from './sequence.js';
+
+/** Digests that are kept in memory, at about 50 bytes each. A key that was dropped from them is listed once more. */
+const MAX_LISTED = 250_000;
+/** Digests in each page of the rows of remembered ids. */
+const SEED_PAGE = 10_000;
+
+type ExpiredSegment = HistorySegment & { readonly ids: readonly string[] };
+
+interface WriterOptions extends ListAddress {
+  readonly epoch: number;
+  readonly compare: Compare;
+  readonly outbox: () => Promise<OutboxReader | null>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Keeps the list of `expired-keys.ts` for one owner. Id lists are not fenced, so a page has the number of its segment: a former
+ * owner can only replace it with the keys of the same segment. Segments take the even numbers, and remembered ids the odd ones.
+ */
+export class ExpiredKeysWriter {
+  readonly #options: WriterOptions;
+  /** Digests that the pages up to `#listedThrough` have. A restore of the store can take pages back. */
+  readonly #listed = new Set<string>();
+  #listedThrough = '';
+  #maySeed = true;
+
+  constructor(options: WriterOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Brings the list up to date, unless that is impossible.
+   *
+   * @param segment the one that is deleted next; null when none is left to delete
+   */
+  async update(segment: ExpiredSegment | null): Promise<void> {
+    const { lists, store, pipeline, epoch } = this.#options;
+    const notes = await HistoryNotes.read(lists, pipeline);
+    const state = await store.state(pipeline);
+    if (state === null || state.epoch > epoch) return;
+    const { spans } = state;
+    const stored = latestNote(notes);
+    let note = stored !== null && isCurrent(stored, notes, spans) ? stored : await this.#seed(notes, spans);
+    if (note === null) return;
+    if (segment !== null) {
+      const entries = await this.#entriesOf(segment);
+      // A newer owner has deleted the segment.
+      if (entries.at(-1)?.position !== segment.last) return;
+      await this.#load(note);
+      note = await this.#append(note, 2 * segment.id, await this.#keysOf(entries, notes));
+    }
+    const starts = spans.map(({ id, after }) => [id, id === segment?.span ? [after, segment.last] : [after]]);
+    await this.#save({ ...note, starts: Object.fromEntries(starts) as ListNote['starts'] }, notes);
+  }
+
+  /** Begins a list with the keys of the rows of the remembered ids. Null if those are not all of the expired events. */
+  async #seed(notes: HistoryNotes, spans: readonly HistorySpan[]): Promise<ListNote | null> {
+    const { lists, store, pipeline, epoch, compare, signal } = this.#options;
+    if (!this.#maySeed || notes.origin === undefined || notes.hasDeletedRows) return null;
+    // Version 0.2.0 noted no gaps, so one of its gaps leaves no trace when the spans around it expire.
+    if (
+      sequenceOf(spans, compare).some(({ span, followsGap }) => followsGap && !notes.gaps.has(gapName(span)))
+    )
+      return null;
+    const list = `expired key digests:${String(epoch)}`;
+    const earlier = latestNote(notes);
+    if (earlier !== null) await lists.remove(pipeline, earlier.list);
+    let note: ListNote = { list, page: 0, keysChangedAt: notes.keysChangedAt, starts: null };
+    await this.#save(note, notes);
+    this.#listed.clear();
+    const keys: string[] = [];
+    const flush = (): Promise<ListNote> => this.#append(note, (note.page + 1) | 1, keys.splice(0));
+    for await (const remembered of store.rememberedChecksums(pipeline)) {
+      signal.throwIfAborted();
+      const found = await this.#presentKeys(remembered, notes);
+      this.#maySeed = !found.includes(null);
+      if (!this.#maySeed) return null;
+      keys.push(...found.filter((key) => key !== null));
+      if (keys.length >= SEED_PAGE) note = await flush();
+    }
+    return flush();
+  }
+
+  async #entriesOf(segment: ExpiredSegment): Promise<readonly HistoryEntry[]> {
+    const { store, pipeline } = this.#options;
+    const read = { span: segment.span, skip: ({ id }: HistorySegment) => id < segment.id, content: false };
+    const entries: HistoryEntry[] = [];
+    for await (const page of store.read(pipeline, read)) {
+      entries.push(...page);
+      if (entries.length >= segment.ids.length) break;
+    }
+    return entries.slice(0, segment.ids.length);
+  }
+
+  /** An event that was recorded without a key, or by another mapping, also belongs to the key that its row has now. */
+  async #keysOf(entries: readonly HistoryEntry[], notes: HistoryNotes): Promise<readonly string[]> {
+    const { store, pipeline } = this.#options;
+    const unsure = entries.filter(
+      ({ key, transaction }) => key === UNKNOWN_KEY || transaction.commitTime < notes.keysChangedAt,
+    );
+    const discarded = new Set(unsure.length === 0 ? [] : await store.discarded(pipeline, unsure));
+    const present = await this.#presentKeys(
+      unsure.filter((entry) => !discarded.has(entry)),
+      notes,
+    );
+    return [
+      ...entries.flatMap(({ key }) => (key === UNKNOWN_KEY ? [] : key)),
+      ...present.map((key) => key ?? UNKNOWN_KEY),
+    ];
+  }
+
+  /** Null for a row that is gone, or may be another one with the same id. */
+  async #presentKeys(
+    records: readonly { readonly id: string; readonly checksum: number | null }[],
+    notes: HistoryNotes,
+  ): Promise<readonly (string | null)[]> {
+    const outbox = records.length === 0 ? null : await this.#options.outbox();
+    const { store, pipeline } = this.#options;
+    const isRemapped = notes.contentsChangedAt(undefined) !== '';
+    const keys: (string | null)[] = [];
+    for (let from = 0; from < records.length; from += ROWS_PER_QUERY) {
+      const page = records.slice(from, from + ROWS_PER_QUERY);
+      const ids = page.map(({ id }) => id);
+      const rows = outbox === null ? [] : await rowsWithIds(outbox, ids);
+      for (const [index, { checksum }] of (await withAccepted(store, pipeline, page, rows)).entries()) {
+        const row = rows[index] ?? null;
+        const isSame = row !== null && (checksum === null || isRemapped || hasChecksum(row, checksum));
+        keys.push(isSame ? parkable(row).key : null);
+      }
+    }
+    return keys;
+  }
+
+  async #append(note: ListNote, page: number, keys: readonly string[]): Promise<ListNote> {
+    const { lists, pipeline } = this.#options;
+    // Each event of an unordered row has a key of its own, which no replay asks for.
+    const ordered = [...new Set(keys)].filter((key) => key === UNKNOWN_KEY || !key.startsWith('unordered:'));
+    const digests = ordered.map(digestOf).filter((digest) => !this.#listed.has(digest));
+    if (digests.length === 0) return note;
+    // The page exists if an earlier attempt has failed to delete its segment.
+    const earlier = page === note.page ? await lists.page(pipeline, note.list, page) : [String(note.page)];
+    if (earlier === null) return note;
+    await lists.setPage(pipeline, note.list, page, [...earlier, ...digests]);
+    if (this.#listed.size > MAX_LISTED) this.#listed.clear();
+    for (const digest of digests) this.#listed.add(digest);
+    const extended = { ...note, page };
+    this.#listedThrough = endOf(extended);
+    return extended;
+  }
+
+  async #load(note: ListNote): Promise<void> {
+    if (this.#listedThrough === endOf(note)) return;
+    this.#listed.clear();
+    this.#listedThrough = '';
+    for await (const digests of pagesOf(this.#options, note)) {
+      for (const digest of digests ?? []) this.#listed.add(digest);
+      if (this.#listed.size > MAX_LISTED / 2) break;
+    }
+    this.#listedThrough = endOf(note);
+  }
+
+  async #save(note: ListNote, notes: HistoryNotes): Promise<void> {
+    const { lists, pipeline, epoch } = this.#options;
+    const name = NOTE_PREFIX + String(epoch);
+    await lists.setNote(pipeline, name, JSON.stringify(note));
+    for (const other of notes.all.keys())
+      if (other.startsWith(NOTE_PREFIX) && other !== name) await lists.remove(pipeline, other);
+  }
+}
+
+function endOf({ list, page }: ListNote): string {
+  return `${list} ${String(page)}`;
+}

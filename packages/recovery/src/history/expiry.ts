@@ -1,0 +1,157 @@
+import { UNDELIVERABLE_CHECKSUM, type OutboxReader } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { errorFields, type SessionContext } from '@strandline/delivery';
+import { isUnexpired } from './expired-keys.js';
+import { ExpiredKeysWriter } from './expired-keys-writer.js';
+import { HistoryNotes, listsOf } from './notes.js';
+import type { OwnedHistory } from './owned-history.js';
+import { pinHeldKeys } from './pin.js';
+import { furthestSpan } from './spans.js';
+
+/** Milliseconds between rounds, unless the retention is short. */
+const INTERVAL = 60_000;
+/** Remembered ids that are checked at once, and at least in each round. */
+const SWEEP_PAGE = 2_000;
+
+type ExpiryContext = Pick<SessionContext, 'config' | 'stream' | 'log'>;
+
+/**
+ * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row
+ * is gone, so that pruning and `verify` can distinguish a row that was read long ago from one that was never read. The keys of
+ * the deleted entries are listed for good, so that a replay can tell which keys have lost none.
+ */
+export class Expiry {
+  readonly #context: ExpiryContext;
+  readonly #owned: OwnedHistory;
+  /** Undefined for a source without a table. */
+  readonly #keys: ExpiredKeysWriter | undefined;
+  readonly #signal: AbortSignal;
+  /** Opened only in rounds that need it. */
+  #outbox: OutboxReader | null | undefined;
+  /** Where the sweep of remembered ids continues. */
+  #sweptTo: string | null = null;
+  /** Whether the list of keys may lag behind the spans. An earlier release may have expired entries before this session. */
+  #isListDue: boolean;
+  #isConverting = false;
+
+  constructor(context: ExpiryContext, owned: OwnedHistory, signal: AbortSignal) {
+    this.#signal = signal;
+    this.#context = context;
+    this.#owned = owned;
+    const lists = listsOf(context.config);
+    this.#keys =
+      lists &&
+      new ExpiredKeysWriter({
+        ...owned.fence,
+        lists,
+        store: owned.store,
+        compare: (a, b) => context.stream.compare(a, b),
+        outbox: () => this.#openOutbox(),
+        signal,
+      });
+    this.#isListDue = !isUnexpired(owned.spans);
+  }
+
+  #isStopped(): boolean {
+    return this.#signal.aborted;
+  }
+
+  async run(): Promise<void> {
+    const { config, log } = this.#context;
+    const interval = Math.min(INTERVAL, (config.history?.retention ?? Infinity) / 4);
+    while (!this.#isStopped()) {
+      try {
+        // A failover may have lost that pin, and earlier releases did not take it.
+        await pinHeldKeys(config);
+        // Sweeping twice as many ids as were added keeps those of deleted rows from piling up.
+        await this.#sweep(2 * (await this.#expire()));
+        await this.#compact(performance.now() + interval);
+      } catch (error) {
+        if (!this.#isStopped())
+          log.warn({ err: errorFields(error) }, 'cannot delete expired history; will retry');
+      }
+      await this.#outbox?.close();
+      this.#outbox = undefined;
+      await pause(interval, this.#signal);
+    }
+  }
+
+  /** Returns how many ids it has remembered. */
+  async #expire(): Promise<number> {
+    const { store, fence } = this.#owned;
+    let remembered = 0;
+    while (!this.#isStopped()) {
+      const segment = await store.expired(fence.pipeline);
+      if (segment !== null || this.#isListDue) await this.#keys?.update(segment);
+      this.#isListDue = segment !== null;
+      if (segment === null) break;
+      const existing = await this.#existing(segment.ids);
+      if (new Set(existing).size < new Set(segment.ids).size || hasReusedId(segment.checksums ?? []))
+        await this.#noteDeletion();
+      // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
+      const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
+      if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
+      remembered += existing.length;
+    }
+    return remembered;
+  }
+
+  async #sweep(atLeast: number): Promise<void> {
+    const { store, fence } = this.#owned;
+    for (let swept = 0; swept <= atLeast && !this.#isStopped(); swept += SWEEP_PAGE) {
+      const ids = await store.remembered(fence.pipeline, this.#sweptTo, SWEEP_PAGE);
+      const existing = new Set(await this.#existing(ids));
+      const gone = ids.filter((id) => !existing.has(id));
+      if (gone.length > 0) {
+        await this.#noteDeletion();
+        await store.forget(fence, gone);
+      }
+      this.#sweptTo = ids[SWEEP_PAGE - 1] ?? null;
+      if (this.#sweptTo === null) return;
+    }
+  }
+
+  /** Converts what an earlier release stored, until a time. Saving the offset waits for at most one step, and gets half of the time. */
+  async #compact(until: number): Promise<void> {
+    const { store, fence } = this.#owned;
+    for (let began = performance.now(); !this.#isStopped(); began = performance.now()) {
+      const isConverting = (await store.compact?.(fence)) === true;
+      if (isConverting !== this.#isConverting)
+        this.#context.log.info(
+          {},
+          `${isConverting ? 'converting' : 'converted'} the history of an earlier release`,
+        );
+      this.#isConverting = isConverting;
+      if (!isConverting || began >= until) return;
+      await pause(performance.now() - began, this.#signal);
+    }
+  }
+
+  /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
+  async #noteDeletion(): Promise<void> {
+    const { config } = this.#context;
+    // Not remembered in memory: a restore of the store may have taken the note.
+    await (await HistoryNotes.read(listsOf(config), config.name)).setDeletedRows();
+  }
+
+  async #existing(ids: readonly string[]): Promise<readonly string[]> {
+    return ids.length === 0 ? [] : ((await (await this.#openOutbox())?.existing(ids)) ?? []);
+  }
+
+  async #openOutbox(): Promise<OutboxReader | null> {
+    const { config, log } = this.#context;
+    this.#outbox ??= await config.source.outbox?.({
+      pipeline: config.name,
+      signal: this.#signal,
+      log,
+    });
+    return this.#outbox ?? null;
+  }
+}
+
+/** An id is remembered once, so an earlier row that had it would leave no trace. */
+function hasReusedId(records: readonly { readonly id: string; readonly checksum: number | null }[]): boolean {
+  const known = records.filter(({ checksum }) => checksum !== null && checksum !== UNDELIVERABLE_CHECKSUM);
+  const latest = new Map(known.map(({ id, checksum }) => [id, checksum]));
+  return known.some(({ id, checksum }) => latest.get(id) !== checksum);
+}

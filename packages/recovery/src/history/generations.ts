@@ -1,0 +1,64 @@
+import type { HistorySpan, LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
+import type { Compare } from '@strandline/delivery';
+import { cutAt, GENERATION_FIELD, isLogSpan, reachesLog, withSource } from './spans.js';
+
+/*
+ * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
+ * of their identity says which belong together.
+ */
+
+/** The generation field of spans whose events the database has lost. They belong to no generation. */
+const VOID = 'void';
+
+/** Where the history was last extended. Null if it has nothing of the present generation. */
+export function recordedEnd(spans: readonly HistorySpan[]): OffsetSeed | null {
+  const current = spans.filter(({ obsolete }) => !obsolete);
+  const newest = current.findLast(isLogSpan) ?? current.at(-1);
+  return newest === undefined ? null : { identity: newest.identity, watermark: newest.through };
+}
+
+/** Rebases the spans onto a log that has this relation to theirs. Those that do not change are returned as they are. */
+export function rebased(
+  spans: readonly HistorySpan[],
+  relation: LogRelation,
+  log: { readonly identity: SourceIdentity; readonly compare: Compare },
+): readonly HistorySpan[] {
+  if (relation.kind === 'same') return spans;
+  const generation = String(spans.find(({ obsolete }) => !obsolete)?.id);
+  return spans.map((span) => {
+    if (span.obsolete)
+      return span.identity[GENERATION_FIELD] === undefined && isVoid(span, spans) ? voided(span) : span;
+    if (relation.kind === 'unrelated')
+      return { ...span, obsolete: true, identity: { ...span.identity, [GENERATION_FIELD]: generation } };
+    const { at } = relation;
+    if (isLogSpan(span) && log.compare(span.after, at) > 0) return voided(span);
+    const isCut = reachesLog(span) && log.compare(span.through, at) > 0;
+    return withSource(isCut ? cutAt(span, at) : span, log.identity);
+  });
+}
+
+export function isVoid(span: HistorySpan, spans: readonly HistorySpan[]): boolean {
+  return span.obsolete && generationOf(span, spans) === null;
+}
+
+export function voided(span: HistorySpan): HistorySpan {
+  return { ...span, obsolete: true, identity: { ...span.identity, [GENERATION_FIELD]: VOID } };
+}
+
+/** The spans of each earlier generation, oldest first. */
+export function earlierGenerations(spans: readonly HistorySpan[]): readonly (readonly HistorySpan[])[] {
+  const generations = new Map<string, HistorySpan[]>();
+  for (const span of spans) {
+    const generation = span.obsolete ? generationOf(span, spans) : null;
+    if (generation !== null) generations.set(generation, [...(generations.get(generation) ?? []), span]);
+  }
+  return [...generations.values()];
+}
+
+/** Version 0.2.0 wrote no field. It made all spans obsolete for another log, and only the later ones after a fork. */
+function generationOf({ id, identity }: HistorySpan, spans: readonly HistorySpan[]): string | null {
+  const generation = identity[GENERATION_FIELD];
+  if (generation !== undefined) return generation === VOID ? null : generation;
+  if (spans.some((other) => !other.obsolete && other.id < id)) return null;
+  return JSON.stringify([identity['source'], identity['system'], identity['database'], identity['server']]);
+}

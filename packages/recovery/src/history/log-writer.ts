@@ -1,0 +1,113 @@
+import type { HistorySpan, Position } from '@strandline/core';
+import type { Compare } from '@strandline/delivery';
+import type { EntryList } from './entry-queue.js';
+import { voided } from './generations.js';
+import type { OwnedHistory } from './owned-history.js';
+import { countThrough, cutAt, isCut, entriesBetween, logSpans, markOf, spanAfter } from './spans.js';
+
+/**
+ * Follows the log through the history. Where a span exists already, after a crash or after the offset was moved back, the
+ * events are compared with its entries instead of being written again. Everywhere else they are appended.
+ */
+export class LogWriter {
+  readonly #history: OwnedHistory;
+  readonly #compare: Compare;
+  /** Every event up to here is recorded. */
+  #position: Position;
+  /** The span that was last written or compared. If it ends before `#position`, there is no event in between. */
+  #span: number | undefined;
+
+  constructor(history: OwnedHistory, start: Position, compare: Compare) {
+    this.#history = history;
+    this.#compare = compare;
+    this.#position = start;
+    this.#span = this.#spans().findLast(
+      ({ after, through }) => compare(after, start) <= 0 && compare(start, through) <= 0,
+    )?.id;
+  }
+
+  /** Whether the history reaches the position. */
+  get isCovered(): boolean {
+    return this.#current() !== undefined;
+  }
+
+  mark(watermark: Position): string {
+    const span = this.#current();
+    return span === undefined ? '' : markOf(span, watermark);
+  }
+
+  /** Records the events up to a position. After a failure, call it again with the same entries or more. */
+  async write(entries: EntryList, through: Position): Promise<void> {
+    const compare = this.#compare;
+    while (compare(this.#position, through) < 0) {
+      const spans = this.#spans();
+      const existing = spanAfter(spans, this.#position, compare);
+      const limit = existing?.through ?? spans.find(({ after }) => compare(after, this.#position) > 0)?.after;
+      const meetsLimit = limit !== undefined && compare(limit, through) <= 0;
+      const end = meetsLimit ? limit : through;
+      const part = entries.slice(
+        countThrough(entries, this.#position, compare),
+        countThrough(entries, end, compare),
+      );
+      if (existing === undefined) {
+        if (part.length > 0 || meetsLimit || !this.isCovered) await this.#append(part, end);
+      } else if (await this.#matches(existing, part, end)) {
+        this.#span = existing.id;
+      } else {
+        await this.#mismatched(existing);
+        continue;
+      }
+      this.#position = end;
+    }
+  }
+
+  /** Stores how far the log was read without events, which otherwise only the offset's mark says. */
+  async saveEnd(): Promise<void> {
+    const span = this.#current();
+    const isInside = spanAfter(this.#spans(), this.#position, this.#compare) !== undefined;
+    if (span === undefined ? !isInside : this.#compare(span.through, this.#position) < 0)
+      await this.#append([], this.#position);
+  }
+
+  #spans(): HistorySpan[] {
+    return logSpans(this.#history.spans, this.#compare);
+  }
+
+  /** Undefined for a span that was cut. */
+  #current(): HistorySpan | undefined {
+    return this.#history.spans.find((span) => span.id === this.#span && !isCut(span));
+  }
+
+  async #append(entries: EntryList, through: Position): Promise<void> {
+    const current = this.#current();
+    // A span that ends further on was only compared so far, and has expired under the session.
+    const isOpen = current !== undefined && this.#compare(current.through, this.#position) <= 0;
+    const span = isOpen ? current : this.#history.newSpan(this.#position);
+    this.#span = (await this.#history.extend(span, entries, through)).id;
+  }
+
+  async #matches(span: HistorySpan, entries: EntryList, through: Position): Promise<boolean> {
+    const { store, fence } = this.#history;
+    const range = { span: span.id, after: this.#position, through, content: false };
+    let index = 0;
+    for await (const page of entriesBetween(store, fence.pipeline, range, this.#compare)) {
+      for (const { id, position } of page) {
+        const entry = entries.at(index++);
+        if (entry?.id !== id) return false;
+        if (entry.position !== position && this.#compare(entry.position, position) !== 0) return false;
+      }
+    }
+    return index === entries.length;
+  }
+
+  /** Unless the entries have just expired, the log was restored or has forked: the entries from here on are void. */
+  async #mismatched(span: HistorySpan): Promise<void> {
+    await this.#history.reload();
+    const spans = this.#spans();
+    if (spanAfter(spans, this.#position, this.#compare)?.after !== span.after) return;
+    const later = spans.filter(({ after }) => this.#compare(after, this.#position) > 0);
+    const next = this.#history.newSpan(this.#position);
+    await this.#history.save([cutAt(span, this.#position), ...later.map(voided), next]);
+    this.#span = next.id;
+  }
+}

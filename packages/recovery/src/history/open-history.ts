@@ -1,0 +1,169 @@
+import {
+  OwnershipLostError,
+  type HistorySpan,
+  type Position,
+  type SourceIdentity,
+  type SourceStream,
+} from '@strandline/core';
+import {
+  decodeProgress,
+  fieldsOf,
+  inLog,
+  recordsOf,
+  storedAs,
+  type Compare,
+  type EarlierLog,
+  type HistoryConfig,
+  type HistoryMarker,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { earlierGenerations, rebased, recordedEnd } from './generations.js';
+import { LogWriter } from './log-writer.js';
+import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
+import { OwnedHistory } from './owned-history.js';
+import { sequenceOf } from './sequence.js';
+import { furthestSpan, isCut, markOf, isLogSpan, logSpans, reachesLog, withMark } from './spans.js';
+import { TableWriter } from './table-writer.js';
+
+/** A claimed history, positioned at the claimed watermark. */
+export interface OpenedHistory {
+  readonly owned: OwnedHistory;
+  readonly writer: LogWriter | TableWriter;
+  /** Whether the history reached the watermark already. Otherwise a new span has begun. */
+  readonly continues: boolean;
+  /** For an offset at that watermark. */
+  readonly historyMark: string;
+}
+
+interface FollowedLog extends EarlierLog {
+  readonly identity: SourceIdentity;
+  readonly compare: Compare;
+}
+
+/** Fences earlier owners out of the history, and leaves in the present generation only the positions that the log has. */
+export async function claimHistory(
+  { store, ...settings }: HistoryConfig,
+  fence: { readonly pipeline: string; readonly epoch: number },
+  log: FollowedLog,
+): Promise<OwnedHistory> {
+  const state = await store.claim(fence, settings);
+  if (state === 'fenced')
+    throw new OwnershipLostError('A newer owner has claimed the history of this pipeline.');
+  const owned = new OwnedHistory({ store, fence, state }, await store.pendingIds(fence.pipeline), log);
+  const marked = log.marks.reduce((spans, offset) => withMark(spans, offset, log.compare), owned.spans);
+  const end = recordedEnd(marked);
+  const spans = end === null ? marked : rebased(marked, await log.relationTo(end), log);
+  const changed = spans.filter((span) => !owned.spans.includes(span));
+  if (changed.length > 0) await owned.save(changed);
+  return owned;
+}
+
+/** Null when the pipeline has no history. Throws `OwnershipLostError` if it has a newer owner. */
+export async function openHistory(
+  config: PipelineConfig,
+  stream: SourceStream,
+  earlier: EarlierLog,
+): Promise<OpenedHistory | null> {
+  if (config.history === undefined) return null;
+  const { epoch, watermark } = stream.offset;
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  const log = {
+    ...earlier,
+    compare,
+    get identity(): SourceIdentity {
+      return stream.identity;
+    },
+  };
+  const owned = await claimHistory(config.history, { pipeline: storedAs(config), epoch }, log);
+  const { at, isCommitted } = decodeProgress(stream.offset);
+  const found =
+    at.kind === 'log'
+      ? around(owned.spans, watermark, compare)
+      : tableSpan(owned.spans, watermark, isCommitted);
+  const span = found ?? {
+    ...owned.newSpan(watermark),
+    ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
+  };
+  await keepNotes(config, owned.spans, found === undefined ? span : null, stream);
+  if (found === undefined) await owned.save([span]);
+  const writer =
+    at.kind === 'log' ? new LogWriter(owned, watermark, compare) : new TableWriter(owned, span, compare);
+  const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
+  return { owned, writer, historyMark, continues: found !== undefined };
+}
+
+/** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */
+async function keepNotes(
+  config: PipelineConfig,
+  spans: readonly HistorySpan[],
+  begun: HistorySpan | null,
+  stream: SourceStream,
+): Promise<void> {
+  const lists = listsOf(config);
+  await lists?.prepare();
+  const notes = await HistoryNotes.read(lists, config.name);
+  await notes.setContents(config.source.keyMapping);
+  const all = begun === null ? spans : [...spans, begun];
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  await notes.addServer(
+    stream.identity,
+    logSpans(all, compare).at(-1)?.through ?? inLog(stream.offset).watermark,
+  );
+  if (all[0]?.since === null) await notes.setOrigin(all[0].after);
+  if (earlierGenerations(all).length > 0) await notes.setMoved();
+  if (begun === null || spans.length === 0 || notes.gap(gapName(begun), begun.after) !== undefined) return;
+  const steps = sequenceOf(all, compare);
+  const step = steps.find(({ span }) => span.id === begun.id);
+  // The offset can be moved back into a gap. What is known about that gap then holds for the part that is left of it.
+  const follower = steps.find(
+    ({ span, generation, start }) =>
+      generation === 0 && span.id !== begun.id && isLogSpan(begun) && compare(start, begun.after) > 0,
+  );
+  const known = follower && notes.gaps.get(gapName(follower.span));
+  // An owner has taken the offset beyond the history only if it ran without one.
+  const isUnrecorded = decodeProgress(stream.offset).isCommitted;
+  const note: Partial<GapNote> = isUnrecorded
+    ? { state: 'unrecorded' }
+    : known?.state === 'open'
+      ? {}
+      : { ...known };
+  // A snapshot that has just begun has no step in the sequence yet.
+  if (step?.followsGap ?? true)
+    await notes.setGap(gapName(begun), { state: 'open', ...note, endsAt: begun.after });
+}
+
+function around(spans: readonly HistorySpan[], at: Position, compare: Compare): HistorySpan | undefined {
+  return logSpans(spans, compare).find(
+    ({ after, through }) => compare(after, at) <= 0 && compare(at, through) <= 0,
+  );
+}
+
+/** The span of the snapshot or repair that the offset is in, if an earlier owner has begun it. */
+function tableSpan(
+  spans: readonly HistorySpan[],
+  watermark: Position,
+  isCommitted: boolean,
+): HistorySpan | undefined {
+  const span = spans.findLast((one) => !one.obsolete && !isLogSpan(one));
+  // An offset that was never committed may begin another snapshot.
+  const isSame = isCommitted || (span?.after === watermark && !reachesLog(span));
+  return isSame ? span : undefined;
+}
+
+/** Whether an offset that no owner has committed is the pipeline's first, so that no event precedes its history. */
+async function isFirstStart(config: PipelineConfig, { spans, fence }: OwnedHistory): Promise<boolean> {
+  return (
+    spans.length === 0 && (fence.epoch === 1 || (await config.offsets.replaced(fence.pipeline)) === null)
+  );
+}
+
+export const historyMarker: HistoryMarker = async ({ name, history }, stream, offset) => {
+  if (recordsOf(offset.identity).historyMark === undefined) return () => ({});
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  const spans = (await history?.store.state(name))?.spans ?? [];
+  const last = furthestSpan(withMark(spans, offset, compare), compare);
+  const span = spans.find(({ id }) => id === last?.id);
+  if (last === undefined || span === undefined || isCut(span) || compare(last.through, offset.watermark) < 0)
+    throw new Error('the history does not reach the offset');
+  return (end) => fieldsOf({ historyMark: markOf(span, end) });
+};

@@ -1,0 +1,132 @@
+import {
+  OwnershipLostError,
+  type HistoryFence,
+  type HistorySpan,
+  type HistoryState,
+  type HistoryStore,
+  type HistoryWrite,
+  type Position,
+  type SourceStream,
+} from '@strandline/core';
+import { PipelineError } from '@strandline/delivery';
+import type { EntryList } from './entry-queue.js';
+import { withSource } from './spans.js';
+
+/** The owner's copy of the spans and pending ids. All writes of them go through it. */
+export class OwnedHistory {
+  readonly store: HistoryStore;
+  readonly fence: HistoryFence;
+  spans: readonly HistorySpan[];
+  /** The ids of the events that the session has not settled. To be set before writing. */
+  unsettled: ReadonlySet<string> = new Set();
+  readonly #stream: Pick<SourceStream, 'identity'>;
+  #revision: number;
+  /** Marked pending by earlier sessions, and not read again by this one. */
+  readonly #inherited: Set<string>;
+  /** Marked pending, and read by this session, which therefore knows when they settle. */
+  readonly #pending = new Set<string>();
+
+  constructor(
+    claimed: { readonly store: HistoryStore; readonly fence: HistoryFence; readonly state: HistoryState },
+    pending: readonly string[],
+    stream: Pick<SourceStream, 'identity'>,
+  ) {
+    this.store = claimed.store;
+    this.fence = claimed.fence;
+    this.spans = claimed.state.spans;
+    this.#revision = claimed.state.revision;
+    this.#inherited = new Set(pending);
+    this.#stream = stream;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** A span that is not saved yet. Whatever commits from now on lies after its start. */
+  newSpan(after: Position): HistorySpan {
+    const id = (this.spans.at(-1)?.id ?? 0) + 1;
+    const since = new Date().toISOString().replace('Z', '000Z');
+    return withSource(
+      { id, identity: {}, after, through: after, since, obsolete: false },
+      this.#stream.identity,
+    );
+  }
+
+  /** Notes that the session has read these events, whether or not they are recorded already. */
+  seen(entries: EntryList): void {
+    if (this.#inherited.size === 0) return;
+    for (const { id } of entries) if (this.#inherited.delete(id)) this.#pending.add(id);
+  }
+
+  /** Appends entries, and returns the span as it is then. */
+  async extend(span: HistorySpan, entries: EntryList, through: Position): Promise<HistorySpan> {
+    const extended = { ...withSource(span, this.#stream.identity), through };
+    const append = {
+      span: span.id,
+      after: span.through,
+      lazyEntries: entries,
+      get entries() {
+        return [...entries];
+      },
+    };
+    const pending =
+      entries.idsAmong?.(this.unsettled) ??
+      Array.from(entries, ({ id }) => id).filter((id) => this.unsettled.has(id));
+    await this.#write([extended], entries.length === 0 ? null : append, pending);
+    return extended;
+  }
+
+  save(spans: readonly HistorySpan[]): Promise<void> {
+    return this.#write(spans, null, []);
+  }
+
+  /** Clears the marks of events that have settled. Every other write does that too. */
+  async saveSettled(): Promise<void> {
+    if (this.#settled().length > 0) await this.save([]);
+  }
+
+  /** Needed after a failed write, which may have been committed. */
+  async reload(): Promise<void> {
+    const state = await this.store.state(this.fence.pipeline);
+    // The next write reports a history that was deleted.
+    if (state === null) return;
+    // Extending the spans that are left would hide the hole.
+    if (state.revision < this.#revision)
+      throw new OwnershipLostError('The history has lost recent writes in a failover or restore.');
+    this.spans = state.spans;
+    this.#revision = state.revision;
+  }
+
+  #settled(): string[] {
+    return [...this.#pending].filter((id) => !this.unsettled.has(id));
+  }
+
+  async #write(
+    spans: readonly HistorySpan[],
+    append: HistoryWrite['append'],
+    pending: readonly string[],
+  ): Promise<void> {
+    const settled = this.#settled();
+    // Before the write: if its outcome is unknown, the marks must still be cleared later.
+    for (const id of pending) this.#pending.add(id);
+    const result = await this.store.write(this.fence, {
+      revision: this.#revision,
+      spans,
+      append,
+      pending,
+      settled,
+    });
+    if (result === 'fenced')
+      throw new OwnershipLostError('The history has a newer owner, or its database has failed over.');
+    if (result === 'changed') {
+      const problem =
+        'The history is not as this process last wrote it, as when a write commits after it has timed out.';
+      throw new PipelineError('HISTORY_CHANGED', problem, 'The write is retried.', { transient: true });
+    }
+    this.#revision += 1;
+    for (const id of settled) this.#pending.delete(id);
+    const saved = new Map([...this.spans, ...spans].map((span) => [span.id, span]));
+    this.spans = [...saved.values()];
+  }
+}

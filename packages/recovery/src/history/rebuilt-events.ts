@@ -1,0 +1,172 @@
+import { hash, randomUUID } from 'node:crypto';
+import {
+  canonicalJson,
+  eventsIn,
+  callRecordOf,
+  type IdListStore,
+  type OutboxEvent,
+  type Position,
+} from '@strandline/core';
+import {
+  CallContext,
+  callInParts,
+  handleOnly,
+  isLogPosition,
+  type AnyHandler,
+  type Rebuilt,
+} from '@strandline/delivery';
+import { checksumOf } from './entries.js';
+
+const LIST = 'rebuilt:';
+/** The most marks and characters in a stored page. */
+const PAGE_MARKS = 5_000;
+const PAGE_LENGTH = 256 * 1_024;
+
+interface Note {
+  readonly pages: number;
+  /** None of the events lies after this position. */
+  readonly until: Position;
+  /** Nor was any committed after this time. A dead letter that gets its key moves to a later position, and keeps its time. */
+  readonly committedBy: string;
+  /** The run of the rebuild, if it has left keys. */
+  readonly run?: string | undefined;
+  /** Higher than that of the lists that existed before. */
+  readonly order: number;
+}
+
+/**
+ * The mark of a key whose rebuild has ended at a failed event. An inbox may have a live record of that event or a later one, from
+ * before the key was cleared. The live pipeline therefore delivers the key as part of the rebuild's run, whose records count instead.
+ */
+export const LEFT = '';
+
+/** By key. */
+export type Marks = ReadonlyMap<string, ReadonlySet<string>>;
+
+/**
+ * A position would not do: a dead letter can have another one than its event has in a replay, and a failover reuses them. Nor would
+ * the payload's text: dead letters and the log keep a spelling that a migration has rewritten in the table.
+ */
+export function markOf(
+  { id, type, payloadText: text }: OutboxEvent,
+  payloadText = canonicalJson(text),
+): string {
+  return hash('sha256', `${String(checksumOf({ type, payloadText }))} ${id}`, 'base64url').slice(0, 12);
+}
+
+/** The second is the one that version 0.4.0 writes and reads. */
+export function marksOf(event: OutboxEvent): string[] {
+  return [markOf(event), markOf(event, event.payloadText)];
+}
+
+/**
+ * The parked and pending events that rebuilds have delivered in place of the live pipeline, which settles them without a call.
+ * A rebuild stores them in an id list before it releases their keys, and the owner removes the list once none of them can come again.
+ */
+export class RebuiltEvents implements Rebuilt {
+  readonly #store: IdListStore;
+  readonly #pipeline: string;
+  readonly #compare: (a: Position, b: Position) => number;
+  readonly #lists = new Map<string, Note & { readonly marks: Marks }>();
+
+  constructor(store: IdListStore, pipeline: string, compare: (a: Position, b: Position) => number) {
+    this.#store = store;
+    this.#pipeline = pipeline;
+    this.#compare = compare;
+  }
+
+  /** Reads the lists that are new. */
+  async load(): Promise<void> {
+    for (const [list, text] of await this.#store.notes(this.#pipeline)) {
+      if (!list.startsWith(LIST) || this.#lists.has(list)) continue;
+      const note = JSON.parse(text) as Note;
+      const marks = new Map<string, Set<string>>();
+      for (let page = 0; page < note.pages; page += 1)
+        for (const line of (await this.#store.page(this.#pipeline, list, page)) ?? []) {
+          const [key, mark] = JSON.parse(line) as [string, string];
+          marks.set(key, (marks.get(key) ?? new Set<string>()).add(mark));
+        }
+      this.#lists.set(list, { ...note, marks });
+    }
+  }
+
+  /** The note comes last, so that a list is whole or absent. */
+  async add(marks: Marks, end: Omit<Note, 'pages' | 'order'>): Promise<void> {
+    const list = LIST + randomUUID();
+    let [page, length, pages]: [string[], number, number] = [[], 0, 0];
+    const flush = async (): Promise<void> => {
+      if (page.length > 0) await this.#store.setPage(this.#pipeline, list, pages++, page);
+      [page, length] = [[], 0];
+    };
+    for (const [key, ofKey] of marks)
+      for (const mark of ofKey) {
+        length += key.length;
+        if (page.push(JSON.stringify([key, mark])) === PAGE_MARKS || length > PAGE_LENGTH) await flush();
+      }
+    await flush();
+    const order = 1 + Math.max(0, ...[...this.#lists.values()].map((known) => known.order));
+    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, order, ...end }));
+  }
+
+  has(event: OutboxEvent): boolean {
+    for (const { until, committedBy, marks } of this.#lists.values())
+      if (
+        marks.has(event.key) &&
+        marksOf(event).some((mark) => marks.get(event.key)?.has(mark)) &&
+        (!this.#isBefore(until, event.position) || event.transaction.commitTime <= committedBy)
+      )
+        return true;
+    return false;
+  }
+
+  guard(handle: AnyHandler): AnyHandler {
+    return (input, ctx) => {
+      if (this.#lists.size === 0) return handle(input, ctx);
+      const rest = eventsIn(input).filter((event) => {
+        const isRebuilt = this.has(event);
+        if (isRebuilt) callRecordOf(ctx)?.markIgnored(event);
+        return !isRebuilt;
+      });
+      if (rest.every((event) => this.#runOf(event) === undefined))
+        return handleOnly(handle, rest, [input, ctx]);
+      return callInParts(handle, [input, ctx], {
+        events: rest,
+        kindOf: this.#runOf,
+        begin: (id) => {
+          if (ctx instanceof CallContext)
+            ctx.setReplayRun(
+              id === undefined ? undefined : { id, rebuilds: this.#pipeline, isRebuild: true },
+            );
+        },
+      });
+    };
+  }
+
+  async removeSettled(
+    confirmed: Position,
+    haveDeadLetters: (keys: readonly string[]) => Promise<boolean>,
+  ): Promise<void> {
+    for (const [list, { until, marks }] of this.#lists) {
+      if (
+        !isLogPosition(confirmed) ||
+        this.#isBefore(confirmed, until) ||
+        (await haveDeadLetters([...marks.keys()]))
+      )
+        continue;
+      await this.#store.remove(this.#pipeline, list);
+      this.#lists.delete(list);
+    }
+  }
+
+  /** Of the latest rebuild that has left the event's key. */
+  readonly #runOf = ({ key }: OutboxEvent): string | undefined => {
+    let latest: Note | undefined;
+    for (const list of this.#lists.values())
+      if (list.marks.get(key)?.has(LEFT) === true && list.order >= (latest?.order ?? 0)) latest = list;
+    return latest?.run;
+  };
+
+  #isBefore(a: Position, b: Position): boolean {
+    return isLogPosition(a) && isLogPosition(b) && this.#compare(a, b) < 0;
+  }
+}

@@ -1,0 +1,173 @@
+import { invariant, type HistoryEntry, type OutboxEvent, type Position } from '@strandline/core';
+import {
+  errorFields,
+  isLogPosition,
+  type Recorder,
+  type Records,
+  type SessionContext,
+} from '@strandline/delivery';
+import { entryOf } from './entries.js';
+import { EntryQueue } from './entry-queue.js';
+import { IdReuse } from './id-reuse.js';
+import { LogWriter } from './log-writer.js';
+import type { OpenedHistory } from './open-history.js';
+import type { OwnedHistory } from './owned-history.js';
+import { TableWriter } from './table-writer.js';
+
+/** The queue may hold this many windows: one of unsettled events, and two of settled events that wait for a commit. */
+const WINDOWS = 3;
+
+/**
+ * Entries that stay in the queue after they are written, because a failover that loses their commits can lose their history
+ * too. At 1,000 events a second, this covers a standby that was ten seconds behind.
+ */
+const RECENT = 10_000;
+
+export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
+
+/**
+ * Queues an entry for each event that a session reads, and writes the queue in bulk before each commit. Handlers never
+ * wait for it. An entry is written once its event or a later one has settled, so that few need a pending mark.
+ */
+export class HistoryRecorder implements Recorder {
+  readonly #context: SessionContext;
+  readonly #owned: OwnedHistory;
+  readonly #reuse: IdReuse | null;
+  readonly #payloads: boolean;
+  readonly #queue = new EntryQueue();
+  #writer: LogWriter | TableWriter;
+  /** The numbers of the first entry that is not written, and of the first one after the rows of a snapshot or repair. */
+  #written = 0;
+  #tableEnd = 0;
+  /** The queue has every event that was read after this position. */
+  #recentAfter: Position;
+  /** The size of the content in the queue. */
+  #bytes = 0;
+  /** Where the log continues after the rows of a snapshot or repair. */
+  #logStart: Position | null = null;
+  #writing: Promise<unknown> = Promise.resolve();
+  #hasFailed = false;
+
+  constructor(context: SessionContext, { owned, writer }: OpenedHistory) {
+    this.#context = context;
+    this.#owned = owned;
+    this.#writer = writer;
+    this.#recentAfter = context.stream.offset.watermark;
+    this.#payloads = context.config.history?.payloads ?? false;
+    this.#reuse = IdReuse.of(context, owned);
+  }
+
+  add(event: OutboxEvent, filtered: boolean): void {
+    const entry = entryOf(event, this.#payloads, filtered);
+    this.#reuse?.add(entry, this.#queue.end);
+    this.#queue.push(entry);
+    if (!isLogPosition(event.position)) this.#tableEnd = this.#queue.end;
+    if (this.#payloads) this.#bytes += event.bytes;
+  }
+
+  passed(position: Position): void {
+    if (this.#logStart === null && isLogPosition(position)) this.#logStart = position;
+  }
+
+  get isFull(): boolean {
+    const { events, bytes } = this.#context.config.window;
+    return this.#queue.end - this.#written >= WINDOWS * events || this.#bytes >= WINDOWS * bytes;
+  }
+
+  get needsCommit(): boolean {
+    return this.isFull;
+  }
+
+  /** The last events that were read and not filtered, stored or not. The list is complete after a position. */
+  recent(): { readonly after: Position; readonly events: readonly RecentEvent[] } {
+    const entries = [...this.#queue.range(this.#queue.first, this.#queue.end)];
+    return { after: this.#recentAfter, events: entries.filter(({ filtered }) => filtered !== true) };
+  }
+
+  get revision(): number {
+    return this.#owned.revision;
+  }
+
+  /** Makes the history cover everything that is settled now. Returns the records to save with the watermark. */
+  async beforeCommit(watermark: Position): Promise<Records> {
+    const { config } = this.#context;
+    await this.#exclusively(() => this.#write());
+    if (config.partition !== undefined) {
+      await this.#saveEnd();
+      return {};
+    }
+    return { historyMark: this.#writer instanceof LogWriter ? this.#writer.mark(watermark) : '' };
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    if (this.#hasFailed) return;
+    await this.#saveEnd().catch((error: unknown) => {
+      this.#context.log.debug({ err: errorFields(error) }, 'cannot store the end of the history');
+    });
+  }
+
+  #saveEnd(): Promise<void> {
+    return this.#exclusively(async () => {
+      if (this.#writer instanceof LogWriter) await this.#writer.saveEnd();
+    });
+  }
+
+  #exclusively(work: () => Promise<void>): Promise<void> {
+    const done = this.#writing.then(async () => {
+      const mustReload = this.#hasFailed;
+      this.#hasFailed = true;
+      if (mustReload) await this.#owned.reload();
+      await work();
+      this.#hasFailed = false;
+    });
+    this.#writing = done.catch(() => undefined);
+    return done;
+  }
+
+  async #write(): Promise<void> {
+    const { progress } = this.#context.executor;
+    const { watermark } = progress;
+    const unsettled = new Set<string>();
+    const queue = this.#queue;
+    let { end } = queue;
+    // An event before the watermark can share its id with an unsettled one, so their number limits what is kept back.
+    let least = end;
+    for (const { id } of progress.unsettledEvents()) {
+      unsettled.add(id);
+      least -= 1;
+    }
+    least = Math.max(least, this.#written);
+    if (!this.isFull) while (end > least && unsettled.has(queue.idOf(end - 1))) end -= 1;
+    this.#owned.unsettled = unsettled;
+    await this.#record(end, watermark);
+    await this.#owned.saveSettled();
+    await this.#reuse?.check(end);
+    this.#written = end;
+    const bytes = queue.dropContentBefore(end);
+    if (this.#payloads) this.#bytes -= bytes;
+    if (end - RECENT <= queue.first) return;
+    this.#recentAfter = queue.get(end - RECENT - 1).position;
+    queue.first = end - RECENT;
+  }
+
+  async #record(end: number, watermark: Position): Promise<void> {
+    const { stream } = this.#context;
+    const entries = this.#queue.range(this.#written, end);
+    this.#owned.seen(entries);
+    const fromTable = Math.max(0, Math.min(end, this.#tableEnd) - this.#written);
+    const last = entries.at(-1)?.position ?? watermark;
+    if (this.#writer instanceof TableWriter) {
+      await this.#writer.write(entries.slice(0, fromTable));
+      if (!isLogPosition(last) && !isLogPosition(watermark)) return;
+      invariant(this.#logStart !== null, 'the source returned no log position for the end of its snapshot');
+      await this.#writer.finish(this.#logStart);
+      this.#writer = new LogWriter(this.#owned, this.#logStart, (a, b) => stream.compare(a, b));
+      await this.#writer.saveEnd();
+    }
+    const isBehind =
+      !isLogPosition(last) || (isLogPosition(watermark) && stream.compare(last, watermark) < 0);
+    const through = isBehind ? watermark : last;
+    if (isLogPosition(through)) await this.#writer.write(entries.slice(fromTable), through);
+  }
+}

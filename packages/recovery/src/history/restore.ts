@@ -1,0 +1,176 @@
+import {
+  isUndeliverable,
+  NO_COLUMNS,
+  restoreEvent,
+  type EventContent,
+  type HistoryEntry,
+  type HistoryStore,
+  type LogReaderRequest,
+  type OutboxEvent,
+  type OutboxReader,
+  type Source,
+} from '@strandline/core';
+import {
+  currentRows,
+  parkable,
+  PipelineError,
+  UNKNOWN_KEY,
+  withError,
+  withFields,
+} from '@strandline/delivery';
+import { contentOf, hasChecksum, wasUndeliverable, withAccepted } from './entries.js';
+
+/** Rows read per query. */
+export const ROWS_PER_QUERY = 500;
+
+/** The advice for a row that does not have its checksum. */
+export const REFORMATTED =
+  "If only the payload column's type has changed, as from json to jsonb, run strandline verify --accept-reformatted and try again.";
+
+const NO_CONTENT: EventContent = {
+  type: null,
+  payloadText: null,
+  payloadFormat: 'text',
+  headersText: null,
+  columns: NO_COLUMNS,
+  bytes: 0,
+};
+
+export interface Unrestorable {
+  readonly entry: HistoryEntry;
+  readonly why: 'no table' | 'deleted' | 'changed';
+}
+
+export interface Restored {
+  readonly events: readonly OutboxEvent[];
+  readonly failed: readonly Unrestorable[];
+}
+
+/**
+ * Whether the row with an entry's id is still the one that was recorded. The id alone does not show it: it can be reused.
+ *
+ * @param keysChangedAt keys that were recorded before this time are of another mapping
+ * @param contentsChangedAt the same for checksums. A replay omits it, because it must deliver the recorded content.
+ */
+export function isRowOf(
+  entry: HistoryEntry,
+  row: OutboxEvent,
+  keysChangedAt: string,
+  contentsChangedAt = '',
+): boolean {
+  return (
+    (row.key === entry.key || entry.key === UNKNOWN_KEY || entry.transaction.commitTime < keysChangedAt) &&
+    (entry.transaction.commitTime < contentsChangedAt ||
+      (hasChecksum(row, entry.checksum) && hasType(row, entry)))
+  );
+}
+
+/** An undeliverable row has no checksum, because it may be corrected. A correction keeps the type, if that could be read. */
+function hasType(row: OutboxEvent, entry: HistoryEntry): boolean {
+  const type = wasUndeliverable(entry) ? (entry.content?.type ?? null) : null;
+  return type === null || type === row.type || (row.type === null && isUndeliverable(row));
+}
+
+interface RecordedBy {
+  readonly store: HistoryStore | undefined;
+  readonly pipeline: string;
+}
+
+/** Turns entries into the events that were recorded, with the content that was kept or else that of their outbox rows. */
+export class Restorer {
+  readonly #open: () => Promise<OutboxReader | null>;
+  readonly #keysChangedAt: string;
+  readonly #history: RecordedBy | undefined;
+  #outbox: Promise<OutboxReader | null> | undefined;
+
+  constructor(
+    source: Pick<Source, 'outbox'>,
+    request: Omit<LogReaderRequest, 'from'>,
+    keysChangedAt: string,
+    history?: RecordedBy,
+  ) {
+    this.#history = history;
+    this.#open = async () => (await source.outbox?.(request)) ?? null;
+    this.#keysChangedAt = keysChangedAt;
+  }
+
+  async *restore(pages: AsyncIterable<readonly HistoryEntry[]>): AsyncGenerator<Restored> {
+    for await (const page of pages)
+      for (let from = 0; from < page.length; from += ROWS_PER_QUERY)
+        yield await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
+  }
+
+  /** Events of the log, with each undeliverable one replaced by its row if that has been corrected. */
+  async corrected(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
+    if (!events.some(isUndeliverable)) return events;
+    const outbox = await (this.#outbox ??= this.#open());
+    const rows =
+      outbox === null ? [] : await currentRows(outbox, events.filter(isUndeliverable).map(parkable));
+    return events.map((event) => {
+      const row = isUndeliverable(event) ? rows.shift() : null;
+      return row && !isUndeliverable(row) ? row : event;
+    });
+  }
+
+  /** Idempotent. */
+  async close(): Promise<void> {
+    const outbox = await this.#outbox?.catch(() => null);
+    this.#outbox = Promise.resolve(null);
+    await outbox?.close();
+  }
+
+  /** For at most `ROWS_PER_QUERY` entries. */
+  async restorePage(entries: readonly HistoryEntry[]): Promise<Restored> {
+    const bare = entries.filter((entry) => entry.content === null && !wasUndeliverable(entry));
+    const partial = entries.filter(wasUndeliverable).map(partialEventOf);
+    const outbox = bare.length + partial.length === 0 ? null : await (this.#outbox ??= this.#open());
+    const rows = [...((await outbox?.read(bare)) ?? [])];
+    const { store, pipeline = '' } = this.#history ?? {};
+    const checked = [...(await withAccepted(store, pipeline, bare, rows))];
+    const current = outbox === null || partial.length === 0 ? [] : await currentRows(outbox, partial);
+    const events: OutboxEvent[] = [];
+    const failed: Unrestorable[] = [];
+    for (const entry of entries) {
+      if (wasUndeliverable(entry)) {
+        events.push(retriedEventOf(entry, current.shift() ?? null));
+        continue;
+      }
+      const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
+      const content =
+        row !== null && hasContent(row) && isRowOf(recorded, row, this.#keysChangedAt)
+          ? contentOf(row)
+          : entry.content;
+      if (content !== null) events.push(restoreEvent({ ...entry, ...content }));
+      else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
+    }
+    return { events, failed };
+  }
+}
+
+/** The entry has the key, so the row needs none. */
+function hasContent(row: OutboxEvent): boolean {
+  return !isUndeliverable(row) || row.undeliverable('').code.endsWith('_NULL_KEY');
+}
+
+function partialEventOf(entry: HistoryEntry): OutboxEvent {
+  return restoreEvent({ ...entry, ...(entry.content ?? NO_CONTENT) });
+}
+
+/** The event that a retry of its dead letter would deliver. One that is still undeliverable keeps the entry's id and key. */
+function retriedEventOf(entry: HistoryEntry, row: OutboxEvent | null): OutboxEvent {
+  const { id, key, position } = entry;
+  if (row !== null) return isUndeliverable(row) ? withFields(row, { id, key }) : row;
+  const problem = `Event ${id} was undeliverable, and its row cannot be read again.`;
+  return withError(
+    partialEventOf(entry),
+    () =>
+      new PipelineError(
+        'PIPELINE_UNDELIVERABLE',
+        problem,
+        'Give the event up with strandline dead-letters skip.',
+        {
+          position,
+        },
+      ),
+  );
+}

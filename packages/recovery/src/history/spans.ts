@@ -1,0 +1,156 @@
+import { crc32 } from 'node:zlib';
+import type {
+  HistoryEntry,
+  HistorySpan,
+  HistoryStore,
+  OffsetSeed,
+  Position,
+  SourceIdentity,
+} from '@strandline/core';
+import { isLogPosition, recordsOf, repairOf, type Compare } from '@strandline/delivery';
+import type { EntryList } from './entry-queue.js';
+
+/** Whether it is a range of the log. Otherwise it has the rows of a snapshot or repair. */
+export function isLogSpan({ after }: HistorySpan): boolean {
+  return isLogPosition(after);
+}
+
+/** A span of rows ends at its last row until all are recorded, and from then on at the position where the log continues. */
+export function reachesLog({ through }: HistorySpan): boolean {
+  return isLogPosition(through);
+}
+
+/** The plan of a repair's span; null for any other span. */
+export function planOf({ after }: HistorySpan): string | null {
+  return repairOf(after)?.plan ?? null;
+}
+
+/** Whether all rows of a plan are recorded in one of these spans. */
+export function hasFinished(spans: readonly HistorySpan[], plan: string): boolean {
+  return spans.some((span) => planOf(span) === plan && reachesLog(span));
+}
+
+/** The usable spans of the log, in its order. They can touch, but only an empty one can lie inside another. */
+export function logSpans(spans: readonly HistorySpan[], compare: Compare): HistorySpan[] {
+  return spans
+    .filter((span) => !span.obsolete && isLogSpan(span) && compare(span.after, span.through) <= 0)
+    .sort((a, b) => compare(a.after, b.after) || compare(a.through, b.through));
+}
+
+/** The span that reaches furthest in the log. Of two that end together, it is the newer one. */
+export function furthestSpan(spans: readonly HistorySpan[], compare: Compare): HistorySpan | undefined {
+  return logSpans(spans, compare)
+    .sort((a, b) => compare(a.through, b.through) || a.id - b.id)
+    .at(-1);
+}
+
+/** The span that covers the events directly after a position. */
+export function spanAfter(
+  spans: readonly HistorySpan[],
+  position: Position,
+  compare: Compare,
+): HistorySpan | undefined {
+  return spans.find(({ after, through }) => compare(after, position) <= 0 && compare(position, through) < 0);
+}
+
+interface SpanRange {
+  readonly span: number;
+  readonly after: Position;
+  readonly through: Position;
+  readonly key?: string | undefined;
+  readonly keys?: readonly string[] | undefined;
+  readonly content: boolean;
+}
+
+/** The entries of a log span between two positions, in pages that are not empty. */
+export async function* entriesBetween(
+  store: HistoryStore,
+  pipeline: string,
+  { after, through, ...read }: SpanRange,
+  compare: Compare,
+): AsyncGenerator<readonly HistoryEntry[]> {
+  const pages = store.read(pipeline, { ...read, skip: ({ last }) => compare(last, after) <= 0 });
+  for await (const page of pages) {
+    const end = countThrough(page, through, compare);
+    const entries = page.slice(countThrough(page, after, compare), end);
+    if (entries.length > 0) yield entries;
+    if (end < page.length) return;
+  }
+}
+
+/** How many of the ordered entries lie at or before a position. Binary search, because comparing parses positions. */
+export function countThrough(entries: EntryList, position: Position, compare: Compare): number {
+  let [low, high] = [0, entries.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compare(entries.at(middle)?.position ?? position, position) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The field of a span's identity with its first `after`. */
+const BEGINS_FIELD = 'begins';
+
+/** Marks a span that has void entries after its end. */
+const CUT_FIELD = 'cut';
+
+/** Says which obsolete spans belong together: see `generations.ts`. */
+export const GENERATION_FIELD = 'generation';
+
+/** Whether entries of the span have expired. Version 0.2.0 did not note where a span began. */
+export function hasExpired({ identity, after }: HistorySpan): boolean {
+  return (identity[BEGINS_FIELD] ?? after) !== after;
+}
+
+/** The span with the source's present identity. */
+export function withSource(span: HistorySpan, identity: SourceIdentity): HistorySpan {
+  const generation = span.identity[GENERATION_FIELD];
+  const own = {
+    [BEGINS_FIELD]: span.identity[BEGINS_FIELD] ?? span.after,
+    ...(isCut(span) && { [CUT_FIELD]: '' }),
+    ...(generation !== undefined && { [GENERATION_FIELD]: generation }),
+  };
+  return { ...span, identity: { ...identity, ...own } };
+}
+
+/** The span without its entries after a position. They stay until they expire, so it must not be extended again. */
+export function cutAt(span: HistorySpan, through: Position): HistorySpan {
+  return { ...span, through, identity: { ...span.identity, [CUT_FIELD]: '' } };
+}
+
+export function isCut({ identity }: HistorySpan): boolean {
+  return CUT_FIELD in identity;
+}
+
+/*
+ * The watermark also advances while there are no events. Writing that to a history in the source's database would advance
+ * the log, and so the watermark, for ever. The offset carries a mark instead, which says that there is no event between
+ * the end of a span and the watermark. It is a checksum of both, so it is void once either was changed by anything else.
+ * A partition needs no mark, because its log is not the history's database.
+ */
+
+export function markOf({ id, through }: HistorySpan, watermark: Position): string {
+  return crc32(`${String(id)} ${through} ${watermark}`).toString(36);
+}
+
+function markedSpan(spans: readonly HistorySpan[], offset: OffsetSeed): HistorySpan | undefined {
+  const { system } = offset.identity;
+  const mark = recordsOf(offset.identity).historyMark;
+  return spans.find((span) => span.identity['system'] === system && markOf(span, offset.watermark) === mark);
+}
+
+/** The spans, with the marked one extended to the watermark. */
+export function withMark(
+  spans: readonly HistorySpan[],
+  offset: OffsetSeed | null,
+  compare: Compare,
+): readonly HistorySpan[] {
+  if (offset === null || !isLogPosition(offset.watermark)) return spans;
+  const marked = markedSpan(spans, offset);
+  return spans.map((span) =>
+    span === marked && isLogSpan(span) && compare(span.through, offset.watermark) < 0
+      ? { ...withSource(span, offset.identity), through: offset.watermark }
+      : span,
+  );
+}

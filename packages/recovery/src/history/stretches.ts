@@ -1,0 +1,66 @@
+import type { HistoryEntry, HistoryRead, Position } from '@strandline/core';
+import { PipelineError, recordedPosition, storedAs } from '@strandline/delivery';
+import type { Step } from './sequence.js';
+import { entriesBetween } from './spans.js';
+import type { Timeline } from './timeline.js';
+
+/** The limit of `HistoryRead.keys`. */
+const MAX_KEYS = 10_000;
+
+/** Consecutive events of a range. Positions are those of `Timeline.positionIn`. */
+export interface Stretch {
+  /** Null for a part that the history lacks. */
+  readonly step: Step | null;
+  /** Exclusive. */
+  readonly after: Position;
+  /** Inclusive. Rows of the table run to the end of their step. */
+  readonly through: Position;
+}
+
+/** The entries of a stretch in pages, with their recorded positions. */
+export async function* entriesOf(
+  timeline: Timeline,
+  stretch: Stretch,
+  { keys, content }: { readonly keys?: ReadonlySet<string> | undefined; readonly content: boolean },
+): AsyncGenerator<readonly HistoryEntry[]> {
+  const indexed = keys === undefined || keys.size > MAX_KEYS ? undefined : [...keys];
+  for await (const page of pagesOf(timeline, stretch, { keys: indexed, content })) {
+    const entries = keys === undefined ? page : page.filter(({ key }) => keys.has(key));
+    if (entries.length > 0) yield entries;
+  }
+}
+
+/** They may have entries of other keys too. */
+async function* pagesOf(
+  { request, compare }: Timeline,
+  { step, ...range }: Stretch,
+  read: Pick<HistoryRead, 'keys' | 'content'>,
+): AsyncGenerator<readonly HistoryEntry[]> {
+  if (step === null) return;
+  const [store, name, span] = [request.history.store, storedAs(request), step.span.id];
+  const [after, through] = [recordedPosition(range.after), recordedPosition(range.through)];
+  if (!step.isTable) {
+    yield* entriesBetween(store, name, { ...read, span, after, through }, compare);
+    return;
+  }
+  // Only the span orders table rows, and the row after which the stretch begins may belong to another key.
+  let hasBegun = after === step.span.after;
+  for await (const page of store.read(name, {
+    span,
+    content: read.content,
+    keys: hasBegun ? read.keys : undefined,
+  })) {
+    const from: number = hasBegun ? 0 : page.findIndex(({ position }) => position === after) + 1;
+    hasBegun ||= from > 0;
+    if (hasBegun) yield page.slice(from);
+  }
+  if (!hasBegun) throw notRecorded(range.after);
+}
+
+export function notRecorded(position: Position): Error {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The history has no row at ${position}.`,
+    'Replay from earliest, with --restart if it was interrupted.',
+  );
+}

@@ -1,0 +1,211 @@
+import type {
+  HistoryEntry,
+  HistorySegment,
+  HistorySpan,
+  LogReaderRequest,
+  LogState,
+  Offset,
+  OffsetSeed,
+  Position,
+} from '@strandline/core';
+import {
+  earlierPosition,
+  inLog,
+  isDiscarded,
+  isLogPosition,
+  relationTo,
+  storedAs,
+  type Compare,
+  type HistoryConfig,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { rebased, recordedEnd } from './generations.js';
+import { HistoryNotes, listsOf } from './notes.js';
+import { sequenceOf, type Step } from './sequence.js';
+import { hasExpired, planOf, withMark } from './spans.js';
+
+export interface TimelineRequest extends Pick<
+  PipelineConfig,
+  'name' | 'partition' | 'offsets' | 'source' | 'deadLetters'
+> {
+  readonly history: HistoryConfig;
+  readonly prune?: PipelineConfig['prune'];
+  readonly opening: Omit<LogReaderRequest, 'from'>;
+}
+
+interface TimeInHistory {
+  /** Everything up to here committed earlier. Null if the history does not reach back to the time. */
+  readonly after: Position | null;
+  /** The position before the first entry at that time or later. Null if there is no such entry. */
+  readonly beforeEntry: Position | null;
+}
+
+/** The sequence that the handler was given, and its gaps, as any process sees them. Replays and `verify` rely on it. */
+export class Timeline {
+  readonly steps: readonly Step[];
+  readonly notes: HistoryNotes;
+  readonly nextSpan: number;
+  /** The saved offset; null for a partition. */
+  readonly offset: Offset | null;
+  readonly state: LogState;
+  readonly request: TimelineRequest;
+  readonly compare: Compare;
+
+  /** To be called after `state` was read: whatever the log had released by then is in the history. */
+  static async read(request: TimelineRequest, state: LogState): Promise<Timeline> {
+    const name = storedAs(request);
+    const compare: Compare = (a, b) => state.compare(a, b);
+    // Load the offset before the spans, so that its mark is stale only if the span has grown past it.
+    const offset = request.partition === undefined ? await request.offsets.load(name) : null;
+    const stored = (await request.history.store.state(name))?.spans ?? [];
+    const released = await releasedOffset(request, state);
+    const marked = withMark(withMark(stored, offset && inLog(offset), compare), released, compare);
+    const end = recordedEnd(marked);
+    // The source's log may have changed since an owner last opened the history.
+    const relation = end && (await relationTo(request.source, request.opening, end, state.identity));
+    const spans =
+      relation === null ? marked : rebased(marked, relation, { identity: state.identity, compare });
+    const notes = await HistoryNotes.read(stored.length === 0 ? undefined : listsOf(request), name);
+    const nextSpan = (stored.at(-1)?.id ?? 0) + 1;
+    return new Timeline({
+      request,
+      state: await withoutRefuted(request, state, notes),
+      offset,
+      notes,
+      nextSpan,
+      compare,
+      steps: sequenceOf(spans, compare),
+    });
+  }
+
+  private constructor(
+    parts: Pick<Timeline, 'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'compare' | 'steps'>,
+  ) {
+    this.request = parts.request;
+    this.state = parts.state;
+    this.offset = parts.offset;
+    this.notes = parts.notes;
+    this.nextSpan = parts.nextSpan;
+    this.compare = parts.compare;
+    this.steps = parts.steps;
+  }
+
+  /**
+   * Whether the pipeline may have read another log before the present one. A source without a table keeps no notes, so
+   * only the pipeline's first span can show that it has not.
+   */
+  get mayHaveMoved(): boolean {
+    if (listsOf(this.request) !== undefined) return this.notes.hasMoved;
+    return !this.steps.some(({ span, generation }) => span.id === 1 && generation === 0);
+  }
+
+  /** Whether the source's log has the events after a position of the present generation. */
+  isInLog(position: Position): boolean {
+    const { earliest } = this.state;
+    return earliest !== null && isLogPosition(position) && this.compare(earliest, position) <= 0;
+  }
+
+  /** A position of a step, in a form that no other step has. Only the present generation keeps its own. */
+  positionIn(step: Step, position: Position): Position {
+    const isSnapshot = ({ isTable, span, generation }: Step): boolean =>
+      isTable && generation === 0 && planOf(span) === null;
+    const isUnique = step.generation === 0 && (!isSnapshot(step) || this.steps.find(isSnapshot) === step);
+    return isUnique ? position : earlierPosition(step.span.id, position);
+  }
+
+  startOf(step: Step): Position {
+    return this.positionIn(step, step.isTable ? step.span.after : step.start);
+  }
+
+  /** The position before the oldest entry that was written at `cutoff` or later, and whether no event precedes it. */
+  async oldest(cutoff: number): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+    const [first] = this.steps;
+    if (first === undefined) return { position: this.state.head, isOrigin: false };
+    let found = {
+      position: this.startOf(first),
+      isOrigin: this.steps.some(({ span }) => span.since === null),
+    };
+    let isEmpty = false;
+    for (const step of this.steps) {
+      const { span } = step;
+      // A gap before the oldest entry that is left is no part of the range.
+      if (step.followsExpired || (isEmpty && step.followsGap))
+        found = { position: this.startOf(step), isOrigin: false };
+      const { skipped, page } = await this.#seek(span, ({ writtenAt }) => writtenAt < cutoff);
+      // Entries expire in the order of recording, so the history is incomplete before the last expired one.
+      const last = skipped?.last ?? (hasExpired(span) ? span.after : undefined);
+      const isCut = last !== undefined && (step.isTable || this.compare(last, step.start) >= 0);
+      if (isCut) {
+        const position = step.isTable || this.compare(last, step.end) < 0 ? last : step.end;
+        found = { position: this.positionIn(step, position), isOrigin: false };
+      }
+      const isOld = skipped !== undefined || Date.parse(span.since ?? '') < cutoff;
+      isEmpty = page.length === 0 && (isEmpty || (isOld && (isCut || step === first)));
+    }
+    return found;
+  }
+
+  /** @param isEarlier whether a commit time lies before the time that is sought */
+  async find(
+    time: string,
+    isEarlier = (commitTime: string): boolean => commitTime < time,
+  ): Promise<TimeInHistory> {
+    let after: Position | null = null;
+    let isKnown = false;
+    for (const step of this.steps) {
+      isKnown &&= !step.followsGap;
+      const { span } = step;
+      if (step.isTable || step.start !== span.after) continue;
+      // The entry that is sought lies in the first segment that is not skipped.
+      const { skipped, page } = await this.#seek(span, ({ latest }) => isEarlier(latest));
+      const valid = page.filter(({ position }) => this.compare(position, span.through) <= 0);
+      const index = valid.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));
+      const previous = (index < 0 ? valid.at(-1) : valid[index - 1])?.position ?? skipped?.last;
+      isKnown ||= previous !== undefined || (span.since !== null && span.since <= time);
+      const reached = this.positionIn(step, index < 0 ? span.through : (previous ?? span.after));
+      if (isKnown) after = reached;
+      if (index >= 0) return { after, beforeEntry: reached };
+    }
+    return { after, beforeEntry: null };
+  }
+
+  /** The last segment that is skipped, and the entries of the next one. */
+  async #seek(
+    span: HistorySpan,
+    skips: (segment: HistorySegment) => boolean,
+  ): Promise<{ skipped: HistorySegment | undefined; page: readonly HistoryEntry[] }> {
+    let skipped: HistorySegment | undefined;
+    const skip = (segment: HistorySegment): boolean => {
+      const isSkipped = skips(segment);
+      if (isSkipped && segment.id > (skipped?.id ?? 0)) skipped = segment;
+      return isSkipped;
+    };
+    const pages = this.request.history.store.read(storedAs(this.request), {
+      span: span.id,
+      skip,
+      content: false,
+    });
+    for await (const page of pages) return { skipped, page };
+    return { skipped, page: [] };
+  }
+}
+
+/** A binlog that a repair has given up can still be read, but lacks events. */
+export async function withoutRefuted(
+  request: Pick<TimelineRequest, 'source' | 'opening'>,
+  state: LogState,
+  notes: HistoryNotes,
+): Promise<LogState> {
+  const [refuted, { earliest }] = [notes.refutedThrough, state];
+  if (refuted === null || earliest === null || (await isDiscarded(request.source, request.opening, refuted)))
+    return state;
+  if (state.compare(refuted.watermark, earliest) <= 0) return state;
+  return Object.assign(Object.create(state) as LogState, { earliest: refuted.watermark, isWhole: false });
+}
+
+/** The offset of the last stop, which the offset store may have lost, if the log still begins there. */
+async function releasedOffset(request: TimelineRequest, { earliest }: LogState): Promise<OffsetSeed | null> {
+  const checkpoint = (await request.deadLetters?.checkpoints?.load(storedAs(request)))?.checkpoint;
+  if (checkpoint?.reserved?.watermark !== earliest) return null;
+  return { watermark: earliest, identity: { ...checkpoint.identity, ...checkpoint.reserved.fields } };
+}

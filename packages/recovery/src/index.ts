@@ -1,0 +1,57 @@
+export { verdictOf } from './coverage/coverage.js';
+export { distinct, notedDoubts, type OpenGap } from './coverage/gaps.js';
+export { hasChecksum, withAccepted } from './history/entries.js';
+export { isVoid } from './history/generations.js';
+export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
+export { ROWS_PER_QUERY } from './history/restore.js';
+export { hasFinished, isCut, isLogSpan } from './history/spans.js';
+export { entriesOf } from './history/stretches.js';
+export { withoutRefuted } from './history/timeline.js';
+export { removeBacklog, saveBacklog } from './key-replay/backlog.js';
+export { pruneOnce, type PruneReport, type PruneRequest } from './prune/prune-once.js';
+export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
+export { planLost, RepairPlan } from './repair/plan.js';
+export { receiptsOf } from './replay/hold-receipts.js';
+export { partitionedOpener } from './replay/open-partitioned.js';
+export { openWork } from './replay/open-work.js';
+export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './replay/options.js';
+export { RecordedLog } from './replay/recorded-log.js';
+export type {
+  IncompleteKey,
+  KeyCounts,
+  Replay,
+  ReplayPreview,
+  ReplayState,
+  ReplayStatus,
+  ReplaySummary,
+} from './replay/replay.js';
+export { tail, type TailOptions } from './replay/tail.js';
+export type { NamedCount } from './replay/tally.js';
+export { checkTarget, resolveTarget, startOf, targetOf } from './replay/targets.js';
+export {
+  normalTime,
+  parseTime,
+  requireTime,
+  TIME_EXAMPLES,
+  type ParsedTime,
+  type TimeProblem,
+} from './replay/time.js';
+export { Replays } from './replays.js';
+export { OwnerRecovery, RECOVERY } from './runner-recovery.js';
+export { isNew } from './start-from/first-start.js';
+export { Origin } from './start-from/origin.js';
+export { asGap, refuteLog } from './verify/change-of-server.js';
+export { Comparison } from './verify/comparison.js';
+export { openContext, type VerifyContext } from './verify/context.js';
+export { CHANGED_IDS, standingDoubts } from './verify/findings.js';
+export { OnGap } from './verify/on-gap.js';
+export { planRepair, withRepairLock, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
+export { acceptReformatted } from './verify/reformatted.js';
+export type {
+  LogGap,
+  MissingRow,
+  RepairOptions,
+  RepairReport,
+  VerifyOptions,
+  VerifyReport,
+} from './verify/report.js';

@@ -1,0 +1,146 @@
+import type { LogReader, LogStart, Position } from '@strandline/core';
+import { isLogPosition, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
+import { Restorer } from '../history/restore.js';
+import { entriesOf, type Stretch } from '../history/stretches.js';
+import { Timeline } from '../history/timeline.js';
+import { uncheckedAmong } from '../coverage/coverage.js';
+import { stretchesOf, type Range } from '../coverage/divide.js';
+import { withCorrections } from '../replay/corrected-log.js';
+import { gapError, type Omissions } from '../replay/incomplete.js';
+import { LogSlice } from '../replay/log-slice.js';
+import { refuseDuringRepair, startIn } from '../replay/recorded-log.js';
+import { isReleased, keepLog, skippingTo } from '../replay/released-log.js';
+import { timelinePosition } from '../replay/replay-start.js';
+import type { Backlog } from './backlog.js';
+
+const NOT_NOTED =
+  'Nothing records which keys were held, retrying or parked at that time, so such a key may be missed unless it has a later event. ' +
+  'Name those keys in a file. A bookmark that is created before a deploy records them.';
+
+/** A point in the commits, and the earlier events that were not handled by then. */
+export interface ChangePoint {
+  readonly from: LogStart;
+  readonly backlog: Backlog;
+}
+
+/**
+ * Yields the key of each event that may have been handled after a point, in pages, some more than once. It needs no outbox rows.
+ * Filtered events count, because the filter may be what was wrong.
+ */
+export async function* changedKeys(
+  timeline: Timeline,
+  point: ChangePoint,
+  omissions: Omissions,
+): AsyncGenerator<readonly string[]> {
+  const { request } = timeline;
+  if (point.backlog.since !== null) request.opening.log.warn({ since: point.backlog.since }, NOT_NOTED);
+  try {
+    yield* keysAfter(timeline, point, omissions, null);
+  } catch (error) {
+    if (!isReleased(error)) throw error;
+    await using kept = await keepLog(request);
+    const current = await Timeline.read(request, await request.source.inspect(request.opening));
+    yield* keysAfter(current, point, omissions, kept);
+  }
+  yield* withDeadLetters(timeline, point.backlog);
+}
+
+async function* keysAfter(
+  timeline: Timeline,
+  point: ChangePoint,
+  omissions: Omissions,
+  kept: LogReader | null,
+): AsyncGenerator<readonly string[]> {
+  const found = new Map<string, Stretch>();
+  for (const range of await rangesOf(timeline, point)) {
+    refuseDuringRepair(timeline, range.after, range.until);
+    for (const stretch of stretchesOf(timeline, range))
+      found.set(`${String(stretch.step?.span.id)} ${stretch.after}`, stretch);
+  }
+  const stretches = [...found.values()];
+  // The log comes first, because its start may be released while the history is read.
+  const [unrecorded] = stretches
+    .flatMap(({ step, after }) => (step === null && timeline.isInLog(after) ? after : []))
+    .sort(timeline.compare);
+  if (unrecorded !== undefined) yield* inLog(timeline, unrecorded, kept);
+  for (const omission of await uncheckedAmong(timeline, stretches)) omissions.judge(omission);
+  for (const stretch of stretches) {
+    if (stretch.step !== null) yield* inHistory(timeline, stretch);
+    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions.isStrict));
+  }
+}
+
+/**
+ * The later commits and the backlog, each up to the end of the log. Of the ranges that begin in the present log, the longest
+ * includes the others. Other positions cannot be compared, so their ranges may overlap.
+ */
+async function rangesOf(timeline: Timeline, { from, backlog }: ChangePoint): Promise<readonly Range[]> {
+  const { head: until } = timeline.state;
+  const time = typeof from === 'object' && 'time' in from ? from.time : null;
+  const ranges: Range[] = [{ after: await commitsAfter(timeline, from), until, since: time }];
+  const { offset, since } = backlog;
+  if (offset !== null) {
+    // A repair may have been replaced by another one. The log position that it names precedes both.
+    const watermark = repairOf(offset.watermark)?.log ?? offset.watermark;
+    ranges.push({ after: await timelinePosition(timeline, { ...offset, watermark }), until });
+  }
+  if (since !== null) ranges.push({ after: (await timeline.oldest(Date.parse(since))).position, until });
+  const inPresent = ranges.filter(({ after }) => isLogPosition(after));
+  // Of two that begin together, the backlog's is taken: it has no time that leaves out a repair.
+  const longest = inPresent.toReversed().sort((a, b) => timeline.compare(a.after, b.after));
+  return [...ranges.filter((range) => !inPresent.includes(range)), ...longest.slice(0, 1)];
+}
+
+/** If the history ends before a time, all that follows it is backlog or later, and the log need not be searched for the time. */
+async function commitsAfter(timeline: Timeline, from: LogStart): Promise<Position> {
+  const found = typeof from === 'object' && 'time' in from ? await timeline.find(from.time) : null;
+  return (found?.beforeEntry === null ? found.after : null) ?? (await startIn(timeline, from)).position;
+}
+
+async function* withDeadLetters(timeline: Timeline, { keys }: Backlog): AsyncGenerator<readonly string[]> {
+  yield keys.filter((key) => key !== UNKNOWN_KEY);
+  if (!keys.includes(UNKNOWN_KEY)) return;
+  const { position: after } = await timeline.oldest(0);
+  for (const stretch of stretchesOf(timeline, { after, until: timeline.state.head }))
+    yield* corrected(timeline, stretch);
+}
+
+async function* inHistory(timeline: Timeline, stretch: Stretch): AsyncGenerator<readonly string[]> {
+  for await (const entries of entriesOf(timeline, stretch, { content: false })) {
+    timeline.request.opening.signal.throwIfAborted();
+    yield withoutUnknown(entries);
+  }
+  yield* corrected(timeline, stretch);
+}
+
+/** A row that was recorded without a key may have got one since. */
+async function* corrected(timeline: Timeline, stretch: Stretch): AsyncGenerator<readonly string[]> {
+  const { source, opening } = timeline.request;
+  const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
+  try {
+    const keyless = entriesOf(timeline, stretch, { keys: new Set([UNKNOWN_KEY]), content: true });
+    for await (const { events } of restorer.restore(keyless)) yield withoutUnknown(events);
+  } finally {
+    await restorer.close();
+  }
+}
+
+async function* inLog(
+  { request, state }: Timeline,
+  after: Position,
+  kept: LogReader | null,
+): AsyncGenerator<readonly string[]> {
+  const from = { after, identity: state.identity };
+  const { source, opening } = request;
+  await using reader = withCorrections(
+    kept === null ? await source.reader({ ...opening, from }) : skippingTo(after, kept),
+    new Restorer(source, opening, ''),
+  );
+  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: state.head, before: null });
+  for await (const { events } of slice.read()) yield withoutUnknown(events);
+  opening.signal.throwIfAborted();
+}
+
+function withoutUnknown(events: readonly { readonly key: string }[]): string[] {
+  return events.map(({ key }) => key).filter((key) => key !== UNKNOWN_KEY);
+}

@@ -1,0 +1,246 @@
+import type { Offset } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { errorFields, isRetryable, PipelineError, type AnyHandler } from '@strandline/delivery';
+import { DryRunWork } from '../replay/dry-run-work.js';
+import { HandlerWork } from '../replay/handler-work.js';
+import { Handover, selectionOf } from '../replay/handover.js';
+import type { LiveHold } from '../replay/live-hold.js';
+import type { EventSelection } from '../replay/log-slice.js';
+import type { OpenReplayRequest } from '../replay/open-replay.js';
+import { announceHolds, keysHeldIn } from '../replay/operator-holds.js';
+import { obeysHolds } from '../replay/options.js';
+import type { ReplayRange } from '../replay/range.js';
+import { ReplayStream } from '../replay/replay-stream.js';
+import type { ReplayWork } from '../replay/replay.js';
+import { callStartHook } from '../replay/start-hook.js';
+import type { Tally } from '../replay/tally.js';
+import type { Unit } from '../replay/unit-loop.js';
+import type { GroupRange, KeyRanges } from './key-ranges.js';
+import { KeyStarts } from './key-starts.js';
+import type { KeyPlan } from './plan.js';
+
+/** Milliseconds between releases of the keys that are finished. */
+const RELEASE_INTERVAL = 250;
+
+const NO_EVENTS = 'The history has no event of this key.';
+const HAS_SPACES = `${NO_EVENTS} The spaces around it belong to the key; psql prints none with -At.`;
+const HELD = 'An operator holds this key. Release it, or name it with --key.';
+const HALF_REBUILT = 'An earlier attempt may have rebuilt a part of the key.';
+
+export interface KeyGroupOptions extends OpenReplayRequest {
+  readonly keys: readonly string[];
+  /** The keys that an earlier attempt has left held, and perhaps half rebuilt. */
+  readonly inherited: ReadonlySet<string>;
+  readonly plan: KeyPlan;
+  readonly ranges: KeyRanges;
+  readonly hold: LiveHold | null;
+  readonly tally: Tally;
+  /** Gives the replay's offset a new range. */
+  readonly claim: (
+    range: Pick<GroupRange, 'reader' | 'until'>,
+  ) => Promise<{ offset: Offset; range: ReplayRange }>;
+  /** Saves the plan's progress. */
+  readonly save: () => Promise<void>;
+}
+
+/** Replays some keys in one session, and releases each key when it is finished. */
+export class KeyGroup implements Unit {
+  readonly keys: readonly string[];
+  readonly starts: KeyStarts;
+  readonly hold: LiveHold | null;
+  work: ReplayWork | null = null;
+  handover: Handover | null = null;
+  readonly #options: KeyGroupOptions;
+  readonly #wanted: Set<string>;
+  /** Keys that may be half rebuilt, and cannot be finished. A strict replay keeps them held, and fails after the others. */
+  readonly #stuck = new Map<string, Error>();
+  /** Keys that have an event in the range. */
+  readonly #seen = new Set<string>();
+  /** Ends the session. The request's signal would also close its reader. */
+  readonly #stopping = new AbortController();
+  #until = '';
+  #interruption: unknown = null;
+
+  constructor(options: KeyGroupOptions) {
+    const { config, request, plan, ranges, signal, log } = options;
+    this.#options = options;
+    this.keys = options.keys;
+    this.hold = options.hold;
+    this.#wanted = new Set(options.keys);
+    this.starts = new KeyStarts((key) => {
+      const complete = ranges.omissions.length === 0 && !plan.incomplete.has(key);
+      const call = { from: plan.settings.start.after, to: this.#until, key, complete, signal, log };
+      return callStartHook(config, request, call);
+    });
+  }
+
+  async prepare(releasePrevious: () => Promise<void>): Promise<void> {
+    await (this.hold?.place(releasePrevious) ?? releasePrevious());
+    await this.hold?.own();
+  }
+
+  /** Marks the finished keys in the plan. The caller saves that, and releases the keys that are still held. */
+  async run(lost: AbortSignal): Promise<void> {
+    const { request, ranges, keys, hold } = this.#options;
+    if (keys.length === 0) return;
+    lost.addEventListener('abort', () => {
+      this.#interrupt(lost.reason);
+    });
+    const opened = await ranges.open(keys);
+    const { reader, until } = opened;
+    this.#until = until;
+    try {
+      await this.#leaveOut(opened);
+      if (request.clears && this.#wanted.size > 0) await hold?.begin();
+      this.handover = await Handover.open({ ...this.#options, reader, until });
+      const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
+      if (this.#interruption !== null) throw this.#interruption as unknown;
+      if (work.isDone) await this.#finishRest();
+    } finally {
+      await reader.close();
+    }
+    const failure = this.starts.failure ?? this.#stuck.values().next().value;
+    if (failure !== undefined) throw failure;
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.hold?.stop();
+    this.work?.stop();
+  }
+
+  /** Reports the keys whose whole sequence would not follow. */
+  async #leaveOut({ incomplete }: GroupRange): Promise<void> {
+    const { config, request, plan, ranges, keys, inherited } = this.#options;
+    const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
+    // A key that may be half rebuilt has to be finished, however long it waits.
+    const refused = new Set(held.filter((key) => request.isStrict && request.clears && !inherited.has(key)));
+    if (!request.isStrict && !request.dryRun) announceHolds(this.#options, held);
+    for (const key of keys) {
+      // An earlier attempt has reported it as left alone, and has ended before it could release it.
+      if (plan.incomplete.has(key) && !request.allowIncomplete) {
+        this.#wanted.delete(key);
+        continue;
+      }
+      const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
+      if (reason === undefined) continue;
+      const isLeftOut = !request.allowIncomplete || refused.has(key);
+      if (isLeftOut) this.#wanted.delete(key);
+      if (isLeftOut && inherited.has(key) && request.isStrict)
+        this.#stuck.set(
+          key,
+          new PipelineError(
+            'REPLAY_INCOMPLETE',
+            `The replay ${request.name} cannot finish one of its keys, which stays held. ${reason} ${HALF_REBUILT}`,
+            'Restore what the key lacks, and run strandline rebuild --restart with the same keys and name. To give the key up as it is, ' +
+              (request.isLive
+                ? 'see strandline keys list, then strandline keys release.'
+                : 'use another name (--as) from now on.'),
+            { key },
+          ),
+        );
+      else plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
+    }
+  }
+
+  get #selection(): EventSelection {
+    const hasKey = (key: string): boolean => this.#wanted.has(key) && this.#seen.add(key).size > 0;
+    return { ...selectionOf(this.#options.config, this.handover), hasKey };
+  }
+
+  async #count({ reader, until }: GroupRange): Promise<ReplayWork> {
+    const range = { asked: '', after: reader.start, until, before: null };
+    const work = new DryRunWork(reader, range, this.#selection, this.#options.tally);
+    this.work = work;
+    if (this.#stopping.signal.aborted) work.stop();
+    await work.run();
+    return work;
+  }
+
+  async #handle(opened: GroupRange): Promise<ReplayWork> {
+    const { hold, claim, plan } = this.#options;
+    const { starts, handover } = this;
+    const stream = new ReplayStream({
+      reader: opened.reader,
+      ...(await claim(opened)),
+      filter: this.#selection,
+    });
+    const guard = (handle: AnyHandler): AnyHandler =>
+      hold?.guard(starts.guard(handle)) ?? starts.guard(handle);
+    const failed = (key: string, error: Error): void => {
+      starts.fail(key, error);
+      if (starts.isTouched(key)) plan.failed.add(key);
+    };
+    const work = new HandlerWork({ ...this.#options, stream, handover, group: { guard, failed } });
+    this.work = work;
+    if (this.#stopping.signal.aborted) work.stop();
+    const ended = new AbortController();
+    const releasing = this.#releaseFinished(work, ended.signal);
+    try {
+      await work.run();
+    } finally {
+      ended.abort();
+      await releasing;
+    }
+    this.#markFinished(work);
+    return work;
+  }
+
+  /** Never rejects. The last key stays held until the next group is, so that a crash always leaves a hold to find. */
+  async #releaseFinished(work: HandlerWork, ended: AbortSignal): Promise<void> {
+    const { plan, hold, save, keys, log } = this.#options;
+    const held = new Set(keys);
+    for (;;) {
+      await pause(RELEASE_INTERVAL, ended);
+      if (ended.aborted) return;
+      this.#markFinished(work);
+      const finished = [...held].filter((key) => !plan.pending.has(key));
+      if (finished.length === 0 || plan.pending.size === 0) continue;
+      try {
+        await save();
+        await hold?.releaseKeys(finished);
+        for (const key of finished) held.delete(key);
+      } catch (error) {
+        if (isRetryable(error))
+          log.warn({ err: errorFields(error) }, 'Cannot release the finished keys; retrying.');
+        else this.#interrupt(error);
+      }
+    }
+  }
+
+  #markFinished(work: HandlerWork): void {
+    const { plan } = this.#options;
+    // Without its hold, live events of a key may have come between the replayed ones.
+    if (this.#interruption !== null) return;
+    for (const key of plan.pending)
+      if (this.#wanted.has(key) ? this.starts.isIntact(key) && work.hasFinished(key) : !this.#stuck.has(key))
+        this.#finish(key);
+  }
+
+  /** The keys for which no handler was called. If the filter drops all events of a key, its projection must be empty. */
+  async #finishRest(): Promise<void> {
+    const { request, plan, hold } = this.#options;
+    for (const key of plan.pending) {
+      if (this.#stuck.has(key)) continue;
+      if (this.#seen.has(key) && !request.dryRun) {
+        if (this.#stopping.signal.aborted || !(await (hold?.keyEnded(key) ?? true))) return;
+        await this.starts.begin([key]);
+        if (!this.starts.isIntact(key)) continue;
+      }
+      if (!this.#seen.has(key) && request.from === 'earliest')
+        plan.report(key, key === key.trim() ? NO_EVENTS : HAS_SPACES);
+      this.#finish(key);
+    }
+  }
+
+  #finish(key: string): void {
+    const { plan } = this.#options;
+    if (this.starts.isIntact(key)) plan.setUnsettled(key, this.handover?.leftKeys.has(key) === true);
+    plan.finish(key);
+  }
+
+  #interrupt(error: unknown): void {
+    this.#interruption ??= error;
+    this.stop();
+  }
+}

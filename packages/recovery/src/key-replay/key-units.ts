@@ -1,0 +1,166 @@
+import { randomUUID } from 'node:crypto';
+import type { LogReader, Offset, Position, SourceIdentity } from '@strandline/core';
+import { checkpointsOf, PipelineError } from '@strandline/delivery';
+import { pinWhileUnfinished } from '../history/pin.js';
+import { forgetOffset, taken } from '../replay/open-replay.js';
+import { withRange, type ReplayRange } from '../replay/range.js';
+import type { IncompleteKey, KeyCounts } from '../replay/replay.js';
+import type { Units, UnitsRequest } from '../replay/unit-loop.js';
+import { KeyGroup, type KeyGroupOptions } from './key-group.js';
+
+/** Milliseconds for which a group should run. */
+const GROUP_DURATION = 2_000;
+const FIRST_GROUP = 32;
+const GROWTH = 8;
+/** Each held key adds to the controls and to the owner's status report. */
+const MAX_GROUP = 2_000;
+
+interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited' | 'plan' | 'ranges'> {
+  /** Called when the work has ended. */
+  readonly release: () => Promise<void>;
+}
+
+/**
+ * Divides the keys of a plan into groups, each with its own hold and range. Progress is saved by key: one that was interrupted
+ * stays held, and is replayed again from its start.
+ */
+export class KeyUnits implements Units {
+  readonly start: Position;
+  readonly #options: KeyUnitsOptions;
+  #group: KeyGroup | null = null;
+  #size = 0;
+  #isSaved = false;
+  #epoch: number | null = null;
+
+  constructor(options: KeyUnitsOptions) {
+    this.#options = options;
+    this.start = options.plan.settings.start.after;
+  }
+
+  /** Takes the replay from any other process, which stops at its next commit. */
+  async claim(): Promise<void> {
+    const { after, identity } = this.#options.plan.settings.start;
+    await this.#claim({ reader: { start: after, identity }, until: after });
+  }
+
+  async next(stopping: AbortSignal): Promise<KeyGroup | null> {
+    const { config, plan, holdOf, signal } = this.#options;
+    const fitting = Math.floor(
+      (this.#size * GROUP_DURATION) / Math.max(1, this.#group?.starts.duration ?? 0),
+    );
+    this.#size = Math.max(
+      Math.min(config.concurrency, FIRST_GROUP),
+      Math.min(MAX_GROUP, GROWTH * this.#size, fitting),
+    );
+    const isOver = plan.isDone || stopping.aborted;
+    // An inherited key has its turn before its place in the plan. Two groups in a row would share its hold, which ends with the first.
+    const previous = new Set(this.#group?.keys.filter((key) => !plan.pending.has(key)));
+    const taken = isOver ? [] : plan.take(this.#size);
+    for (const key of taken) if (previous.has(key)) plan.finish(key);
+    const keys = taken.filter((key) => !previous.has(key) && !this.#isLeftOut(key));
+    await this.#save();
+    if (isOver) return null;
+    const hold = keys.length === 0 ? null : (holdOf?.(keys, AbortSignal.any([signal, stopping])) ?? null);
+    this.#group = new KeyGroup({ ...this.#options, keys, hold, claim: this.#claim, save: this.#save });
+    return this.#group;
+  }
+
+  /** Leaves only those keys held whose projection may be half rebuilt. */
+  async close(): Promise<void> {
+    const { plan, inherited, request, isDeployment, release } = this.#options;
+    const group = this.#group;
+    await group?.handover?.save().catch(() => undefined);
+    if (!plan.isDone || !this.#isSaved) await this.#save().catch(() => undefined);
+    const mustStay = (key: string): boolean =>
+      (plan.pending.has(key) || !this.#isSaved) &&
+      (inherited.has(key) || group?.starts.isTouched(key) === true);
+    // The next owner finds the replay by its hold.
+    const free =
+      (isDeployment() && request.isLive) || plan.isDone
+        ? []
+        : (group?.keys.filter((key) => !mustStay(key)) ?? []);
+    if (free.length > 0) await group?.hold?.releaseKeys(free).catch(() => undefined);
+    await release();
+  }
+
+  async forget(): Promise<void> {
+    const { plan } = this.#options;
+    if (this.#epoch !== null) await forgetOffset(this.#options, this.#epoch, () => plan.remove());
+  }
+
+  get isDone(): boolean {
+    return this.#options.plan.isDone && this.#isSaved;
+  }
+
+  get keyCounts(): KeyCounts {
+    const { keys, incomplete, finished, pending } = this.#options.plan;
+    const reported = incomplete.size - [...pending].filter((key) => incomplete.has(key)).length;
+    return { total: keys.length, replayed: Math.max(0, finished - reported), incomplete: reported };
+  }
+
+  get incompleteKeys(): readonly IncompleteKey[] {
+    return [...this.#options.plan.incomplete.values()];
+  }
+
+  get leftKeys(): readonly string[] {
+    return [...this.#options.plan.unsettled];
+  }
+
+  /** Reports a key that is known to be incomplete. It is not held, unless an earlier attempt has left it so. */
+  #isLeftOut(key: string): boolean {
+    const { plan, ranges, request, inherited } = this.#options;
+    const problem = ranges.problemOf(key);
+    if (problem === null || request.allowIncomplete || inherited.has(key)) return false;
+    plan.report(key, problem);
+    plan.finish(key);
+    return true;
+  }
+
+  /** The progress counts only on the server that has the effects, and only for the process that has the offset. */
+  readonly #save = async (): Promise<void> => {
+    const { config, request, plan } = this.#options;
+    this.#isSaved = request.dryRun;
+    if (request.dryRun) return;
+    await this.#loadOwnOffset();
+    if ((await checkpointsOf(config)?.server?.()) !== plan.settings.server)
+      throw new PipelineError(
+        'REPLAY_EFFECTS_LOST',
+        `The SQL store failed over or restarted during the replay ${request.name}, and may have lost effects that the replay had applied.`,
+        'Run the same replay again. It starts over.',
+      );
+    await this.#group?.handover?.save((key) => !plan.pending.has(key));
+    await plan.save();
+    this.#isSaved = true;
+  };
+
+  readonly #claim = async ({
+    reader,
+    until,
+  }: {
+    readonly reader: Pick<LogReader, 'start' | 'identity'>;
+    readonly until: Position;
+  }): Promise<{ offset: Offset; range: ReplayRange }> => {
+    const { config, request, plan } = this.#options;
+    const { asked, server } = plan.settings;
+    const range = { asked, server, after: reader.start, until, before: null, run: randomUUID() };
+    const identity: SourceIdentity = withRange(reader.identity, range);
+    const seed = { identity, watermark: range.after };
+    const saved = await this.#loadOwnOffset();
+    if (
+      saved !== null &&
+      (await config.offsets.replace(request.name, saved, { ...seed, completed: [] })) === 'changed'
+    )
+      throw taken(request.name);
+    const offset = await config.offsets.claim(request.name, seed);
+    this.#epoch = offset.epoch;
+    await pinWhileUnfinished(config, request.name);
+    return { offset, range };
+  };
+
+  async #loadOwnOffset(): Promise<Offset | null> {
+    const { config, request } = this.#options;
+    const saved = await config.offsets.load(request.name);
+    if (this.#epoch !== null && (saved?.epoch ?? 0) > this.#epoch) throw taken(request.name);
+    return saved;
+  }
+}

@@ -1,0 +1,110 @@
+import { pause } from '@strandline/core/timing';
+import { PipelineError } from '@strandline/delivery';
+import { Pin } from '../history/pin.js';
+import { listsOf } from '../history/notes.js';
+import { Timeline } from '../history/timeline.js';
+import { heartbeats, keysLeftHeld, type LivePipeline } from '../replay/hold-store.js';
+import { inSnapshotError } from '../replay/incomplete.js';
+import { taken } from '../replay/open-replay.js';
+import { tableStart } from '../replay/recorded-log.js';
+import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
+import { KeyRanges } from './key-ranges.js';
+import { KeyUnits } from './key-units.js';
+import { openPlan } from './open-plan.js';
+
+/** Milliseconds. The report of a process that has crashed expires within this time. */
+const REPORT_EXPIRY = 6_000;
+const POLL_INTERVAL = 250;
+
+const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt. Rebuild it again.';
+
+interface KeyReplayRequest extends UnitsRequest {
+  readonly live: LivePipeline;
+}
+
+/** Opens a replay of several keys. Its units must be closed. */
+export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnits> {
+  const { config, request, signal, log } = replay;
+  const { history } = config;
+  const lists = config.partitioned === undefined ? listsOf(config) : undefined;
+  if (history === undefined || lists === undefined)
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A replay of several keys needs the history of a Postgres, MySQL or MariaDB source.',
+      'Add history: {} beside deadLetters, or replay one key at a time with key (--key).',
+    );
+  const holdsLiveEvents = request.isLive && !request.dryRun;
+  // The holds of a named handler also say which keys are half rebuilt.
+  const inherits =
+    holdsLiveEvents || (request.isStrict && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
+  const inherited = inherits ? await inheritedKeys(replay) : new Set<string>();
+  const pin = new Pin(history, config.name, request.name, log);
+  const release = (): Promise<void> => pin.release();
+  try {
+    await pin.take(signal);
+    const opening = { pipeline: config.name, signal, log };
+    const timeline = await Timeline.read(
+      { ...config, history, opening },
+      await config.source.inspect(opening),
+    );
+    if (timeline.steps.length === 0)
+      throw timeline.offset === null ? neverRan(config.name) : inSnapshotError();
+    const plan = await openPlan(replay, timeline, lists);
+    for (const key of holdsLiveEvents ? plan.failed : []) {
+      if (inherited.has(key)) continue;
+      plan.report(key, ABANDONED);
+      plan.finish(key);
+    }
+    plan.include(inherited);
+    // Entries may have expired since the plan was made. From its old start, both the table and the log would supply their events.
+    const first = request.fromTable ? await tableStart(timeline) : null;
+    const start = first && {
+      start: { after: first.position, identity: timeline.state.identity },
+      isOrigin: first.isOrigin,
+    };
+    const ranges = await KeyRanges.check(replay, timeline, { ...plan.settings, ...start }, plan.remaining());
+    // The owner knows an unfinished replay only by its hold, which does not say how its keys were chosen.
+    const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
+    const resumed = isNamed ? { ...request, keys: plan.keys } : request;
+    const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, release });
+    if (!request.dryRun) await units.claim();
+    const omissions = [...plan.settings.omissions, ...ranges.omissions];
+    const total = plan.keys.length;
+    log.info({ total, remaining: total - plan.finished, dryRun: request.dryRun }, 'replaying keys');
+    return {
+      units,
+      omissions,
+      tableOrder: ranges.tableOrder,
+      range: { after: plan.settings.start.after, until: timeline.state.head },
+      progress: () => (total === 0 ? 1 : plan.finished / total),
+    };
+  } catch (error) {
+    await release();
+    throw error;
+  }
+}
+
+/** Throws `REPLAY_TAKEN` while the replay runs elsewhere: its keys change too fast to be taken over. */
+async function inheritedKeys({ live, request, signal }: KeyReplayRequest): Promise<Set<string>> {
+  if (!(await live.mayStoreKeys()))
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'The keys cannot be held: logKeys keeps them out of the offset store, and the SQL store has no state tables.',
+      'Create the tables with strandline migrate, and restart the pipeline.',
+    );
+  const since = performance.now();
+  while ((await heartbeats(live)).some(({ replay }) => replay === request.name)) {
+    if (performance.now() - since > REPORT_EXPIRY) throw taken(request.name);
+    await pause(POLL_INTERVAL, signal);
+    signal.throwIfAborted();
+  }
+  return keysLeftHeld(live, request, (key) => key !== undefined);
+}
+
+function neverRan(pipeline: string): Error {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The pipeline ${pipeline} has not recorded a history yet.`,
+    'Start it with history first.',
+  );
+}

@@ -1,0 +1,106 @@
+import type { IdListStore } from '@strandline/core';
+import { checkpointsOf, PipelineError } from '@strandline/delivery';
+import type { Timeline } from '../history/timeline.js';
+import { Omissions } from '../replay/incomplete.js';
+import type { OpenReplayRequest } from '../replay/open-replay.js';
+import { rangeOf, savedRange } from '../replay/range.js';
+import { startIn, tableStart } from '../replay/recorded-log.js';
+import { resolveRange } from '../replay/requested-range.js';
+import { resolveTarget, startOf, targetText } from '../replay/targets.js';
+import { backlogAt } from './backlog.js';
+import { changedKeys } from './changed-keys.js';
+import { digestOf, KeyPlan } from './plan.js';
+
+/** The list is kept in memory. */
+const MAX_KEYS = 1_000_000;
+
+/** Loads the plan of an unfinished replay of several keys, or stores a new one. Throws the `REPLAY_…` errors. */
+export async function openPlan(
+  replay: OpenReplayRequest,
+  timeline: Timeline,
+  lists: IdListStore,
+): Promise<KeyPlan> {
+  const { config, request, log } = replay;
+  const name = { lists, pipeline: config.name, replay: request.name };
+  const saved = request.dryRun ? null : await config.offsets.load(request.name);
+  // Checked even for a restart, because the offset may belong to a pipeline.
+  if (saved !== null) savedRange(saved, request.name);
+  const isStored = request.keys === 'stored';
+  const resumes = isStored || (saved !== null && !request.restart);
+  const stored = resumes ? await KeyPlan.load(name) : null;
+  const asked = isStored && stored !== null ? stored.settings.asked : await askedText(replay);
+  if (saved !== null && resumes && !isStored) rangeOf(saved, request, asked);
+  const server = await checkpointsOf(config)?.server?.();
+  if (stored?.settings.asked === asked) {
+    if (stored.settings.server === server) return stored;
+    log.warn(
+      {},
+      'The SQL store has failed over or restarted, and may lack effects of this replay; starting it over.',
+    );
+    return KeyPlan.create(name, stored.keys, { ...stored.settings, server });
+  }
+  const omissions = new Omissions(request.allowIncomplete, request.isStrict);
+  const keys = await listKeys(replay, timeline, lists, omissions);
+  const { position: after, isOrigin } = await firstPosition(replay, timeline);
+  const start = { after, identity: timeline.state.identity };
+  const settings = { asked, start, isOrigin, server, omissions: omissions.sentences };
+  return KeyPlan.create({ ...name, lists: request.dryRun ? null : lists }, keys, settings);
+}
+
+/** Equal for equal requests. It has no key, because the offset store gets it. */
+async function askedText({ config, request }: OpenReplayRequest): Promise<string> {
+  const { keys = 'stored' } = request;
+  const range = JSON.parse((await resolveRange(request, config)).text) as object;
+  if (keys === 'stored') return JSON.stringify({ ...range, keys });
+  if ('since' in keys)
+    return JSON.stringify({
+      ...range,
+      keysChangedSince: targetText(await resolveTarget(keys.since, config)),
+    });
+  return JSON.stringify({ ...range, keys: `digest:${digestOf([...new Set(keys)].sort())}` });
+}
+
+async function listKeys(
+  { config, request }: OpenReplayRequest,
+  timeline: Timeline,
+  lists: IdListStore,
+  omissions: Omissions,
+): Promise<string[]> {
+  const { keys = 'stored' } = request;
+  if (keys === 'stored') {
+    omissions.sentences.push('The list of keys is lost, so only the held keys are replayed.');
+    return [];
+  }
+  const pages =
+    'since' in keys
+      ? changedKeys(
+          timeline,
+          {
+            from: startOf(await resolveTarget(keys.since, config), timeline.state),
+            backlog: await backlogAt(keys.since, config, lists),
+          },
+          omissions,
+        )
+      : [keys];
+  const distinct = new Set<string>();
+  for await (const page of pages) {
+    for (const key of page) distinct.add(key);
+    if (distinct.size > MAX_KEYS)
+      throw new PipelineError(
+        'REPLAY_CONFIG',
+        `A replay takes at most ${String(MAX_KEYS)} keys.`,
+        'Divide the keys among several files, or rebuild the projection in a new pipeline with startFrom.',
+      );
+  }
+  return [...distinct];
+}
+
+/** `earliest` is the start of the history even if the log is older, because only the history has an index of the keys. */
+async function firstPosition(
+  { config, request }: OpenReplayRequest,
+  timeline: Timeline,
+): ReturnType<typeof startIn> {
+  if (request.fromTable) return tableStart(timeline);
+  if (request.from === 'earliest') return timeline.oldest(Date.now() - timeline.request.history.retention);
+  return startIn(timeline, startOf(await resolveTarget(request.from, config), timeline.state));
+}

@@ -1,0 +1,84 @@
+import type { HeldBack, OutboxPruner, Position, SourceIdentity } from '@strandline/core';
+import { isSameLog } from '@strandline/delivery';
+import type { KnownPipeline, PipelineRegistry } from './registry.js';
+
+type Outbox = Pick<OutboxPruner, 'relationOf' | 'outbox' | 'heldBack'>;
+
+const RETIRE = 'or retire it with strandline destroy';
+
+/** Identity fields that a move to another cluster changes. */
+const CLUSTER_FIELDS = ['system', 'database', 'flavour', 'server'];
+
+/**
+ * The pipelines and other readers of the log that are not known to have settled everything before `end`.
+ * @param names pipelines that must have an offset for this outbox, even if the stores do not list them
+ */
+export async function blockers(
+  pruner: Outbox,
+  end: Position,
+  found: readonly KnownPipeline[],
+  names: readonly string[],
+): Promise<readonly HeldBack[]> {
+  const byName = new Map(found.map((one) => [one.pipeline, one]));
+  const unproven = [...new Set([...names, ...byName.keys()])].flatMap((name) => {
+    const known = byName.get(name);
+    const why = withoutProof(pruner, known, names.includes(name));
+    return why === null ? [] : [{ who: `pipeline ${name}`, at: known?.offset?.watermark ?? null, why }];
+  });
+  const registered = found.flatMap(({ pipeline, offset }) => (offset === null ? [] : [{ pipeline, offset }]));
+  const atCheckpoint = new Set(
+    found.filter((one) => one.atCheckpoint).map(({ pipeline }) => `pipeline ${pipeline}`),
+  );
+  const behind = (await pruner.heldBack(end, registered, names)).map((held) =>
+    atCheckpoint.has(held.who)
+      ? {
+          ...held,
+          why: `${held.why}. This is its checkpoint in the SQL store. If it is stopped, start it, ${RETIRE}`,
+        }
+      : held,
+  );
+  return [...unproven, ...behind];
+}
+
+/** Why a pipeline that may need the rows has no position in this outbox's log. */
+function withoutProof(pruner: Outbox, known: KnownPipeline | undefined, isNamed: boolean): string | null {
+  if (known === undefined)
+    return 'it has no offset in this store: it never ran, was reset, or lost its offset';
+  if (pruner.relationOf(known.identity) === 'other')
+    return isNamed
+      ? `its offset does not belong to ${pruner.outbox}. If the outbox has moved, run strandline verify --repair for it, ${RETIRE}`
+      : null;
+  return known.offset === null
+    ? `it has no offset in this store, and no checkpoint in the SQL store. Start it with this release, ${RETIRE}`
+    : null;
+}
+
+/**
+ * The pipelines whose offset is still on a server that the pruning pipeline has left with the outbox. They look like readers of
+ * another database, but the rows that they have not read have moved here.
+ */
+export async function leftBehind(
+  pruner: Pick<OutboxPruner, 'relationOf'>,
+  registry: Pick<PipelineRegistry, 'pastServers'>,
+  found: readonly KnownPipeline[],
+  pipeline: string,
+): Promise<readonly string[]> {
+  const here = found.find((one) => one.pipeline === pipeline)?.identity ?? {};
+  const namesakes = found.filter(
+    ({ identity }) =>
+      !isSameLog(identity, here, 'same') && pruner.relationOf(movedTo(here, identity)) !== 'other',
+  );
+  const past = namesakes.length === 0 ? [] : await registry.pastServers(pipeline);
+  return namesakes
+    .filter(({ identity }) => past.some((earlier) => isSameLog(earlier, identity, 'same')))
+    .map((one) => one.pipeline);
+}
+
+/** Without the table's oid, which means nothing in another cluster. */
+function movedTo(here: SourceIdentity, identity: SourceIdentity): SourceIdentity {
+  const cluster = Object.entries(here).filter(([field]) => CLUSTER_FIELDS.includes(field));
+  return Object.fromEntries([
+    ...Object.entries(identity).filter(([field]) => field !== 'tableOid'),
+    ...cluster,
+  ]);
+}

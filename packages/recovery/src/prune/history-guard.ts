@@ -1,0 +1,236 @@
+import { createHash } from 'node:crypto';
+import type {
+  ControlStore,
+  HeldBack,
+  HistoryState,
+  HistoryStore,
+  Offset,
+  OldPartition,
+  OutboxPruner,
+  RecordedId,
+  RowKey,
+  RowScan,
+  SourceIdentity,
+} from '@strandline/core';
+import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
+import { isPinned, whileDeleting } from '../history/pin.js';
+import { isLogSpan } from '../history/spans.js';
+import type { PipelineRegistry } from './registry.js';
+
+export interface HistoryGuardOptions {
+  readonly pruner: OutboxPruner;
+  readonly registry: PipelineRegistry;
+  /** The pruning pipeline's history store, if it has a SQL store. */
+  readonly store: HistoryStore | undefined;
+  /** The pruning pipeline, and whether it is configured to record a history. */
+  readonly pipeline: string;
+  readonly isRecording: boolean;
+  readonly controls: ControlStore;
+}
+
+interface Recording {
+  readonly pipeline: string;
+  /** The history has never had a gap, so any settled row that it lacks predates it. */
+  readonly isContinuous: boolean;
+  /** Translates an event id of the pruning pipeline into this pipeline's id for the same row. */
+  readonly idOf: (id: string) => string;
+}
+
+type Verdict = 'free' | 'needed' | 'unrecorded';
+
+/** Keeps the rows that a history has not recorded as read, those that a replay within its retention needs, and all under a pin. */
+export class HistoryGuard {
+  /** Old rows seen since `refresh` that were not recorded. */
+  unrecorded = 0;
+  readonly #options: HistoryGuardOptions;
+  readonly #ids = new WeakMap<RowKey, string>();
+  /** Digests of the ids of the partitions that were found free since `refresh`. */
+  readonly #freed = new Set<string>();
+  #recordings: readonly Recording[] = [];
+  /** Pipelines that record a history that cannot be consulted from here. They keep every row. */
+  #unreadable: readonly string[] = [];
+  /** Pipelines whose history has a pin, and whether that has kept an old row since `refresh`. */
+  #pinned: readonly string[] = [];
+  #hasKeptRows = false;
+
+  constructor(options: HistoryGuardOptions) {
+    this.#options = options;
+  }
+
+  get isActive(): boolean {
+    return this.#recordings.length + this.#unreadable.length > 0;
+  }
+
+  /** Finds the pipelines on this outbox that record a history. */
+  async refresh(): Promise<void> {
+    const { pruner, registry, store, isRecording } = this.#options;
+    const recordings: Recording[] = [];
+    const unreadable: string[] = [];
+    const found = await registry.all();
+    const own = found.find(({ pipeline }) => pipeline === this.#options.pipeline);
+    for (const { pipeline, offset, identity } of found) {
+      // A pipeline without an offset has settled nothing, so no row gets this far.
+      if (offset === null || pruner.relationOf(identity) === 'other') continue;
+      const records =
+        (isRecording && pipeline === own?.pipeline) || recordsOf(identity).historyMark !== undefined;
+      // An operator's change of the offset removes the mark.
+      if (!records && decodeProgress(offset).isCommitted) continue;
+      const state = (await store?.state(pipeline)) ?? null;
+      const idOf = (id: string): string => idFor(identity, own?.identity ?? identity, id);
+      if (state !== null) recordings.push({ pipeline, idOf, isContinuous: isContinuous(state, offset) });
+      else if (records) unreadable.push(pipeline);
+    }
+    this.#recordings = recordings;
+    this.#unreadable = unreadable;
+    this.unrecorded = 0;
+    this.#freed.clear();
+    this.#hasKeptRows = false;
+    await this.#findPins();
+  }
+
+  /** Runs a deletion, unless a replay has begun since the rows were found free. */
+  async unlessPinned<T>(remove: () => Promise<T>): Promise<T | 'pinned'> {
+    const { store } = this.#options;
+    const names = this.#recordings.map(({ pipeline }) => pipeline);
+    if (store === undefined) return remove();
+    return whileDeleting(store, names, async () => {
+      await this.#findPins();
+      return this.#keepsAll() ? 'pinned' : remove();
+    });
+  }
+
+  /** The pruner's `look`, without the rows that must stay. */
+  async look(after: RowKey | null, limit: number): Promise<RowScan> {
+    const { pruner } = this.#options;
+    if (this.#unreadable.length > 0) return { old: [], looked: 0, last: null };
+    const { old, ids = [], ...rest } = await pruner.look(after, limit, true);
+    for (const [index, id] of ids.entries()) this.#ids.set(old[index] ?? [], id);
+    return { ...rest, old: await this.free(old) };
+  }
+
+  /** Filters the rows from `look` to those that may be deleted. */
+  async free(keys: readonly RowKey[]): Promise<readonly RowKey[]> {
+    if (!this.isActive) return keys;
+    const verdicts = await this.#classify(keys.map((key) => this.#ids.get(key)));
+    this.unrecorded += verdicts.filter((verdict) => verdict === 'unrecorded').length;
+    return keys.filter((_, index) => verdicts[index] === 'free');
+  }
+
+  /**
+   * Whether every row of a partition may be deleted. The history forgets expired ids once their rows have left the table, so a
+   * detached partition is also free if it has the same rows as when it was found free.
+   */
+  async frees(partition: OldPartition): Promise<boolean> {
+    const { pruner } = this.#options;
+    if (!this.isActive) return true;
+    if (this.#unreadable.length > 0 || pruner.idsIn === undefined) return false;
+    const hash = createHash('sha256');
+    let isFree = true;
+    for await (const ids of pruner.idsIn(partition)) {
+      hash.update(JSON.stringify(ids));
+      isFree &&= (await this.#classify(ids)).every((verdict) => verdict === 'free');
+      if (!isFree && !partition.setAside) return false;
+    }
+    const digest = hash.digest('hex');
+    if (isFree) this.#freed.add(digest);
+    return this.#freed.has(digest);
+  }
+
+  /** How many old rows of the whole table may be deleted. */
+  async count(): Promise<number> {
+    let count = 0;
+    for (let after: RowKey | null = []; after !== null;) {
+      const { old, last }: RowScan = await this.look(after, Infinity);
+      count += old.length;
+      after = last;
+    }
+    return count;
+  }
+
+  /** Rows within the retention are not reported: they become free by themselves. */
+  heldBack(): readonly HeldBack[] {
+    if (this.#hasKeptRows)
+      return this.#pinned.map((pipeline) => ({
+        who: `a replay of ${pipeline}`,
+        at: null,
+        why: whyPinned(pipeline),
+      }));
+    const elsewhere = this.#unreadable.map((pipeline) => ({
+      who: `pipeline ${pipeline}`,
+      at: null,
+      why: "its history is not in the pruning pipeline's deadLetters database. Give both the same one, and start it once",
+    }));
+    if (this.unrecorded === 0) return elsewhere;
+    const who = `the history of ${this.#recordings.map(({ pipeline }) => pipeline).join(', ')}`;
+    const why =
+      'some old rows were never recorded as read. strandline verify lists those that were missed; rows older than the history must be deleted by hand';
+    return [...elsewhere, { who, at: null, why }];
+  }
+
+  async #findPins(): Promise<void> {
+    const { store, controls, pipeline: own } = this.#options;
+    const pinned: string[] = [];
+    for (const { pipeline } of this.#recordings)
+      if (store && (await isPinned(store, pipeline, pipeline === own ? controls : undefined)))
+        pinned.push(pipeline);
+    this.#pinned = pinned;
+  }
+
+  /** To be asked only about rows that are due. */
+  #keepsAll(): boolean {
+    return (this.#hasKeptRows = this.#pinned.length > 0);
+  }
+
+  /** An id is undefined if the pruner cannot name it. */
+  async #classify(ids: readonly (string | undefined)[]): Promise<Verdict[]> {
+    if (ids.length > 0 && this.#keepsAll()) return ids.map(() => 'needed');
+    const named = ids.filter((id) => id !== undefined);
+    const histories: (Recording & { readonly known: ReadonlyMap<string, RecordedId> | undefined })[] = [];
+    for (const recording of this.#recordings)
+      histories.push({
+        ...recording,
+        known: await this.#options.store?.lookUp(recording.pipeline, named.map(recording.idOf)),
+      });
+    return ids.map((id) => {
+      if (id === undefined || this.#unreadable.length > 0) return 'needed';
+      const records = histories.map(({ known, idOf }) => known?.get(idOf(id)));
+      const isMissed = histories.some(({ isContinuous }, index) =>
+        records[index] === undefined ? !isContinuous : records[index].pending,
+      );
+      if (isMissed || records.every((record) => record === undefined)) return 'unrecorded';
+      return records.some((record) => record?.needsRow === true) ? 'needed' : 'free';
+    });
+  }
+}
+
+function whyPinned(pipeline: string): string {
+  const release = `strandline keys release replay:<name>, where the name is ${pipeline}-replay unless it was given one`;
+  return `a rebuild, replay or startFrom is running or unfinished, and may need the rows. Finish it, or abandon it with ${release}`;
+}
+
+/** The start of an event id from a table of `outboxes`: `schema.table:`. */
+const TABLE_PREFIX = /^[^:]+\.[^:]+:/;
+
+/**
+ * Whether a history is known to have had no gap, so that a settled row that it lacks is older than it. No span has expired, each
+ * one of the log begins where the last one ends, and the offset has not changed since its owner last ran.
+ */
+export function isContinuous({ spans, epoch }: HistoryState, offset: Offset): boolean {
+  const inLog = spans.filter(isLogSpan);
+  const touches = inLog.every(({ after, identity, obsolete }, index) => {
+    const previous = inLog[index - 1];
+    const follows =
+      previous === undefined || (previous.through === after && isSameLog(previous.identity, identity, 'any'));
+    return follows && !obsolete;
+  });
+  return inLog.length > 0 && touches && spans.at(-1)?.id === spans.length && epoch === offset.epoch;
+}
+
+/** The event id that another pipeline gives to the same row. Ids name their table in `outboxes`, and not in `outbox`. */
+export function idFor(other: SourceIdentity, own: SourceIdentity, id: string): string {
+  const [ownTable = '', otherTable = ''] = [own['table'], other['table']];
+  if (ownTable === otherTable) return id;
+  const hasPrefix = own['outboxes'] !== undefined && (ownTable === '' || TABLE_PREFIX.test(id));
+  if (!hasPrefix) return other['outboxes'] === undefined ? id : `${ownTable}:${id}`;
+  return otherTable !== '' && id.startsWith(`${otherTable}:`) ? id.slice(otherTable.length + 1) : id;
+}

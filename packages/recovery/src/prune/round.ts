@@ -1,0 +1,215 @@
+import type { HeldBack, Logger, OutboxPruner, Position, RowKey } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import type { PruneConfig, PruneTracker } from '@strandline/delivery';
+import type { Candidates } from './candidates.js';
+import type { HistoryGuard } from './history-guard.js';
+import { nextChunk, pauseFor, sleepAfter, type PartitionBackoff } from './throttle.js';
+import type { Settlement } from './settlement.js';
+
+/** Milliseconds between checks of the server's load, and of whether the rows are still settled. */
+const CHECK_INTERVAL = 1_000;
+
+export interface RoundOptions {
+  readonly pruner: OutboxPruner;
+  readonly settlement: Settlement;
+  readonly candidates: Candidates;
+  readonly history: HistoryGuard;
+  readonly backoff: PartitionBackoff;
+  readonly config: PruneConfig;
+  readonly tracker: PruneTracker;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+}
+
+/**
+ * Deletes the old rows over one connection. Its safety depends on this order: find rows, *then* read the end of the
+ * log, wait until every reader has settled up to there, and delete exactly those rows. Each row that was found had
+ * committed before that end. A row that commits later is not among them, however small its id and timestamp. A replay can begin at
+ * any moment, so each single deletion looks for its pin again.
+ */
+export class PruneRound {
+  readonly #options: RoundOptions;
+  #chunk: number;
+  #checkedAt = -Infinity;
+  /** The rest of this round does not touch partitions. */
+  #skipsPartitions = false;
+  /** A partition could not be removed because it was locked. */
+  #partitionInUse = false;
+  #hasWaited = false;
+
+  constructor(options: RoundOptions) {
+    this.#options = options;
+    this.#chunk = options.config.chunk;
+  }
+
+  /**
+   * `done`: no old row is left. `heldBack`: a reader did not settle the rows in time, or another session has locked
+   * them.
+   */
+  async run(): Promise<'done' | 'heldBack'> {
+    const { pruner, settlement, history, backoff, tracker, signal } = this.#options;
+    this.#skipsPartitions = !backoff.begin();
+    let inUse = 0;
+    while (!signal.aborted) {
+      tracker.setState('looking', { heldBack: [], candidates: 0 });
+      await history.refresh();
+      if (!(await this.#dropPartitions())) return 'heldBack';
+      if (!this.#skipsPartitions) backoff.succeeded();
+      const keys = await this.#find();
+      if (keys === null) return 'heldBack';
+      if (keys.length === 0) break;
+      const end = await pruner.end();
+      tracker.set({ candidates: keys.length });
+      if (!(await settlement.until(end))) return 'heldBack';
+      // The wait can have been long, and a new pipeline can have recorded these rows meanwhile.
+      await history.refresh();
+      const deletion = await this.#remove(await history.free(keys), end);
+      if (!deletion.isComplete) return 'heldBack';
+      // Rows that stay locked are left to the next round.
+      inUse = deletion.inUse;
+      if (deletion.removed === 0) break;
+    }
+    const heldBack = [...lockBlockers(inUse, this.#partitionInUse), ...history.heldBack()];
+    tracker.set({ oldest: await pruner.oldest(), candidates: inUse, heldBack });
+    return heldBack.length > 0 ? 'heldBack' : 'done';
+  }
+
+  /** Old rows that no history keeps. Null if a reader did not settle them in time. */
+  async #find(): Promise<readonly RowKey[] | null> {
+    const { pruner, settlement, candidates, history } = this.#options;
+    const keys = await candidates.find(history.isActive ? history : pruner);
+    if (keys.length > 0 || history.unrecorded === 0 || this.#hasWaited) return keys;
+    // Rows that have only just committed are recorded once they are settled.
+    this.#hasWaited = true;
+    if (!(await settlement.until(await pruner.end()))) return null;
+    await history.refresh();
+    return this.#find();
+  }
+
+  /** False if a reader blocks them. */
+  async #dropPartitions(): Promise<boolean> {
+    const { pruner, settlement, history, tracker, log } = this.#options;
+    if (this.#skipsPartitions) return true;
+    const old = await pruner.partitions();
+    if (old.length === 0) return true;
+    const attached = old.filter(({ setAside }) => !setAside);
+    if (attached.length > 0) {
+      // Also before detaching: a pipeline that has yet to read rows from the table must find them there.
+      const end = await pruner.end();
+      if (!(await settlement.until(end))) return false;
+      for (const partition of attached) {
+        if (!(await history.frees(partition))) continue;
+        if (!(await this.#waitUntilReady(end, true))) return false;
+        const result = await history.unlessPinned(() => pruner.setAside(partition));
+        if (result === 'locked') return this.#skipPartitions();
+      }
+    }
+    const detached = (await pruner.partitions()).filter(({ setAside }) => setAside);
+    if (detached.length === 0) return true;
+    const end = await pruner.end();
+    if (!(await settlement.until(end))) return false;
+    for (const partition of detached) {
+      if (!(await history.frees(partition))) {
+        log.warn(
+          { partition: partition.name },
+          'a detached partition is kept: the history lacks or needs some of its rows',
+        );
+        continue;
+      }
+      if (!(await this.#waitUntilReady(end, true))) return false;
+      if ((await pruner.drop(partition)) === 'locked') return this.#skipPartitions();
+      tracker.dropped();
+      log.info({ outbox: pruner.outbox, partition: partition.name }, 'dropped a fully settled partition');
+    }
+    return true;
+  }
+
+  /** Other partitions would be locked too, and each attempt makes writers queue behind it. Always returns true. */
+  #skipPartitions(): true {
+    this.#locked();
+    this.#options.backoff.locked();
+    this.#skipsPartitions = true;
+    this.#partitionInUse = true;
+    return true;
+  }
+
+  /** Deletes rows that are settled, chunk by chunk. */
+  async #remove(keys: readonly RowKey[], end: Position): Promise<Removed> {
+    const { pruner, history, config, tracker, signal } = this.#options;
+    let removed = 0;
+    let inUse = 0;
+    for (let at = 0; at < keys.length;) {
+      if (!(await this.#waitUntilReady(end))) {
+        tracker.pause(null);
+        return { removed, inUse, isComplete: false };
+      }
+      tracker.setState('deleting');
+      const chunk = keys.slice(at, at + this.#chunk);
+      let elapsed = 0;
+      const result = await history.unlessPinned(() => {
+        const began = performance.now();
+        return pruner.remove(chunk).finally(() => (elapsed = performance.now() - began));
+      });
+      if (result === 'pinned') break;
+      if (result === 'locked') {
+        this.#locked();
+        if (chunk.length === 1) {
+          at += 1;
+          inUse += 1;
+        }
+        this.#chunk = Math.max(1, Math.floor(chunk.length / 2));
+      } else {
+        removed += result;
+        at += chunk.length;
+        tracker.deleted(result);
+        tracker.set({ candidates: keys.length - at });
+        this.#chunk = nextChunk(this.#chunk, elapsed, config);
+      }
+      await pause(sleepAfter(elapsed, config.duty), signal);
+    }
+    tracker.pause(null);
+    return { removed, inUse, isComplete: true };
+  }
+
+  /**
+   * Waits until the server's load allows another chunk. Returns false if the rows are no longer settled, or the round
+   * was stopped. It checks about once a second. With `force`, and after a pause, which may have lasted hours, it checks
+   * at once and also looks for new pipelines.
+   */
+  async #waitUntilReady(end: Position, force = false): Promise<boolean> {
+    const { pruner, settlement, config, tracker, signal } = this.#options;
+    for (let mustCheck = force; !signal.aborted; mustCheck = true) {
+      if (!mustCheck && performance.now() - this.#checkedAt < CHECK_INTERVAL) return true;
+      if (!(await settlement.stillHolds(end, mustCheck))) return false;
+      const paused = pauseFor(await pruner.load(), config);
+      tracker.pause(paused);
+      if (paused === null) {
+        this.#checkedAt = performance.now();
+        return true;
+      }
+      await pause(CHECK_INTERVAL, signal);
+    }
+    return false;
+  }
+
+  #locked(): void {
+    this.#options.tracker.pause({ kind: 'locked', why: 'another session has locked rows or the table' });
+  }
+}
+
+interface Removed {
+  readonly removed: number;
+  /** Rows that were skipped because they were locked. */
+  readonly inUse: number;
+  /** False if the rows are no longer settled, or the round was stopped. */
+  readonly isComplete: boolean;
+}
+
+/** Describes the locks of other sessions that have prevented a deletion. */
+function lockBlockers(rows: number, partition: boolean): readonly HeldBack[] {
+  const held = (why: string): HeldBack => ({ who: 'another session', at: null, why });
+  return [
+    ...(rows > 0 ? [held(`it has locked rows that are due for deletion: ${String(rows)}`)] : []),
+    ...(partition ? [held('it is using the table, which blocks dropping a partition')] : []),
+  ];
+}

@@ -1,0 +1,249 @@
+import { randomBytes } from 'node:crypto';
+import type { HistoryStore, IdListStore, Logger, Offset, OutboxReader } from '@strandline/core';
+import { pause, within } from '@strandline/core/timing';
+import {
+  decodeProgress,
+  errorFields,
+  isRetryable,
+  rowsWithIds,
+  type Background,
+  type PipelineConfig,
+  type Progress,
+} from '@strandline/delivery';
+import { checksumOf, hasChecksum, withAccepted } from '../history/entries.js';
+import { HistoryNotes } from '../history/notes.js';
+import { IdJoin } from '../support/id-join.js';
+import { StartPlan } from './start-plan.js';
+import { readUnreadIds } from './unread-ids.js';
+
+const PREFIX = 'baseline:';
+
+/** Ids in each page of a list. */
+const PAGE = 10_000;
+const SAMPLE = 16;
+/** Milliseconds for which a start waits for the scan, and between two attempts. */
+const START_WAIT = 5_000;
+const RETRY_DELAY = 5_000;
+
+/** One stored list of rows that `verify` does not judge. */
+export interface BaselineList {
+  readonly list: string;
+  /**
+   * - `all`: the rows that predate the history.
+   * - `filtered-out`: those that a start snapshot leaves out.
+   * - `accepted`: those whose ids have changed their type, as an operator has confirmed.
+   */
+  readonly scope: ScannedScope | 'accepted';
+  /** When the scan began, ISO 8601. Null until it is complete. */
+  readonly takenAt: string | null;
+  /** The log could not be read then, so some of the rows may still have been waiting in it. */
+  readonly mayHaveUnread?: true;
+  /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. */
+  readonly sample?: Readonly<Record<string, number>>;
+}
+
+type ScannedScope = 'all' | 'filtered-out';
+
+interface BaselineRequest {
+  readonly pipeline: string;
+  readonly config: PipelineConfig;
+  readonly lists: IdListStore;
+  readonly log: Logger;
+}
+
+export async function baselineLists(lists: IdListStore, pipeline: string): Promise<BaselineList[]> {
+  return [...(await lists.notes(pipeline))]
+    .filter(([list]) => list.startsWith(PREFIX))
+    .map(([list, note]) => ({ ...(JSON.parse(note) as Omit<BaselineList, 'list'>), list }));
+}
+
+/** The ids of one list, in pages. */
+export async function* idsOf(
+  lists: IdListStore,
+  pipeline: string,
+  list: string,
+): AsyncGenerator<readonly string[]> {
+  for (let page = 0; ; page += 1) {
+    const ids = await lists.page(pipeline, list, page);
+    if (ids === null) return;
+    yield ids;
+  }
+}
+
+/** Adds rows that `verify` no longer judges. */
+export async function acceptRows(
+  lists: IdListStore,
+  pipeline: string,
+  pages: AsyncIterable<readonly string[]>,
+): Promise<void> {
+  const list = newList();
+  await writePages(lists, pipeline, list, pages);
+  await lists.setNote(
+    pipeline,
+    list,
+    JSON.stringify({ scope: 'accepted', takenAt: new Date().toISOString() }),
+  );
+}
+
+/** Whether new rows have taken the ids of a list's first rows. */
+export async function hasReusedIds(
+  { outbox, history, pipeline }: { outbox: OutboxReader; history: HistoryStore; pipeline: string },
+  { sample = {} }: BaselineList,
+): Promise<boolean> {
+  const records = Object.entries(sample).map(([id, checksum]) => ({ id, checksum }));
+  const rows = records.length === 0 ? [] : await rowsWithIds(outbox, Object.keys(sample));
+  const checked = await withAccepted(history, pipeline, records, rows);
+  return checked.some(({ checksum }, index) => rows[index] && !hasChecksum(rows[index], checksum));
+}
+
+async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Record<string, number>> {
+  const rows = await rowsWithIds(outbox, ids);
+  return Object.fromEntries(rows.flatMap((row) => (row === null ? [] : [[row.id, checksumOf(row)]])));
+}
+
+function newList(): string {
+  return PREFIX + randomBytes(8).toString('hex');
+}
+
+async function writePages(
+  lists: IdListStore,
+  pipeline: string,
+  list: string,
+  pages: AsyncIterable<readonly string[]>,
+): Promise<void> {
+  let page = 0;
+  for await (const ids of pages) {
+    await lists.setPage(pipeline, list, page, ids);
+    page += 1;
+  }
+}
+
+/**
+ * Records the ids of the rows that the history does not cover. No column distinguishes such a row from one that was
+ * missed: ids and timestamps are not in commit order. The scan runs after the log has started, so every row is in one
+ * or the other, and the rows that still wait in the log are left out.
+ */
+export class Baseline {
+  readonly #request: BaselineRequest;
+  /** Its rows are still to be delivered, like those in the log. */
+  #start: StartPlan | null = null;
+
+  constructor(request: BaselineRequest) {
+    this.#request = request;
+  }
+
+  /**
+   * Notes durably that a scan is due, if one is, and waits a few seconds for it. A longer one continues beside the session,
+   * and the next session repeats one that is unfinished.
+   *
+   * @param recorded whether the history reaches the offset
+   */
+  async start(offset: Offset, recorded: boolean, background: Background): Promise<void> {
+    const { lists, pipeline } = this.#request;
+    const earlier = await baselineLists(lists, pipeline);
+    const progress = decodeProgress(offset);
+    const scope = scopeDue(earlier, progress, recorded && !(await this.#endsUnscannedGap(offset, earlier)));
+    if (scope === null) return;
+    if (progress.at.kind === 'repair') this.#start = await StartPlan.load(lists, pipeline);
+    const list = newList();
+    await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
+    for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);
+    const superseded = earlier.filter((other) => scope === 'all' || other.scope === scope);
+    await within(
+      START_WAIT,
+      background.start((signal) => this.#scanWithRetries(list, scope, superseded, signal)),
+    );
+  }
+
+  /** A start that follows a time without a history can fail after it has begun its span, and before it has noted the scan. */
+  async #endsUnscannedGap({ watermark }: Offset, earlier: readonly BaselineList[]): Promise<boolean> {
+    const { gaps } = await HistoryNotes.read(this.#request.lists, this.#request.pipeline);
+    const isScanned = (since: string): boolean =>
+      earlier.some(({ scope, takenAt }) => scope === 'all' && (takenAt ?? '') >= since);
+    return [...gaps.values()].some(
+      ({ state, endsAt, at }) => state === 'unrecorded' && endsAt === watermark && !isScanned(at),
+    );
+  }
+
+  async #scanWithRetries(
+    list: string,
+    scope: ScannedScope,
+    superseded: readonly BaselineList[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { lists, pipeline, log } = this.#request;
+    for (;;) {
+      try {
+        await this.#scan(list, scope, signal);
+        for (const other of superseded) await lists.remove(pipeline, other.list);
+        return;
+      } catch (error) {
+        if (signal.aborted) return;
+        log.warn(
+          { err: errorFields(error) },
+          'cannot record the existing outbox rows: verify is unavailable meanwhile',
+        );
+        if (!isRetryable(error)) return;
+        await pause(RETRY_DELAY, signal);
+      }
+    }
+  }
+
+  async #scan(list: string, scope: ScannedScope, signal: AbortSignal): Promise<void> {
+    const { config, lists, pipeline, log } = this.#request;
+    const takenAt = new Date().toISOString();
+    const outbox = await config.source.outbox?.({ pipeline, signal, log });
+    const join = new IdJoin();
+    try {
+      let first: readonly string[] = [];
+      for await (const ids of outbox?.scan(scope) ?? []) {
+        if (join.rows === 0) first = ids.slice(0, SAMPLE);
+        await join.addRows(ids);
+      }
+      const sample = outbox && first.length > 0 ? await fingerprints(outbox, first) : undefined;
+      const isExact =
+        !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox, signal));
+      if (!join.isBalanced) {
+        await join.join(signal);
+        await writePages(lists, pipeline, list, join.unmatched(PAGE));
+      }
+      await lists.setNote(
+        pipeline,
+        list,
+        JSON.stringify({ scope, takenAt, sample, ...(!isExact && { mayHaveUnread: true }) }),
+      );
+    } finally {
+      await Promise.all([outbox?.close(), join.close()]);
+    }
+  }
+
+  /** False if the log cannot be read. Waiting for it would leave `verify` unavailable just when it is needed. */
+  async #leaveOutUnread(join: IdJoin, outbox: OutboxReader, signal: AbortSignal): Promise<boolean> {
+    const { config, pipeline, log } = this.#request;
+    const end = await outbox.logEnd();
+    const add = (ids: readonly string[]): Promise<void> => join.addKnown('pending', ids);
+    for await (const page of this.#start?.ids() ?? []) await add(page);
+    try {
+      // In a new outbox every row waits in the log. What other tables wrote after the last one need not be decoded.
+      await readUnreadIds(config, { pipeline, signal, log }, end, add, { isEnough: () => join.isBalanced });
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      log.warn({ err: errorFields(error) }, 'cannot tell which existing outbox rows still wait in the log');
+      return false;
+    }
+  }
+}
+
+function scopeDue(
+  earlier: readonly BaselineList[],
+  { at, isCommitted }: Progress,
+  recorded: boolean,
+): ScannedScope | null {
+  const unfinished = earlier.filter(({ takenAt }) => takenAt === null);
+  // An owner that recorded nothing has advanced this offset.
+  if ((!recorded && isCommitted) || unfinished.some(({ scope }) => scope === 'all')) return 'all';
+  // Each session of a start snapshot applies the filter to the rows as they are then.
+  if (at.kind === 'snapshot' || unfinished.length > 0) return 'filtered-out';
+  return earlier.length === 0 ? 'all' : null;
+}

@@ -1,0 +1,121 @@
+import { once } from 'node:events';
+import type {
+  Offset,
+  Position,
+  PositionRange,
+  ReadOptions,
+  SourceBatch,
+  SourceIdentity,
+  SourceStatus,
+  SourceStream,
+} from '@strandline/core';
+import { repairOf } from '@strandline/delivery';
+import { readRepairRows, type RepairRows } from './rows.js';
+
+interface RepairStreamParts extends Omit<RepairRows, 'signal'> {
+  /** Open at the position where the log continues. */
+  readonly stream: SourceStream;
+  /** The claimed offset, whose watermark is in the repair. */
+  readonly offset: Offset;
+  /** Whether the log follows the repair. Otherwise reading waits until the stream is closed. */
+  readonly thenLog: boolean;
+}
+
+/**
+ * The missing rows, and then the log. One session runs both, so the order within a key, parking, holds and the offset
+ * apply to a repair as they do to live events.
+ */
+export class RepairStream implements SourceStream {
+  readonly offset: Offset;
+  readonly lost: AbortSignal;
+  readonly #parts: RepairStreamParts;
+  readonly #stream: SourceStream;
+  readonly #closing = new AbortController();
+  #repairing = true;
+
+  constructor(parts: RepairStreamParts) {
+    this.#parts = parts;
+    this.#stream = parts.stream;
+    this.offset = { ...parts.offset, completed: this.#completed() };
+    this.lost = parts.stream.lost;
+  }
+
+  get identity(): SourceIdentity {
+    return this.#stream.identity;
+  }
+
+  async *read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    const signal = AbortSignal.any([this.#closing.signal, this.lost]);
+    for await (const events of readRepairRows({ ...this.#parts, signal })) yield { events, passed: null };
+    await this.#parts.outbox?.close();
+    if (!signal.aborted) {
+      this.#repairing = false;
+      yield { events: [], passed: this.#stream.offset.watermark };
+    }
+    if (!this.#parts.thenLog && !signal.aborted) await once(signal, 'abort');
+    this.lost.throwIfAborted();
+    if (!signal.aborted) yield* this.#stream.read(options);
+  }
+
+  onDoubt(listener: (inDoubt: boolean) => void): void {
+    this.#stream.onDoubt?.(listener);
+  }
+
+  async proveOwnership(): Promise<void> {
+    await this.#stream.proveOwnership?.();
+  }
+
+  compare(a: Position, b: Position): number {
+    const [left, right] = [this.#rowOf(a), this.#rowOf(b)];
+    if (left !== null && right !== null) return left - right;
+    if (left !== null) return this.#compareWithRepair(b) > 0 ? -1 : 1;
+    return right === null ? this.#stream.compare(a, b) : this.#compareWithRepair(a);
+  }
+
+  bytesBetween(a: Position, b: Position): number | null {
+    return this.#rowOf(a) === null && this.#rowOf(b) === null
+      ? (this.#stream.bytesBetween?.(a, b) ?? null)
+      : null;
+  }
+
+  confirm(position: Position): void {
+    if (this.#rowOf(position) === null) this.#stream.confirm(position);
+  }
+
+  status(): SourceStatus {
+    const status = this.#stream.status();
+    return this.#repairing && status.state !== 'closed' ? { ...status, state: 'snapshot' } : status;
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await Promise.all([this.#parts.outbox?.close(), this.#stream.close()]);
+  }
+
+  /**
+   * The claimed ranges, divided where the repair meets the log. The repair is placed at the position where the log continues,
+   * so a range of the log that began before that position would enclose all of its rows, and they would pass for settled.
+   * That happens when the binlog was purged, or the offset was moved, into the events that had overtaken a waiting key.
+   * The ranges of the log are the source's, which has dropped those that a fork or new tables have made void.
+   */
+  #completed(): readonly PositionRange[] {
+    const { watermark: start, completed } = this.#stream.offset;
+    const ofRows = this.#parts.offset.completed
+      .filter(({ first }) => this.#rowOf(first) !== null)
+      .map((range) => (this.#rowOf(range.last) === null ? { ...range, last: start } : range));
+    const ofLog = completed
+      .filter(({ last }) => this.#stream.compare(last, start) > 0)
+      .map((range) => (this.#stream.compare(range.first, start) < 0 ? { ...range, first: start } : range));
+    return [...ofRows, ...ofLog];
+  }
+
+  #rowOf(position: Position): number | null {
+    const parsed = repairOf(position);
+    return parsed?.plan === this.#parts.plan.id ? parsed.row : null;
+  }
+
+  /** The repair lies directly before the position where the log continues, and so behind the dead letters of the old log. */
+  #compareWithRepair(position: Position): number {
+    return this.#stream.compare(position, this.#stream.offset.watermark) < 0 ? -1 : 1;
+  }
+}

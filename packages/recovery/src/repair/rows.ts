@@ -1,0 +1,87 @@
+import {
+  isUndeliverable,
+  type HistoryStore,
+  type Logger,
+  type OutboxEvent,
+  type OutboxReader,
+} from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import {
+  errorFields,
+  isRetryable,
+  referenceOf,
+  repairPosition,
+  type RepairPosition,
+} from '@strandline/delivery';
+import { markOf, planLost, type RepairPlan } from './plan.js';
+import type { ReusedIds } from './reused-ids.js';
+import { readStartPage } from './start-rows.js';
+
+/** Milliseconds. */
+const RETRY_DELAY = 1_000;
+
+export interface RepairRows {
+  readonly plan: RepairPlan;
+  readonly size: number;
+  readonly reused: ReusedIds;
+  /** Null only for a start from a history that has the payloads. */
+  readonly outbox: OutboxReader | null;
+  readonly history: HistoryStore | undefined;
+  /** The last row that is settled. */
+  readonly after: RepairPosition;
+  /** Whether the pipeline parks undeliverable rows. Otherwise they are left out. */
+  readonly parks: boolean;
+  /** Whether a start from a history passes over events whose rows are gone. */
+  readonly allowsIncomplete: boolean;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+}
+
+type PageRequest = Pick<RepairRows, 'plan' | 'reused' | 'outbox' | 'parks' | 'signal' | 'log'>;
+
+/** The remaining events of a repair. It waits for an unreachable database, and ends silently when the signal aborts. */
+export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly OutboxEvent[]> {
+  const { plan, size, signal, log } = rows;
+  const hasEnded = (): boolean => signal.aborted;
+  for (let at = rows.after; at.row < size && !hasEnded();) {
+    try {
+      const page = await (plan.start === null ? readPage(at, rows) : readStartPage(plan.start, at, rows));
+      at = { ...at, row: at.row + page.rows };
+      yield page.events;
+    } catch (error) {
+      if (hasEnded()) return;
+      if (!isRetryable(error)) throw error;
+      log.warn({ err: errorFields(error) }, 'cannot read the rows of the repair; retrying');
+      await pause(RETRY_DELAY, signal);
+    }
+  }
+}
+
+export async function readPage(at: RepairPosition, rows: PageRequest): ReturnType<typeof readStartPage> {
+  const { plan, outbox } = rows;
+  if (outbox === null) throw planLost(at);
+  const references = (await plan.after(at)).map((id, index) => {
+    const row = at.row + index + 1;
+    return referenceOf(id, repairPosition({ ...at, row }), row);
+  });
+  const marks = await plan.marksAfter(at);
+  const current = await outbox.read(references);
+  const hasChanged = marks?.some((mark, index) => current[index] && markOf(current[index]) !== mark) === true;
+  const reused = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
+  const found = current.map((row) => (row !== null && reused?.has(row.id) === true ? null : row));
+  if (found.includes(null)) await plan.noteDeletedRows();
+  const events = references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, rows));
+  return { events, rows: references.length };
+}
+
+/** The row was deliverable when the repair was planned. If it no longer is, `verify` goes on listing it. */
+function deliverable(event: OutboxEvent | null, id: string, { log, parks }: PageRequest): OutboxEvent[] {
+  if (event === null) log.error({ id }, 'a missing row was deleted before the repair could deliver it');
+  else if (isUndeliverable(event) && !parks)
+    log.error(
+      { id, err: errorFields(event.undeliverable('')) },
+      'the repair leaves out an undeliverable row',
+    );
+  else return [event];
+  return [];
+}

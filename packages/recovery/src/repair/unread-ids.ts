@@ -1,0 +1,110 @@
+import {
+  invariant,
+  isUndeliverable,
+  type LogReader,
+  type LogReaderRequest,
+  type Offset,
+  type OutboxEvent,
+  type Position,
+  type PositionRange,
+} from '@strandline/core';
+import {
+  AlreadySettled,
+  inLog,
+  loadProgress,
+  type PipelineConfig,
+  type ProgressConfig,
+} from '@strandline/delivery';
+
+const ATTEMPTS = 10;
+
+/** `delivered`: the offset has them as settled, although the history may not have them yet. */
+export type OnIds = (ids: readonly string[], state: 'pending' | 'delivered') => Promise<void>;
+
+type UnreadConfig = ProgressConfig & Pick<PipelineConfig, 'source'>;
+
+/**
+ * Passes on the ids of the events between where a start would resume and `end`. Earlier events are in the history
+ * afterwards.
+ */
+export async function readUnreadIds(
+  config: UnreadConfig,
+  request: Omit<LogReaderRequest, 'from'>,
+  end: Position,
+  onIds: OnIds,
+  options: ReadOptions,
+): Promise<void> {
+  const load = async (): Promise<Offset | null> => (await loadProgress(config)).offset;
+  for (let offset = await load(), attempt = 1; offset !== null; attempt += 1) {
+    const { watermark: after, identity } = inLog(offset);
+    try {
+      await readIds(
+        await config.source.reader({ ...request, from: { after, identity } }),
+        end,
+        onIds,
+        request.signal,
+        options,
+      );
+      return;
+    } catch (error) {
+      // A running owner may have released the log up to a newer offset.
+      const newer = await load();
+      if (
+        request.signal.aborted ||
+        attempt === ATTEMPTS ||
+        newer === null ||
+        inLog(newer).watermark === after
+      )
+        throw error;
+      offset = newer;
+    }
+  }
+}
+
+interface ReadOptions {
+  readonly completed?: readonly PositionRange[] | undefined;
+  /** Leaves out the events at such positions. */
+  readonly skips?: ((position: Position) => boolean) | undefined;
+  /** Asked after each batch of events. True ends the reading. */
+  readonly isEnough?: () => boolean;
+}
+
+/** Reads up to `end`, and closes the reader. */
+export async function readIds(
+  reader: LogReader,
+  end: Position,
+  onIds: OnIds,
+  signal: AbortSignal,
+  { completed = [], skips, isEnough }: ReadOptions = {},
+): Promise<void> {
+  const settled = new AlreadySettled({ watermark: reader.start, completed }, (a, b) => reader.compare(a, b));
+  try {
+    for await (const events of eventsUntil(reader, end, signal)) {
+      const ids = { pending: [] as string[], delivered: [] as string[] };
+      for (const event of events.filter(({ position }) => skips?.(position) !== true))
+        ids[!isUndeliverable(event) && settled.covers(event.position) ? 'delivered' : 'pending'].push(
+          event.id,
+        );
+      for (const state of ['pending', 'delivered'] as const)
+        if (ids[state].length > 0) await onIds(ids[state], state);
+      if (isEnough?.() === true) return;
+    }
+  } finally {
+    await reader.close();
+  }
+}
+
+/** The reader's events, undeliverable ones included, until it has passed `end`. */
+export async function* eventsUntil(
+  reader: LogReader,
+  end: Position,
+  signal: AbortSignal,
+): AsyncGenerator<readonly OutboxEvent[]> {
+  if (reader.compare(reader.start, end) >= 0) return;
+  for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
+    yield events;
+    if (passed !== null && reader.compare(passed, end) >= 0) return;
+  }
+  signal.throwIfAborted();
+  invariant(false, 'a log reader ended before it was closed');
+}

@@ -1,0 +1,163 @@
+import { PipelineError, problemOf, recordedPosition } from '@strandline/delivery';
+import { REFORMATTED, type Unrestorable } from '../history/restore.js';
+import type { Stretch } from '../history/stretches.js';
+import { isDoubt, type Omission } from '../coverage/coverage.js';
+import type { ReplayRequest } from './options.js';
+
+/** The hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs. */
+const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to replay what there is.';
+export const LAST_RESORT =
+  'Without all their events, keys keep their effects only if they are not cleared: see docs/guides/projections.md#keys-that-cannot-be-rebuilt. ' +
+  'If an interrupted attempt still holds keys, strandline keys release replay:<name> frees them as they are.';
+
+const REPAIR_FIRST =
+  'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair, and then this command again.';
+
+/** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
+export class Omissions {
+  readonly sentences: string[] = [];
+  readonly #areAllowed: boolean;
+
+  /** @param isStrict for the advice of the errors that are added */
+  constructor(
+    areAllowed: boolean,
+    readonly isStrict = false,
+  ) {
+    this.#areAllowed = areAllowed;
+  }
+
+  add(error: PipelineError): void {
+    if (!this.#areAllowed) throw error;
+    this.sentences.push(problemOf(error));
+  }
+
+  /** A doubt refuses only a strict replay. Any other one reports it. */
+  judge(omission: Omission): void {
+    if (this.isStrict || !isDoubt(omission)) this.add(omissionError(omission, this.isStrict));
+    else this.sentences.push(sentenceOf(omission));
+  }
+}
+
+const OLDER_EVENTS = {
+  'unchecked log':
+    "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others.",
+  'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
+  'rows left out': 'The key has events that are older than the history.',
+  'rows deleted': 'Outbox rows that are older than the history have been deleted.',
+  'rows unknown': `Outbox rows may have been deleted before the history was turned on, or have changed, or were replaced by others with their ids. ${REFORMATTED}`,
+  'rows untracked':
+    'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
+} as const;
+
+export function omissionError(omission: Omission, isStrict = false): PipelineError {
+  if (omission.cause === 'gap') return gapError(omission.stretch, isStrict);
+  return new PipelineError('REPLAY_INCOMPLETE', sentenceOf(omission), isStrict ? LAST_RESORT : ANYWAY);
+}
+
+export function sentenceOf(omission: Omission): string {
+  if (omission.cause === 'gap') return `${problemOf(gapError(omission.stretch))} ${REPAIR_FIRST}`;
+  if (omission.cause === 'doubtful repair') return `A repair in the range is incomplete. ${omission.problem}`;
+  if (omission.cause === 'row missed')
+    return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. strandline verify lists such rows (docs/guides/verify.md#rows-that-were-passed-over).`;
+  if (omission.cause === 'order unknown')
+    return `The order of outbox rows that are older than the history is unknown. ${omission.problem}`;
+  return OLDER_EVENTS[omission.cause];
+}
+
+export function gapError({ after, through }: Stretch, isStrict = false): PipelineError {
+  const otherwise = isStrict
+    ? LAST_RESORT
+    : `If the config has no onReplayStart, use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
+    `${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${otherwise}`,
+    { position: after },
+  );
+}
+
+export function rowError(id: string, isStrict: boolean): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,
+    `Correct the row. ${isStrict ? LAST_RESORT : ANYWAY}`,
+  );
+}
+
+/** @param since the time from which the history is complete */
+export function tooEarlyError(time: string, since: string | null): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Neither the history nor the log reaches back to ${time}.${since === null ? '' : ` The history is complete from ${since}.`}`,
+    'Use a later time, or --from earliest. To reach further back in future, raise history.retention.',
+  );
+}
+
+export function inSnapshotError(): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
+    'Let it finish, and replay then. Start the pipeline if it is stopped. A start snapshot also waits for the holds in strandline keys list.',
+  );
+}
+
+export function rangeChangedError(problem: string): PipelineError {
+  const remedy = 'Once the pipeline runs, start the replay from the beginning with restart (--restart).';
+  return new PipelineError('REPLAY_INCOMPLETE', problem, remedy);
+}
+
+/** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */
+export function adviseRestart(error: unknown, isStrict = false): never {
+  if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;
+  throw new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The interrupted replay cannot continue. ${problemOf(error)}`,
+    `Start it from the beginning with restart (--restart). ${isStrict ? LAST_RESORT : ANYWAY}`,
+    { cause: error, key: error.key, position: error.position },
+  );
+}
+
+/** The error for a range that has no gap, but may not begin with the pipeline's first event. */
+export function partialRebuildError(
+  omissions: readonly string[],
+  { fromTable }: Pick<ReplayRequest, 'fromTable'>,
+): PipelineError {
+  const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table. ';
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `${omissions.join(' ')} onReplayStart did not run, because the replay could not restore all that it clears.`,
+    table + LAST_RESORT,
+  );
+}
+
+const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
+  'no table': 'it has no outbox row',
+  deleted: 'its outbox row was deleted',
+  changed: 'its outbox row has changed, or its id was reused',
+};
+
+/** @param others further such events in the same part of the range */
+export function unrestorableError(
+  { entry: { id, key, position }, why }: Unrestorable,
+  others = 0,
+  isStrict = false,
+): PipelineError {
+  const future = 'To replay such events in future, set history: { payloads: true }.';
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
+      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`) +
+      // A replay of several keys shows only the problem.
+      (why === 'changed' ? ` ${REFORMATTED}` : ''),
+    `Restore the row if you can. ${future} ${isStrict ? LAST_RESORT : ANYWAY}`,
+    { key, position },
+  );
+}
+
+export function noTable(): Error {
+  return new PipelineError(
+    'REPLAY_CONFIG',
+    'fromTable (--from-table) needs an outbox table, and a pipeline that has run with history.',
+    "Replay without it. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
+  );
+}

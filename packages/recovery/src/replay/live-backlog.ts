@@ -1,0 +1,196 @@
+import type {
+  DeadLetterStoreClient,
+  LogReader,
+  LogReaderRequest,
+  Offset,
+  OutboxEvent,
+  Position,
+} from '@strandline/core';
+import {
+  AlreadySettled,
+  decodePosition,
+  inLog,
+  isLogPosition,
+  isSameServer,
+  loadProgress,
+  pages,
+  relationTo,
+  UNKNOWN_KEY,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { LogSlice } from './log-slice.js';
+import type { OpenReplayRequest } from './open-replay.js';
+import { plannedIds } from './planned-rows.js';
+import { isReleased } from './released-log.js';
+import { nameOf } from './skipped-live.js';
+
+const PAGE = 1_000;
+const ATTEMPTS = 3;
+/** With more dead letters than this for each key, they are listed key by key. */
+const LETTERS_PER_QUERY = 20;
+
+/** What the live pipeline has yet to deliver, and what an operator has discarded, according to its stores. */
+export class LiveBacklog {
+  readonly #config: PipelineConfig;
+  readonly #opening: Omit<LogReaderRequest, 'from'>;
+  readonly #reader: Pick<LogReader, 'compare' | 'identity'>;
+  readonly #waiting = new Set<string>();
+  readonly #discarded = new Set<string>();
+  /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
+  readonly #positions = new Map<string, Position>();
+  /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
+  #planned: ReadonlySet<string> = new Set();
+  #isUnread: (position: string) => boolean = () => false;
+  #isAfterCheckpoint: (position: string) => boolean = () => false;
+
+  /** @param keys undefined for all */
+  static async read(
+    replay: OpenReplayRequest,
+    reader: Pick<LogReader, 'compare' | 'identity' | 'start'>,
+    keys: readonly string[] | undefined,
+  ): Promise<LiveBacklog> {
+    const backlog = new LiveBacklog(replay, reader);
+    const start = decodePosition(reader.start);
+    if (start.kind === 'older row' && isLogPosition(start.history))
+      await backlog.#locate(replay, start.history, keys);
+    await backlog.refresh(keys);
+    return backlog;
+  }
+
+  private constructor(
+    { config, signal, log }: OpenReplayRequest,
+    reader: Pick<LogReader, 'compare' | 'identity'>,
+  ) {
+    this.#config = config;
+    this.#opening = { pipeline: config.name, signal, log };
+    this.#reader = reader;
+  }
+
+  /** Reads the offset first: an event that is parked meanwhile is then in at least one of the two. */
+  async refresh(keys: readonly string[] | undefined): Promise<void> {
+    const { name } = this.#config;
+    const { offset, saved } = await loadProgress(this.#config);
+    await this.#withClient(async (client) => {
+      const isByKey =
+        keys !== undefined && (await client.counts(name)).waiting >= keys.length * LETTERS_PER_QUERY;
+      for (const filter of isByKey ? [...keys, UNKNOWN_KEY].map((key) => ({ key })) : [{}])
+        for (const state of ['waiting', 'discarded'] as const)
+          for await (const page of pages((after) =>
+            client.list(name, { ...filter, state }, { after, limit: PAGE }),
+          ))
+            for (const { event } of page)
+              (state === 'waiting' ? this.#waiting : this.#discarded).add(nameOf(event));
+    });
+    if (offset === null) return;
+    this.#planned = await plannedIds(this.#config, offset);
+    const fork = await this.#forkOf(offset);
+    this.#isUnread = this.#unsettledIn(offset, fork);
+    this.#isAfterCheckpoint = this.#unsettledIn({ ...offset, completed: saved?.completed ?? [] }, fork);
+  }
+
+  /** Whether the event was settled after the last checkpoint. A repair repeats those, and so does a start on another SQL server. */
+  mayRepeat({ position }: OutboxEvent): boolean {
+    return this.#isAfterCheckpoint(position);
+  }
+
+  /** Whether the event is parked or pending. It may also have been handled just before the stores were read. */
+  has(event: OutboxEvent): boolean {
+    return this.#isPending(event) || isAmong(this.#waiting, event);
+  }
+
+  /** Whether the event comes again. Call it after the owner has had time to save what it has handled. */
+  async willDeliver(event: OutboxEvent): Promise<'parked' | 'pending' | null> {
+    const outcomes = await this.#withClient(async (client) => client.outcomes?.(this.#config.name, [event]));
+    const outcome = outcomes?.find((one) => nameOf(one) === nameOf(event))?.outcome;
+    if (outcome === 'parked') return outcome;
+    return outcome === 'released' || this.#isPending(event) ? 'pending' : null;
+  }
+
+  /** The history marks a discarded event before its dead letter is deleted. */
+  readonly withoutDiscarded = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> => {
+    const { history, name } = this.#config;
+    // A row may have been corrected after it was discarded without a key.
+    const asked = events.flatMap((event) =>
+      [event.key, UNKNOWN_KEY].map((key) => ({ id: event.id, key, event })),
+    );
+    const found = events.length === 0 ? [] : await history?.store.discarded(name, asked);
+    const marked = new Set(found?.map(({ event }) => event));
+    return events.filter((event) => !marked.has(event) && !isAmong(this.#discarded, event));
+  };
+
+  /** Set if a failover has come since the offset was saved. New events then have the positions of the lost ones, which it may cover. */
+  async #forkOf(offset: Offset): Promise<Position | null> {
+    const { identity } = this.#reader;
+    if (isSameServer(offset.identity, identity)) return null;
+    const relation = await relationTo(this.#config.source, this.#opening, offset, identity);
+    return relation.kind === 'forked' ? relation.at : null;
+  }
+
+  #unsettledIn(offset: Offset, fork: Position | null): (position: Position) => boolean {
+    const compare = (a: string, b: string): number => this.#reader.compare(a, b);
+    const { watermark, completed } = inLog(offset);
+    const ranges = completed.filter(({ first }) => isLogPosition(first));
+    const settled = new AlreadySettled({ watermark, completed: ranges }, compare);
+    const isNew = (position: Position): boolean => fork !== null && compare(position, fork) > 0;
+    return (position) =>
+      isLogPosition(position) &&
+      (isNew(position) || (compare(position, watermark) > 0 && !settled.covers(position)));
+  }
+
+  #isPending(event: OutboxEvent): boolean {
+    const located =
+      this.#positions.size === 0 ? [] : namesOf(event).flatMap((name) => this.#positions.get(name) ?? []);
+    return this.#planned.has(event.id) || this.#isUnread(event.position) || located.some(this.#isUnread);
+  }
+
+  /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
+  async #locate(
+    { config, signal, log }: OpenReplayRequest,
+    until: Position,
+    keys: readonly string[] | undefined,
+  ): Promise<void> {
+    const wanted = keys && new Set([...keys, UNKNOWN_KEY]);
+    const selection = {
+      undeliverable: 'include',
+      hasKey: (key: string) => wanted?.has(key) ?? true,
+    } as const;
+    for (let attempt = 1; ; attempt += 1) {
+      const { offset } = await loadProgress(config);
+      if (offset === null) return;
+      const { watermark: after, identity } = inLog(offset);
+      if (!isLogPosition(after) || this.#reader.compare(after, until) >= 0) return;
+      try {
+        await using reader = await config.source.reader({
+          pipeline: config.name,
+          signal,
+          log,
+          from: { after, identity },
+        });
+        for await (const { events } of new LogSlice(reader, selection, { until, before: null }).read())
+          for (const event of events) this.#positions.set(nameOf(event), event.position);
+        return;
+      } catch (error) {
+        // The owner may have released that part of the log just now.
+        if (attempt === ATTEMPTS || !isReleased(error)) throw error;
+      }
+    }
+  }
+
+  async #withClient<T>(work: (client: DeadLetterStoreClient) => Promise<T>): Promise<T | undefined> {
+    const client = this.#config.deadLetters?.desk();
+    try {
+      return client && (await work(client));
+    } finally {
+      await client?.close();
+    }
+  }
+}
+
+function isAmong(letters: ReadonlySet<string>, event: OutboxEvent): boolean {
+  return letters.size > 0 && namesOf(event).some((name) => letters.has(name));
+}
+
+/** The live pipeline may have read the row before it was corrected, when it had no key. */
+function namesOf(event: OutboxEvent): string[] {
+  return [nameOf(event), nameOf({ key: UNKNOWN_KEY, id: event.id })];
+}

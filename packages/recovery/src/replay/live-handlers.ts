@@ -1,0 +1,126 @@
+import { hostname } from 'node:os';
+import type { HeldKey, InstanceReport } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { PipelineError, readInstanceDetails, receiptOf } from '@strandline/delivery';
+import { busyDigest, receiptsIn, receiptsOf } from './hold-receipts.js';
+import type { LivePipeline } from './hold-store.js';
+
+/** Milliseconds. */
+const POLL_INTERVAL = 100;
+const ACTIVE: ReadonlySet<string> = new Set(['starting', 'standby', 'running', 'stopping']);
+/** Of three successive reports, the last was certainly made after the first was read. */
+const REPORTS = 3;
+
+type Process = Pick<InstanceReport, 'host' | 'pid'>;
+
+/**
+ * Follows, in every process of the pipeline, the live handlers that a replay hold covers. An owner confirms the hold in
+ * its report. Any other process reads the hold when it takes over, so it only has to show that it was not taking over
+ * just then.
+ */
+export class LiveHandlers {
+  readonly #live: LivePipeline;
+  /** By key, which is undefined for all keys. */
+  readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
+  readonly #receipts: readonly string[];
+  readonly #timeout: number;
+  /** By process, the times of its reports while it owned nothing. */
+  readonly #idleReports = new Map<string, Set<string>>();
+  /** By key digest. Once the hold is confirmed, this only shrinks. */
+  #busy = new Map<string, Process>();
+  #unconfirmed: Process | undefined;
+  #polling: Promise<void> | null = null;
+
+  /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
+  constructor(live: LivePipeline, entries: ReadonlyMap<string | undefined, HeldKey>, timeout: number) {
+    this.#live = live;
+    this.#entries = new Map(entries);
+    this.#receipts = [...entries.values()].map(receiptOf);
+    this.#timeout = timeout;
+  }
+
+  /** Resolves when no further live handler can start. */
+  confirmed(signal: AbortSignal): Promise<void> {
+    return this.#until(signal, () => this.#unconfirmed);
+  }
+
+  /** Resolves when none is running either. */
+  ended(signal: AbortSignal): Promise<void> {
+    return this.#until(signal, () => this.#unconfirmed ?? [...this.#busy.values()][0]);
+  }
+
+  isRunning(key: string): boolean {
+    if (this.#busy.size === 0) return false;
+    const entry = this.#entries.get(key) ?? this.#entries.get(undefined);
+    return entry !== undefined && this.#busy.has(busyDigest(entry, key));
+  }
+
+  /** Resolves when the key's live handler has ended, or the signal aborts. */
+  async keyEnded(key: string, signal: AbortSignal): Promise<void> {
+    while (this.isRunning(key) && !signal.aborted) {
+      // While the reports cannot be read, the handler counts as running.
+      await (this.#polling ??= pause(POLL_INTERVAL)
+        .then(() => this.#poll())
+        .catch(() => undefined)
+        .finally(() => {
+          this.#polling = null;
+        }));
+    }
+  }
+
+  async #until(signal: AbortSignal, blocker: () => Process | undefined): Promise<void> {
+    const since = performance.now();
+    for (;;) {
+      await this.#poll();
+      signal.throwIfAborted();
+      const found = blocker();
+      if (found === undefined) return;
+      if (performance.now() - since >= this.#timeout) throw busyError(found);
+      await pause(POLL_INTERVAL, signal);
+    }
+  }
+
+  async #poll(): Promise<void> {
+    const live = this.#live;
+    const reports = await live.offsets.instances.list(live.name);
+    const sessions = live.sessions();
+    const others = reports.filter(
+      ({ id, state }) => ACTIVE.has(state) && (sessions.length === 0 || id !== live.instance),
+    );
+    const processes = [
+      ...(sessions.length === 0
+        ? []
+        : [{ host: hostname(), pid: process.pid, receipts: receiptsOf(sessions), isIdle: false }]),
+      ...others.map((report) => ({
+        ...report,
+        receipts: receiptsIn(report.details),
+        isIdle: this.#isIdle(report),
+      })),
+    ];
+    this.#busy = new Map();
+    this.#unconfirmed = undefined;
+    for (const one of processes) {
+      const receipts = new Map(one.receipts.map(({ hold, busy }) => [hold, busy]));
+      for (const busy of this.#receipts.map((hold) => receipts.get(hold))) {
+        if (busy === undefined && !one.isIdle) this.#unconfirmed = one;
+        for (const digest of busy ?? []) this.#busy.set(digest, one);
+      }
+    }
+  }
+
+  #isIdle({ id, reportedAt, details }: InstanceReport): boolean {
+    if (readInstanceDetails(details)?.source !== null) return false;
+    const times = this.#idleReports.get(id) ?? new Set();
+    if (times.size < REPORTS) this.#idleReports.set(id, times.add(reportedAt));
+    return times.size >= REPORTS;
+  }
+}
+
+function busyError({ host, pid }: Process): Error {
+  return new PipelineError(
+    'REPLAY_BUSY',
+    `Process ${String(pid)} on ${host} has not stopped handling live events of the replayed keys, so nothing was replayed.`,
+    'Wait for its slow handlers to end (strandline status lists them). If it runs an older release, upgrade or stop it.',
+    { transient: true },
+  );
+}

@@ -1,0 +1,315 @@
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { eventsIn, type HeldKey, type Logger } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import {
+  ENDED_REPLAY,
+  entryKey,
+  errorFields,
+  InstanceReporter,
+  NOT_CALLED,
+  PipelineError,
+  REPLAY_PROCESS,
+  replayHoldOf,
+  replayHolds,
+  type AnyHandler,
+  type ReplayHold,
+} from '@strandline/delivery';
+import { editHolds, heartbeatName, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
+import { LiveHandlers } from './live-handlers.js';
+import type { ReplayRequest } from './options.js';
+
+/** Milliseconds between polls while waiting, and between checks of the hold while the replay runs. */
+const POLL_INTERVAL = 100;
+const CHECK = 1_000;
+
+interface LiveHoldOptions {
+  readonly live: LivePipeline;
+  readonly request: ReplayRequest;
+  /** Undefined stands for all keys. It also serves a replay of one key that must not be stored. */
+  readonly keys: readonly (string | undefined)[];
+  /** Whether the owner may finish the replay after a crash. */
+  readonly automatic: boolean;
+  /** Milliseconds to wait for handlers of other processes. */
+  readonly timeout: number;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+}
+
+/**
+ * Keeps live events waiting while their key is replayed through the live handler.
+ *
+ *     place ──► (the replay fixes its end and claims its offset) ──► own ──► begin ──► release   (finished, or never begun)
+ *                                                                                 └──► keep      (unfinished)
+ *
+ * The hold outlasts an unfinished replay: a live event in between would be a gap, and the rest would overwrite it.
+ */
+export class LiveHold {
+  /** False if an earlier attempt at this replay had left the hold. */
+  isNew = false;
+  readonly #options: LiveHoldOptions;
+  readonly #heartbeat: InstanceReporter;
+  readonly #by: string;
+  readonly #isResumable: boolean;
+  readonly #ended = new AbortController();
+  readonly #stopping = new AbortController();
+  /** By key. */
+  readonly #entries = new Map<string | undefined, HeldKey>();
+  #handlers: LiveHandlers | undefined;
+  #isSpoiled = false;
+  /** The processes that held some of the same keys before, as `by` names them. */
+  #earlier: readonly string[] = [];
+
+  constructor(options: LiveHoldOptions) {
+    const { live, request, keys, automatic, log } = options;
+    const { name, from, to, filter, handlerName, allowIncomplete, fromTable } = request;
+    const by = `${REPLAY_PROCESS}${randomUUID().slice(0, 8)} on ${hostname()}`;
+    this.#options = options;
+    this.#by = by;
+    this.#isResumable = filter.key === undefined || keys.includes(filter.key);
+    const handler = handlerName === '' ? undefined : handlerName;
+    const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
+    const several = request.keys && true;
+    const strict = request.isStrict || undefined;
+    const note = JSON.stringify({ ...range, several, strict, automatic: automatic && this.#isResumable });
+    const at = new Date().toISOString();
+    for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
+    this.#heartbeat = new InstanceReporter({
+      register: live.offsets.instances,
+      pipeline: heartbeatName(live),
+      log,
+      snapshot: () => ({ state: 'replaying', epoch: null, details: { replay: name, by } }),
+    });
+  }
+
+  /**
+   * Resolves when no process starts a live handler of the replayed keys any more. Throws `REPLAY_BUSY`.
+   *
+   * @param stored called once the hold is stored, before the processes have confirmed it
+   */
+  async place(stored?: () => Promise<void>): Promise<void> {
+    const { live, timeout, signal } = this.#options;
+    this.#heartbeat.start();
+    await this.#heartbeat.idle();
+    await editHolds(live, (held) => {
+      const known = new Map(held.map((entry) => [entry.key, entry]));
+      const added: HeldKey[] = [];
+      this.isNew = true;
+      for (const [key, entry] of this.#entries) {
+        const found = known.get(entry.key);
+        this.isNew &&= found === undefined || found.by === this.#by;
+        if (found === undefined) added.push(entry);
+        else this.#entries.set(key, { ...entry, at: found.at });
+      }
+      return added.length === 0 ? null : [...held, ...added];
+    });
+    await stored?.();
+    this.#handlers = new LiveHandlers(live, this.#entries, timeout);
+    await this.#handlers.confirmed(signal);
+  }
+
+  /** Wraps the handler so that it waits for a key's live handler, if that was running when the hold was placed. */
+  guard(handle: AnyHandler): AnyHandler {
+    const guarded: AnyHandler = (input, ctx) => {
+      const key = eventsIn(input).find((event) => this.isRunning(event.key))?.key;
+      if (key === undefined) return handle(input, ctx);
+      this.#options.log.info({ key }, 'Waiting for the live handler of this key to end.');
+      return this.keyEnded(key, ctx.signal).then((hasEnded) => (hasEnded ? guarded(input, ctx) : NOT_CALLED));
+    };
+    return guarded;
+  }
+
+  /** Resolves with true when the key has no live handler, and with false after `stop` or an abort. */
+  async keyEnded(key: string, aborted: AbortSignal = this.#options.signal): Promise<boolean> {
+    const signal = AbortSignal.any([aborted, this.#stopping.signal]);
+    await this.#handlers?.keyEnded(key, signal);
+    return !signal.aborted;
+  }
+
+  /** Resolves when nothing else handles the replayed keys, so that `onReplayStart` may empty their projection. */
+  async quiet(): Promise<void> {
+    const { signal } = this.#options;
+    await this.earlierReplaysEnded();
+    signal.throwIfAborted();
+    await this.#handlers?.ended(signal);
+  }
+
+  /** Ends all waiting. */
+  readonly stop = (): void => {
+    this.#stopping.abort();
+  };
+
+  /** Takes the hold from any earlier attempt, which then stops. Throws `REPLAY_TAKEN`. */
+  async own(): Promise<void> {
+    const { live, request } = this.#options;
+    const isSameReplay = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === request.name;
+    await editHolds(live, (held) => {
+      const placedAt = new Map(held.map(({ key, at }) => [key, at]));
+      const spoiledBy = spoilerOf(held.filter(isSameReplay));
+      const own = [...this.#entries.values()].map((entry) => withNote(entry, { queued: true, spoiledBy }));
+      if (own.some(({ key, at }) => placedAt.get(key) !== at)) throw this.#lost();
+      // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
+      const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
+      // An earlier run of this edit was stored.
+      if (queue.some(({ entry }) => entry.by === this.#by)) return null;
+      const earlier = queue.filter((hold) => isSameReplay(hold.entry) || this.#overlaps(hold));
+      this.#earlier = earlier.map(({ entry }) => entry.by).filter((by) => by !== this.#by);
+      return [...held.filter((entry) => !isSameReplay(entry)), ...own];
+    });
+  }
+
+  /**
+   * Call it when the replay's turn has come and its end is fixed, before it clears anything. It spoils the other replays of its
+   * keys: one that is unfinished would apply its remaining events twice, and one that waits has fixed an end that is too early.
+   *
+   * @param known the result of the previous call
+   * @returns who has spoiled this replay. It must then be opened again from its start. Undefined if it may begin.
+   */
+  async begin(known?: string): Promise<string | undefined> {
+    const { live, request } = this.#options;
+    // A group of keys never resumes, and fixes its end only when its turn has come.
+    const resumes = request.keys === undefined;
+    let found: string | undefined;
+    await editHolds(live, (held) => {
+      found = resumes ? spoilerOf(held.filter(({ by }) => by === this.#by)) : undefined;
+      if (found === known || found === this.#by) found = undefined;
+      if (found !== undefined) return null;
+      const next = held.map((entry) => {
+        // After a crash, the last events would be repeated. A strict replay therefore resumes only after a clean stop.
+        if (entry.by === this.#by)
+          return resumes ? withNote(entry, { spoiledBy: request.isStrict ? this.#by : undefined }) : entry;
+        const hold = replayHoldOf(entry);
+        return hold !== null && this.#overlaps(hold) ? withNote(entry, { spoiledBy: this.#by }) : entry;
+      });
+      return next.every(({ note }, index) => note === held[index]?.note) ? null : next;
+    });
+    return found;
+  }
+
+  /** Makes the next attempt start over. */
+  async spoil(): Promise<void> {
+    this.#isSpoiled = true;
+    await editHolds(this.#options.live, (held) =>
+      held.map((entry) => (entry.by === this.#by ? withNote(entry, { spoiledBy: this.#by }) : entry)),
+    );
+  }
+
+  /** Whether the key's live handler was running when the hold was confirmed, and is not known to have ended. */
+  isRunning(key: string): boolean {
+    return this.#handlers?.isRunning(key) === true;
+  }
+
+  /** Resolves when no replay of the same keys that came first is still running, or after `stop`. */
+  async earlierReplaysEnded(): Promise<void> {
+    const signal = AbortSignal.any([this.#options.signal, this.#stopping.signal]);
+    const { live, log } = this.#options;
+    for (let polls = 0; this.#earlier.length > 0 && !signal.aborted; polls += 1) {
+      const found = (await heartbeats(live)).find(({ by }) => this.#earlier.includes(by));
+      if (found === undefined) return;
+      if (polls === 0)
+        log.info({ host: found.host, pid: found.pid }, 'Waiting for another replay of the same keys.');
+      await pause(POLL_INTERVAL, signal);
+    }
+  }
+
+  /**
+   * Resolves with an error when another process has taken or released the hold, and with null after `release` or
+   * `keep`.
+   */
+  async lost(): Promise<Error | null> {
+    const { live } = this.#options;
+    const { signal } = this.#ended;
+    for (let revision = -1; ;) {
+      await pause(CHECK, signal);
+      if (signal.aborted) return null;
+      // The owner keeps the hold while the store is unreachable.
+      const controls = await live.offsets.controls.newer(live.name, revision).catch(() => null);
+      const own =
+        controls && new Set(controls.held.filter(({ by }) => by === this.#by).map(({ key }) => key));
+      if (own && [...this.#entries.values()].some(({ key }) => !own.has(key))) return this.#lost();
+      revision = controls?.revision ?? revision;
+    }
+  }
+
+  /** Lets the live events of some of the keys run again. */
+  async releaseKeys(keys: readonly string[]): Promise<void> {
+    const { live, request } = this.#options;
+    const names = new Set(keys.map((key) => entryKey(request.name, key)));
+    for (const key of keys) this.#entries.delete(key);
+    await editHolds(live, (held) => {
+      const rest = held.filter(({ key, by }) => by !== this.#by || !names.has(key));
+      return rest.length < held.length ? rest : null;
+    });
+  }
+
+  /** Lets live events run again. */
+  async release(): Promise<void> {
+    await this.#end(() => []);
+  }
+
+  /**
+   * Leaves the hold in place, and returns whether it was still ours. Never rejects.
+   *
+   * @param automatic whether the pipeline's owner finishes the replay
+   * @param isSaved whether the replay's offset has every event that it has delivered
+   */
+  keep(automatic: boolean, isSaved = false): Promise<boolean> {
+    return this.#end((entry) => {
+      const isClean = isSaved && !this.#isSpoiled && noteOf(entry)?.spoiledBy === this.#by;
+      const change = { automatic: automatic && this.#isResumable, ...(isClean && { spoiledBy: undefined }) };
+      return [{ ...withNote(entry, change), by: ENDED_REPLAY }];
+    }).catch(this.#notUpdated);
+  }
+
+  /** For an attempt that has replayed nothing: only a hold from an earlier attempt stays. Never rejects. */
+  async withdraw(automatic: boolean): Promise<void> {
+    if (this.isNew) await this.#end(() => []).catch(this.#notUpdated);
+    else await this.keep(automatic);
+  }
+
+  /** The command that gives up an unfinished replay. */
+  get abandonAdvice(): string {
+    const { request } = this.#options;
+    const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
+    const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);
+    return `Run it again, or abandon it with: strandline keys release ${shown}`;
+  }
+
+  #overlaps({ key, entry }: ReplayHold): boolean {
+    const { isLive, handlerName } = this.#options.request;
+    if (!isLive && noteOf(entry)?.handler !== handlerName) return false;
+    return key === undefined || this.#entries.has(key) || this.#entries.has(undefined);
+  }
+
+  async #end(replace: (entry: HeldKey) => readonly HeldKey[]): Promise<boolean> {
+    this.#ended.abort();
+    const isOurs = ({ by }: HeldKey): boolean => by === this.#by;
+    let wasOurs = false;
+    try {
+      await editHolds(this.#options.live, (held) => {
+        wasOurs = held.some(isOurs);
+        return wasOurs ? held.flatMap((entry) => (isOurs(entry) ? replace(entry) : [entry])) : null;
+      });
+      return wasOurs;
+    } finally {
+      await this.#heartbeat.end('left');
+    }
+  }
+
+  readonly #notUpdated = (error: unknown): boolean => {
+    this.#options.log.warn({ err: errorFields(error) }, 'Cannot update the hold of the replay.');
+    return true;
+  };
+
+  #lost(): Error {
+    return new PipelineError(
+      'REPLAY_TAKEN',
+      `The replay ${this.#options.request.name} no longer holds its keys: another process has resumed it, or an operator has released them.`,
+      'strandline keys list shows who holds them now. If they were released, it can only start over, with restart (--restart).',
+    );
+  }
+}
+
+function spoilerOf(entries: readonly HeldKey[]): string | undefined {
+  return entries.map((entry) => noteOf(entry)?.spoiledBy).find((by) => by !== undefined);
+}

@@ -1,0 +1,81 @@
+import { invariant, type OffsetStore, type PartitionedSource, type Position } from '@strandline/core';
+import {
+  AggregateReader,
+  identityIn,
+  joinPositions,
+  mapValues,
+  openAll,
+  partitionNumbers,
+  PipelineError,
+  requirePositions,
+  sharedLimits,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { openWork, type OpenedWork, type OpenWork } from './open-work.js';
+import type { LogTarget } from './options.js';
+import { PartitionedWork } from './partitioned-work.js';
+import { resolveTarget } from './targets.js';
+
+/**
+ * Opens a replay of each partition that both ends of the range name. Their offsets go to the configured store and not to the
+ * source's, because no consumer group reads them.
+ *
+ * @param offsets has the pipeline's bookmarks, each with a position in every partition
+ */
+export function partitionedOpener(source: PartitionedSource, offsets: OffsetStore): OpenWork {
+  return async ({ config, request, signal, log }) => {
+    const pipeline = { name: config.name, offsets };
+    const [from, to] = [await splitTarget(request.from, pipeline), await splitTarget(request.to, pipeline)];
+    const count = await source.partitions({ pipeline: config.name, signal, log });
+    const wanted = partitionNumbers(count).filter((partition) => from.has(partition) && to.has(partition));
+    if (wanted.length === 0) {
+      throw new PipelineError(
+        'REPLAY_RANGE',
+        `The replay range covers none of the log's ${String(count)} partitions.`,
+        'Correct from and to (--from, --to): a position names its partition, such as 3:1042.',
+      );
+    }
+    const shared = sharedLimits(config, log);
+    const open = (partition: number): Promise<OpenedWork> =>
+      openWork({
+        config: { ...config, source: source.partition(partition), partition },
+        request: { ...request, from: from.in(partition), to: to.in(partition) },
+        signal,
+        log: log.child({ partition }),
+        shared,
+      });
+    return aggregate(await openAll(wanted, signal, open, ({ reader }) => reader.close()));
+  };
+}
+
+/** A position or bookmark applies to the partitions that it names, and any other target to all of them. */
+async function splitTarget<End extends 'earliest' | 'now'>(
+  target: LogTarget | End,
+  pipeline: Pick<PipelineConfig, 'name' | 'offsets'>,
+): Promise<{ has(partition: number): boolean; in(partition: number): LogTarget | End }> {
+  const found = typeof target === 'string' ? null : await resolveTarget(target, pipeline);
+  if (found === null || 'time' in found) return { has: () => true, in: () => target };
+  const positions = requirePositions(found.position);
+  return {
+    has: (partition) => positions.has(partition),
+    in: (partition) => {
+      const position = positions.get(partition);
+      invariant(position !== undefined, 'the target does not name the partition');
+      return { position, identity: found.identity && identityIn(found.identity, partition) };
+    },
+  };
+}
+
+function aggregate(partitions: ReadonlyMap<number, OpenedWork>): OpenedWork {
+  const joined = (of: (opened: OpenedWork) => Position): Position => joinPositions(mapValues(partitions, of));
+  return {
+    range: { after: joined(({ range }) => range.after), until: joined(({ range }) => range.until) },
+    start: joined(({ start }) => start),
+    isNew: [...partitions.values()].every(({ isNew }) => isNew),
+    repeats: [...partitions.values()].some(({ repeats }) => repeats),
+    omissions: [...new Set([...partitions.values()].flatMap(({ omissions }) => omissions))],
+    tableOrder: null,
+    reader: new AggregateReader(mapValues(partitions, ({ reader }) => reader)),
+    work: (tally) => new PartitionedWork(mapValues(partitions, (opened) => opened.work(tally))),
+  };
+}

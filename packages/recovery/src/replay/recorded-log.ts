@@ -1,0 +1,285 @@
+import type { LogReader, LogReaderRequest, LogStart, LogState, Position } from '@strandline/core';
+import {
+  decodePosition,
+  isDiscarded,
+  isSameServer,
+  olderRowPosition,
+  repairOf,
+  storedAs,
+  UNKNOWN_KEY,
+  type PipelineConfig,
+  type PipelineError,
+} from '@strandline/delivery';
+import { Pin } from '../history/pin.js';
+import { Restorer } from '../history/restore.js';
+import { hasFinished } from '../history/spans.js';
+import type { Stretch } from '../history/stretches.js';
+import { Timeline, type TimelineRequest } from '../history/timeline.js';
+import { coverage, isDoubt } from '../coverage/coverage.js';
+import { stretchesOf } from '../coverage/divide.js';
+import {
+  inSnapshotError,
+  omissionError,
+  Omissions,
+  rangeChangedError,
+  unrestorableError,
+} from './incomplete.js';
+import type { ReplayRequest } from './options.js';
+import { isReleased, keepLog, skippingTo } from './released-log.js';
+import { earliestOf, positionAt, timelinePosition } from './replay-start.js';
+import { openStart, type RangeStart } from './range-start.js';
+import { RouteReader } from './route-reader.js';
+import { planRoute } from './route.js';
+
+type Opening = Omit<LogReaderRequest, 'from'>;
+type Config = Pick<
+  PipelineConfig,
+  'name' | 'partition' | 'source' | 'offsets' | 'history' | 'deadLetters' | 'prune'
+>;
+
+/**
+ * Attempts at planning. A running pipeline may release the part of the log that a plan has chosen; the history has it
+ * then.
+ */
+const ATTEMPTS = 3;
+
+/** The events of a group of keys that are kept from the planning. Its keys are held while the history is read. */
+const KEPT_BYTES = 32 * 1_024 * 1_024;
+
+export interface RangeRequest extends Pick<
+  ReplayRequest,
+  'name' | 'filter' | 'allowIncomplete' | 'fromTable'
+> {
+  /** Default false. */
+  readonly isStrict?: boolean;
+  readonly from: LogStart;
+  readonly until: Position;
+  /** The time that the range ends at, if it has one. */
+  readonly before: string | null;
+  readonly group?: KeyGroupRange;
+}
+
+/** A range that is limited to several keys. It is opened whatever it lacks, because the caller judges key by key. */
+interface KeyGroupRange {
+  readonly keys: readonly string[];
+  /** Their rows that precede the history, with `fromTable`. */
+  readonly rows: RangeStart['rows'];
+  /** Returns whether the key is replayed all the same. */
+  readonly onIncomplete: (key: string, error: PipelineError) => boolean;
+}
+
+export interface OpenedRange {
+  readonly reader: LogReader;
+  /** Sentences that say which events the range lacks. */
+  readonly omissions: readonly string[];
+  /** Unless the operator allows the omissions, `onReplayStart` must not run. */
+  readonly isPartialRebuild: boolean;
+  /** Whether the reader can order the ranges that an interrupted replay had settled. */
+  readonly isOrdered: boolean;
+  readonly tableOrder: string | null;
+}
+
+/** A source's log together with the pipeline's history of it. */
+export class RecordedLog {
+  readonly timeline: Timeline;
+
+  /** Null if the pipeline has no history. */
+  static async of(config: Config, opening: Opening, state: LogState): Promise<RecordedLog | null> {
+    const { history } = config;
+    const timeline = history && (await Timeline.read({ ...config, history, opening }, state));
+    return timeline === undefined || timeline.steps.length === 0 ? null : new RecordedLog(timeline);
+  }
+
+  private constructor(timeline: Timeline) {
+    this.timeline = timeline;
+  }
+
+  /** Throws `REPLAY_INCOMPLETE` for a gap or a missing row, unless the request allows those. */
+  open(range: RangeRequest): Promise<OpenedRange> {
+    // The timeline is read again, because entries may expire before the pin.
+    return openPinned(this.timeline.request, this.timeline.state, range);
+  }
+
+  /**
+   * The stretches between a start and the end of the log. Throws `REPLAY_INCOMPLETE` if a replay could not read them.
+   */
+  async locate(
+    from: LogStart,
+  ): Promise<{ readonly position: Position; readonly stretches: readonly Stretch[] }> {
+    const { timeline } = this;
+    const { position } = await startIn(timeline, from);
+    const { stretches, omissions } = await coverage(timeline, {
+      after: position,
+      until: timeline.state.head,
+    });
+    const gap = omissions.find(({ cause }) => cause === 'gap');
+    if (gap !== undefined) throw omissionError(gap);
+    return { position, stretches };
+  }
+}
+
+/** `RecordedLog.open` for a caller that knows that there is a history, and needs no timeline of its own. */
+export async function openPinned(
+  request: TimelineRequest,
+  inspected: LogState,
+  range: RangeRequest,
+): Promise<OpenedRange> {
+  const pin = new Pin(request.history, storedAs(request), range.name, request.opening.log);
+  for (let attempt = 1; ; attempt += 1) {
+    let kept: LogReader | null = null;
+    try {
+      if (attempt === 1) await pin.take(request.opening.signal);
+      else kept = await keepLog(request);
+      const state = attempt === 1 ? inspected : await request.source.inspect(request.opening);
+      return await openRange(await Timeline.read(request, state), range, {
+        pin,
+        kept,
+        prefersLog: attempt === 1,
+      });
+    } catch (error) {
+      await kept?.close();
+      if (attempt < ATTEMPTS && isReleased(error)) continue;
+      await pin.release();
+      throw error;
+    }
+  }
+}
+
+async function openRange(
+  timeline: Timeline,
+  range: RangeRequest,
+  {
+    pin,
+    kept,
+    prefersLog,
+  }: { readonly pin: Pin; readonly kept: LogReader | null; readonly prefersLog: boolean },
+): Promise<OpenedRange> {
+  const { source, opening, history, name } = timeline.request;
+  const { from, until, before, allowIncomplete, filter, group, isStrict = false } = range;
+  const wanted = group?.keys ?? (filter.key === undefined ? undefined : [filter.key]);
+  // An event that was recorded without a key may have got one of these since.
+  const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
+  const first =
+    range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startIn(timeline, from);
+  const at = decodePosition(first.position);
+  const row = at.kind === 'older row' ? at : null;
+  const after = row?.history ?? first.position;
+  refuseDuringRepair(timeline, after, until);
+  // Rows may have been deleted while a replay of them was interrupted.
+  const { isOrigin } = isStrict && row !== null && row.row > 0 ? await tableStart(timeline) : first;
+  const omissions = new Omissions(allowIncomplete || group !== undefined, isStrict);
+  const start: RangeStart =
+    group === undefined
+      ? await openStart(timeline, { row, after, isOrigin, key: filter.key, isStrict, omissions })
+      : {
+          position: first.position,
+          rows: group.rows,
+          omissions: [],
+          isPartialRebuild: false,
+          tableOrder: null,
+        };
+  const recordedBy = { store: history.store, pipeline: name };
+  const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
+  const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
+  try {
+    const { identity } = timeline.state;
+    const openLog = async (position: Position): Promise<LogReader> => {
+      const log = await source.reader({ ...opening, from: { after: position, identity } });
+      // After a failover that has lost the end of the range, the reader would wait for it.
+      const isLost =
+        !isSameServer(log.identity, identity) &&
+        (await isDiscarded(source, opening, { identity, watermark: until }).catch(() => true));
+      if (!isLost) return log;
+      await log.close();
+      throw rangeChangedError('A failover has discarded the end of the range.');
+    };
+    const since = typeof from === 'object' && 'time' in from ? from.time : null;
+    const route = { timeline, restorer, openLog, keys, isStrict };
+    const covered = await coverage(timeline, { after, until, since, before });
+    // `KeyRanges` reports the doubts of a group once, for all its keys.
+    for (const omission of covered.omissions)
+      if (group === undefined || isStrict || !isDoubt(omission)) omissions.judge(omission);
+    const legs = await planRoute(covered.stretches, {
+      ...route,
+      omissions,
+      prefersLog: prefersLog && keys === undefined,
+      room: group && { bytes: KEPT_BYTES },
+      onUnrestorable:
+        group &&
+        ((failed): void => {
+          if (!group.onIncomplete(failed.entry.key, unrestorableError(failed)))
+            keys?.delete(failed.entry.key);
+        }),
+    });
+    const firstInLog = legs.find((leg) => leg.source === 'log');
+    let log: LogReader | null = null;
+    if (firstInLog === undefined) await kept?.close();
+    else log = kept === null ? await openLog(firstInLog.after) : skippingTo(firstInLog.after, kept);
+    const release = (): Promise<unknown> => Promise.all([close(), pin.release()]);
+    const reader = new RouteReader({
+      ...route,
+      start: start.position,
+      until,
+      rows: start.rows,
+      legs,
+      log,
+      release,
+      isLenient: allowIncomplete,
+    });
+    return {
+      reader,
+      omissions: [...start.omissions, ...omissions.sentences],
+      // Also after a mere doubt about the log, because the table can serve in its place.
+      isPartialRebuild: start.isPartialRebuild || omissions.sentences.length > 0,
+      isOrdered: reader.isOrdered,
+      tableOrder: start.tableOrder,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** `isOrigin` is false if `earliest` is not the pipeline's first event, and true for any explicit start. */
+export async function startIn(
+  timeline: Timeline,
+  from: LogStart,
+): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+  if (from === 'earliest') return earliestOf(timeline);
+  if (from === 'now') return { position: timeline.state.head, isOrigin: true };
+  const position = await ('time' in from
+    ? positionAt(timeline, from.time)
+    : timelinePosition(timeline, { watermark: from.after, identity: from.identity }));
+  return { position, isOrigin: true };
+}
+
+/**
+ * The table serves everything before the last gap of the history, so that its rows need not be sorted in between. Entries count also
+ * past the retention: the pin of an unfinished rebuild has kept them, and those with payloads may have no row.
+ */
+export async function tableStart(
+  timeline: Timeline,
+): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+  const oldest = await timeline.oldest(0);
+  const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
+  const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
+  const history = stretches[gap]?.through ?? oldest.position;
+  return { position: olderRowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
+}
+
+export function refuseDuringRepair(
+  { offset, steps, compare }: Timeline,
+  after: Position,
+  until: Position,
+): void {
+  const repair = repairOf(offset?.watermark);
+  if (
+    repair === null ||
+    hasFinished(
+      steps.map(({ span }) => span),
+      repair.plan,
+    )
+  )
+    return;
+  if (compare(after, repair.log) <= 0 && compare(repair.log, until) <= 0) throw inSnapshotError();
+}

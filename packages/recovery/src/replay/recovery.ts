@@ -1,0 +1,107 @@
+import type { HeldKey, Logger } from '@strandline/core';
+import {
+  byReplay,
+  errorFields,
+  isRetryable,
+  replayHoldOf,
+  replayHolds,
+  type ReplayHold,
+} from '@strandline/delivery';
+import { editHolds, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
+import type { ReplayOptions, ReplayRequest } from './options.js';
+
+/** Milliseconds between checks. */
+const CHECK = 5_000;
+/** Checks in a row that must find no process. It leaves time for the replay's own process to come back. */
+const MISSED = 3;
+
+/** Resolves when the replay runs. */
+type Resume = (options: ReplayOptions, more: Partial<ReplayRequest>) => Promise<void>;
+
+/**
+ * Lets the pipeline's owner finish the replays whose process has disappeared, so that their keys do not wait for ever.
+ */
+export class ReplayRecovery {
+  readonly #live: LivePipeline;
+  readonly #resume: Resume;
+  readonly #log: Logger;
+  #missed = new Map<string, number>();
+  #timer: NodeJS.Timeout | undefined;
+  #closed = false;
+
+  constructor(live: LivePipeline, resume: Resume, log: Logger) {
+    this.#live = live;
+    this.#resume = resume;
+    this.#log = log;
+  }
+
+  start(): void {
+    if (this.#closed) return;
+    this.#timer = setTimeout(() => {
+      void this.#check()
+        .catch((error: unknown) => {
+          if (!this.#closed)
+            this.#log.warn({ err: errorFields(error) }, 'Cannot resume an unfinished replay.');
+        })
+        .then(() => {
+          this.start();
+        });
+    }, CHECK).unref();
+  }
+
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+  }
+
+  async #check(): Promise<void> {
+    const [session] = this.#live.sessions();
+    const holds = replayHolds(session?.controls?.current ?? { held: [] }).filter(
+      ({ entry }) => noteOf(entry)?.automatic === true,
+    );
+    const before = this.#missed;
+    this.#missed = new Map();
+    const running = holds.length === 0 ? [] : await heartbeats(this.#live);
+    for (const [hold] of byReplay(holds)) {
+      if (running.some(({ replay }) => replay === hold.replay)) continue;
+      const missed = (before.get(hold.replay) ?? 0) + 1;
+      if (missed < MISSED) this.#missed.set(hold.replay, missed);
+      else await this.#takeOver(hold);
+    }
+  }
+
+  /** Clearing `automatic` first picks one of several owners, and keeps a replay that kills its process from killing them all. */
+  async #takeOver({ entry, replay, key }: ReplayHold): Promise<void> {
+    const note = noteOf(entry);
+    if (note === null || !(await this.#setAutomatic(replay, false))) return;
+    const { from, to, type, handler, allowIncomplete, fromTable, several = false } = note;
+    const options = {
+      as: replay,
+      from,
+      to,
+      key: several ? undefined : key,
+      type,
+      allowIncomplete,
+      fromTable,
+    };
+    const more = { ...(several && { keys: 'stored' as const }), ...(note.strict && { isStrict: true }) };
+    this.#log.warn({ replay }, 'The process of an unfinished replay is gone; finishing the replay here.');
+    try {
+      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) }, more);
+    } catch (error) {
+      if (isRetryable(error) || this.#closed) await this.#setAutomatic(replay, true);
+      throw error;
+    }
+  }
+
+  /** Whether this call has changed it. */
+  async #setAutomatic(replay: string, automatic: boolean): Promise<boolean> {
+    const isOwn = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === replay;
+    let changed = false;
+    await editHolds(this.#live, (held) => {
+      changed = held.some((entry) => isOwn(entry) && noteOf(entry)?.automatic !== automatic);
+      return changed ? held.map((entry) => (isOwn(entry) ? withNote(entry, { automatic }) : entry)) : null;
+    });
+    return changed;
+  }
+}

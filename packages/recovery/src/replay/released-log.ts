@@ -1,0 +1,41 @@
+import { StrandlineError, type LogReader, type Position, type SourceBatch } from '@strandline/core';
+import type { TimelineRequest } from '../history/timeline.js';
+
+/*
+ * A running pipeline records events in its history, and then releases their log. A plan that reads the log from the end of the
+ * history races with it: by the time the reader opens, that position may be gone. Planning again loses the same race for as long
+ * as the pipeline is busy. So the second attempt reverses the order. It opens the log wherever that begins, which keeps the rest
+ * readable, and reads the history afterwards, which then reaches at least as far as the reader's start.
+ */
+
+export function isReleased(error: unknown): boolean {
+  return error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE');
+}
+
+/** Call it before the log is inspected and the timeline is read. Null if no log is left, which the timeline shows as a gap. */
+export function keepLog({ source, opening }: TimelineRequest): Promise<LogReader | null> {
+  return source.reader({ ...opening, from: 'earliest' }).catch((error: unknown) => {
+    if (isReleased(error)) return null;
+    throw error;
+  });
+}
+
+/** A reader that is already open, as if it had been opened at a later position. */
+export function skippingTo(start: Position, reader: LogReader): LogReader {
+  const isAfter = (position: Position): boolean => reader.compare(position, start) > 0;
+  return {
+    identity: reader.identity,
+    start,
+    async *read(options): AsyncGenerator<SourceBatch> {
+      for await (const { events, passed } of reader.read(options))
+        yield {
+          events: events.filter(({ position }) => isAfter(position)),
+          passed: passed !== null && isAfter(passed) ? passed : null,
+        };
+    },
+    compare: (a, b) => reader.compare(a, b),
+    bytesBetween: (a, b) => reader.bytesBetween(a, b),
+    close: () => reader.close(),
+    [Symbol.asyncDispose]: () => reader.close(),
+  };
+}

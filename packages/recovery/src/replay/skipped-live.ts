@@ -1,0 +1,120 @@
+import {
+  eventsIn,
+  isUndeliverable,
+  type DeadLetterStoreClient,
+  type HandlerContext,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
+import {
+  BatchCallContext,
+  errorFields,
+  pages,
+  storedAs,
+  UNKNOWN_KEY,
+  type AnyHandler,
+  type PipelineConfig,
+} from '@strandline/delivery';
+
+const PAGE = 1_000;
+/** The most dead letters that are cached, so that a key with many is not listed once for each. */
+const CACHED = 100_000;
+
+/** Finds out, for events that fail in a replay, whether the live pipeline skipped them. Events that succeed cost no query. */
+export class SkippedLive {
+  readonly #config: PipelineConfig;
+  readonly #log: Logger;
+  readonly #found = new WeakSet<OutboxEvent>();
+  readonly #letters = new Set<string>();
+  #client: DeadLetterStoreClient | undefined;
+
+  /** @param config the live pipeline's config */
+  constructor(config: PipelineConfig, log: Logger) {
+    this.#config = config;
+    this.#log = log;
+  }
+
+  /** Known only for an event that has failed in a watched handler. */
+  has(event: OutboxEvent): boolean {
+    // An event without a key holds up no other, live or here.
+    return this.#found.has(event) || (event.key === UNKNOWN_KEY && isUndeliverable(event));
+  }
+
+  /** Wraps the handler so that a call ends only after its failed events have been looked up. */
+  watch(handle: AnyHandler): AnyHandler {
+    if (this.#config.deadLetters === undefined) return handle;
+    return afterFailures(handle, (failed) => this.#lookUp(failed).catch(this.#cannotLookUp));
+  }
+
+  async close(): Promise<void> {
+    await this.#client?.close();
+  }
+
+  async #lookUp(events: readonly OutboxEvent[]): Promise<void> {
+    if (this.#letters.size > CACHED) this.#letters.clear();
+    const listed = new Set<string>();
+    for (const event of events) {
+      if (!this.#letters.has(nameOf(event)) && !listed.has(event.key)) {
+        listed.add(event.key);
+        await this.#list(event.key);
+      }
+      if (this.#letters.has(nameOf(event))) this.#found.add(event);
+    }
+    // Last, because a discarded dead letter is deleted after the history has marked it.
+    const marked = await this.#config.history?.store.discarded(storedAs(this.#config), events);
+    for (const event of marked ?? []) this.#found.add(event);
+  }
+
+  async #list(key: string): Promise<void> {
+    this.#client ??= this.#config.deadLetters?.desk();
+    for (const state of ['skipped', 'discarded'] as const) {
+      for await (const page of pages((after) =>
+        this.#client?.list(storedAs(this.#config), { key, state }, { after, limit: PAGE }),
+      ))
+        for (const { event } of page) this.#letters.add(nameOf(event));
+    }
+  }
+
+  readonly #cannotLookUp = (error: unknown): void => {
+    this.#log.warn(
+      { err: errorFields(error) },
+      'cannot find out whether a failed event was skipped live; the retry policy applies to it',
+    );
+  };
+}
+
+/** Wraps a handler so that a call ends only after `lookUp` has seen the events that failed in it. */
+export function afterFailures(
+  handle: AnyHandler,
+  lookUp: (failed: readonly OutboxEvent[]) => Promise<void>,
+): AnyHandler {
+  return async (input, ctx) => {
+    let threw = true;
+    try {
+      const result = await handle(input, ctx);
+      threw = false;
+      return result;
+    } finally {
+      const failed = failedIn(input, ctx, threw);
+      if (failed.length > 0) await lookUp(failed);
+    }
+  };
+}
+
+/** A batch of several keys that throws is split without blame, so its events are looked up when they fail separately. */
+function failedIn(
+  input: OutboxEvent | readonly OutboxEvent[],
+  ctx: HandlerContext,
+  threw: boolean,
+): readonly OutboxEvent[] {
+  const isBatch = ctx instanceof BatchCallContext;
+  if (isBatch && ctx.hasFailures) return ctx.failuresIn(ctx.events).map(({ event }) => event);
+  if (!threw) return [];
+  const events = isBatch ? ctx.events : eventsIn(input);
+  return events.every(({ key }) => key === events[0]?.key) ? events : [];
+}
+
+/** Positions cannot be matched, because a row that is replayed from the table has a different one. */
+export function nameOf({ key, id }: Pick<OutboxEvent, 'key' | 'id'>): string {
+  return JSON.stringify([key, id]);
+}

@@ -1,0 +1,65 @@
+import { PipelineError, type PipelineConfig, type ReplayStart } from '@strandline/delivery';
+import type { ReplayRequest } from './options.js';
+
+type Call = Pick<ReplayStart, 'from' | 'to' | 'complete' | 'key' | 'signal' | 'log'>;
+
+const PARTIAL = 'The range or the type leaves out events of the replayed keys';
+const USE_REBUILD =
+  'To restore a projection, use strandline rebuild, for all keys or with --key, --keys-file or --keys-changed-since.';
+
+/** Throws `REPLAY_INCOMPLETE` if a strict replay would repeat some of the effects that its hook is there to clear. */
+export function refusePartial({ isStrict, isPartial, allowIncomplete }: ReplayRequest): void {
+  if (isStrict && isPartial && !allowIncomplete)
+    throw new PipelineError(
+      'REPLAY_INCOMPLETE',
+      `${PARTIAL}, so the replay could not restore what onReplayStart clears. Nothing was changed.`,
+      USE_REBUILD,
+    );
+}
+
+/** Sentences about a request that is allowed, but may not do what the operator expects. */
+export function warningsOf({ clears, isPartial, keys }: ReplayRequest): string[] {
+  return [
+    ...(clears && isPartial
+      ? [`${PARTIAL}, and onReplayStart runs all the same. What it clears is not restored. ${USE_REBUILD}`]
+      : []),
+    ...(Array.isArray(keys) && keys.length === 0 ? ['The list of keys is empty.'] : []),
+  ];
+}
+
+/**
+ * Calls `onReplayStart`, which may empty a projection. Throws `REPLAY_HOOK`.
+ *
+ * @param wait decides how long the hook is awaited
+ */
+export async function callStartHook(
+  { code, origin }: PipelineConfig,
+  { name, filter, handlerName, isLive, keys, clears }: ReplayRequest,
+  call: Call,
+  wait: (hook: Promise<unknown>) => Promise<unknown> = (hook) => hook,
+): Promise<void> {
+  if (!clears) return;
+  const start = {
+    replay: name,
+    handler: handlerName === '' ? null : handlerName,
+    isLive,
+    ...filter,
+    ...call,
+  };
+  try {
+    await wait(
+      new Promise((resolve) => {
+        origin.orCurrent().run(() => {
+          resolve(code.current?.onReplayStart?.(start));
+        });
+      }),
+    );
+  } catch (cause) {
+    throw new PipelineError(
+      'REPLAY_HOOK',
+      `onReplayStart failed, so the replay ${name} did not start${keys === undefined ? '' : ' one of its keys'}.`,
+      'Fix the error in the hook, and start the replay again.',
+      { cause, ...(keys !== undefined && { key: call.key }) },
+    );
+  }
+}

@@ -1,0 +1,61 @@
+import type { OutboxEvent } from '@strandline/core';
+import { TopN } from '@strandline/delivery';
+
+/** The most distinct names that are counted. Events with further names count only towards the total. */
+const MAX_NAMES = 100_000;
+/** The length of a list of the most frequent names. */
+const LISTED = 10;
+
+export interface NamedCount {
+  readonly name: string;
+  readonly events: number;
+}
+
+/** Counts events by name, for a bounded number of names. */
+class Counts {
+  readonly #counts = new Map<string, number>();
+
+  add(name: string): void {
+    const before = this.#counts.get(name);
+    if (before !== undefined || this.#counts.size < MAX_NAMES) this.#counts.set(name, (before ?? 0) + 1);
+  }
+
+  get size(): number {
+    return this.#counts.size;
+  }
+
+  top(): NamedCount[] {
+    const top = new TopN<NamedCount>(LISTED);
+    for (const [name, events] of this.#counts) top.offer({ name, events }, events);
+    return top.items;
+  }
+}
+
+export class Tally {
+  readonly #keys = new Counts();
+  readonly #types = new Counts();
+  #events = 0;
+
+  add({ key, type }: OutboxEvent): void {
+    this.#events += 1;
+    this.#keys.add(key);
+    if (type !== null) this.#types.add(type);
+  }
+
+  get events(): number {
+    return this.#events;
+  }
+
+  /** Distinct keys, up to 100,000. */
+  get keys(): number {
+    return this.#keys.size;
+  }
+
+  topKeys(): NamedCount[] {
+    return this.#keys.top();
+  }
+
+  topTypes(): NamedCount[] {
+    return this.#types.top();
+  }
+}

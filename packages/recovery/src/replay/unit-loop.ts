@@ -1,0 +1,175 @@
+import type { Position } from '@strandline/core';
+import { PipelineError } from '@strandline/delivery';
+import type { LiveHold } from './live-hold.js';
+import type { OpenReplayRequest } from './open-replay.js';
+import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork, RunningReplayOptions } from './replay.js';
+import type { Tally } from './tally.js';
+
+/** The part of a replay that runs in one session, under one hold: its whole range, or a group of its keys. */
+export interface Unit {
+  readonly hold: LiveHold | null;
+  /** Null until it has begun. */
+  readonly work: ReplayWork | null;
+  /** Places and owns the hold. The previous one is released only then, so that a crash always leaves a hold to find. */
+  prepare(releasePrevious: () => Promise<void>): Promise<void>;
+  /** @param lost aborts when the hold is lost. Live events may come between the replayed ones from then on. */
+  run(lost: AbortSignal): Promise<void>;
+  stop(): void;
+}
+
+/** The units of a replay, and its progress through them. */
+export interface Units {
+  readonly start: Position;
+  /** Null when none is left, or the last one is unfinished. */
+  next(stopping: AbortSignal): Promise<Unit | null>;
+  readonly isDone: boolean;
+  /** Called once, before the last hold is released or kept. Never rejects. */
+  close(): Promise<void>;
+  /** Removes the progress of a finished replay. */
+  forget(): Promise<void>;
+  /** As `ReplaySummary.unsettledKeys`, with those of earlier attempts. */
+  readonly leftKeys: readonly string[];
+  readonly keyCounts?: KeyCounts;
+  readonly incompleteKeys?: readonly IncompleteKey[];
+}
+
+export interface OpenedUnits
+  extends Pick<RunningReplayOptions, 'range' | 'progress'>, Pick<ReplayPreview, 'omissions' | 'tableOrder'> {
+  readonly units: Units;
+}
+
+/** What the units of a replay are opened with. */
+export interface UnitsRequest extends OpenReplayRequest {
+  readonly tally: Tally;
+  /** Null if the replay holds no keys. An undefined key stands for all. */
+  readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;
+  /** Whether it was stopped because its pipeline shuts down. The next owner then finishes it, as it does not after Ctrl-C. */
+  readonly isDeployment: () => boolean;
+}
+
+const COUNTS = ['skipped', 'passedOver', 'retries'] as const;
+
+/** Runs the units of a replay one after the other. A hold is released only when its unit has finished. */
+export class UnitLoop implements ReplayWork {
+  isDone = false;
+  readonly #units: Units;
+  readonly #replay: UnitsRequest;
+  readonly #stopping = new AbortController();
+  /** Of the units that have ended. */
+  readonly #counts = { skipped: 0, passedOver: 0, retries: 0 };
+  #position: Position;
+  #unit: Unit | null = null;
+
+  constructor(units: Units, replay: UnitsRequest) {
+    this.#units = units;
+    this.#replay = replay;
+    this.#position = units.start;
+  }
+
+  async run(): Promise<void> {
+    const { signal } = this.#stopping;
+    let failure: { readonly error: unknown } | null = null;
+    try {
+      for (let unit = await this.#units.next(signal); unit !== null; unit = await this.#units.next(signal))
+        await this.#run(unit);
+      if (this.#units.isDone) await this.#unit?.hold?.release();
+      this.isDone = this.#units.isDone;
+    } catch (error) {
+      // A stop aborts whatever the unit was waiting for.
+      if (!signal.aborted || error instanceof PipelineError) failure = { error };
+    }
+    await this.#units.close();
+    if (!this.isDone) await this.#keepHold(failure?.error);
+    if (failure !== null) throw failure.error;
+  }
+
+  forget(): Promise<void> {
+    return this.#units.forget();
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#stopUnit();
+  }
+
+  get position(): Position {
+    return this.#unit?.work?.position ?? this.#position;
+  }
+
+  get skipped(): number {
+    return this.#count('skipped');
+  }
+
+  get passedOver(): number {
+    return this.#count('passedOver');
+  }
+
+  get retries(): number {
+    return this.#count('retries');
+  }
+
+  get heldKeys(): number {
+    return this.#unit?.work?.heldKeys ?? 0;
+  }
+
+  get insideHandler(): boolean {
+    return this.#unit?.work?.insideHandler ?? false;
+  }
+
+  get leftKeys(): readonly string[] {
+    return this.#units.leftKeys;
+  }
+
+  get keyCounts(): KeyCounts | undefined {
+    return this.#units.keyCounts;
+  }
+
+  get incompleteKeys(): readonly IncompleteKey[] | undefined {
+    return this.#units.incompleteKeys;
+  }
+
+  #count(name: (typeof COUNTS)[number]): number {
+    return this.#counts[name] + (this.#unit?.work?.[name] ?? 0);
+  }
+
+  async #run(unit: Unit): Promise<void> {
+    const previous = this.#unit?.hold;
+    for (const name of COUNTS) this.#counts[name] = this.#count(name);
+    this.#position = this.position;
+    this.#unit = unit;
+    if (this.#stopping.signal.aborted) this.#stopUnit();
+    try {
+      await unit.prepare(async () => previous?.release());
+    } catch (error) {
+      await previous?.release().catch(() => undefined);
+      throw error;
+    }
+    const lost = new AbortController();
+    void unit.hold?.lost().then((error) => {
+      if (error === null) return;
+      lost.abort(error);
+      unit.hold?.stop();
+      unit.stop();
+    });
+    await unit.hold?.earlierReplaysEnded();
+    if (!this.#stopping.signal.aborted && !lost.signal.aborted) await unit.run(lost.signal);
+    if (!this.#units.isDone) lost.signal.throwIfAborted();
+  }
+
+  #stopUnit(): void {
+    this.#unit?.hold?.stop();
+    this.#unit?.stop();
+  }
+
+  async #keepHold(error: unknown): Promise<void> {
+    const { request, isDeployment, log } = this.#replay;
+    const { hold = null, work = null } = this.#unit ?? {};
+    const isClean = error === undefined || (error instanceof PipelineError && error.code === 'REPLAY_FAILED');
+    const isKept = await hold?.keep(error === undefined && isDeployment(), isClean && work?.isSaved === true);
+    if (isKept === true && request.isLive)
+      log.warn(
+        { remedy: hold?.abandonAdvice },
+        'The replay is unfinished, and live events of its keys keep waiting.',
+      );
+  }
+}

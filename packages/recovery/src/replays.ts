@@ -1,0 +1,220 @@
+import type { Logger } from '@strandline/core';
+import { openHandlers, PipelineError, Tasks, unlessStopped, type PipelineConfig } from '@strandline/delivery';
+import { openKeyUnits } from './key-replay/open-key-units.js';
+import { apartFrom, type LivePipeline } from './replay/hold-store.js';
+import { LiveHold } from './replay/live-hold.js';
+import type { OpenWork } from './replay/open-work.js';
+import {
+  isRebuild,
+  parseRebuildOptions,
+  parseReplayOptions,
+  type RebuildOptions,
+  type ReplayOptions,
+  type ReplayRequest,
+} from './replay/options.js';
+import { withPlannedRows } from './replay/planned-rows.js';
+import { ReplayRecovery } from './replay/recovery.js';
+import { previewOf, RunningReplay, type Replay, type ReplayPreview } from './replay/replay.js';
+import { openSingleUnit } from './replay/single-unit.js';
+import { refusePartial, warningsOf } from './replay/start-hook.js';
+import { Tally } from './replay/tally.js';
+import { UnitLoop, type UnitsRequest } from './replay/unit-loop.js';
+
+/** The least time, in milliseconds, that a replay waits for live handlers to end. */
+const SHORTEST_WAIT = 30_000;
+
+/**
+ * The replays of one pipeline in this process. A name runs only once at a time, and all replays stop with the pipeline.
+ */
+export class Replays {
+  readonly #config: PipelineConfig;
+  readonly #log: Logger;
+  readonly #openWork: OpenWork;
+  readonly #live: LivePipeline;
+  readonly #recovery: ReplayRecovery;
+  /** Whether the pipeline runs in this process, as opposed to being defined for a command. */
+  #isStarted = false;
+  readonly #closing = new AbortController();
+  /** By name; null while it opens. */
+  readonly #running = new Map<string, RunningReplay | null>();
+  /** `close` waits for these. */
+  readonly #tasks = new Tasks();
+
+  constructor(config: PipelineConfig, log: Logger, openWork: OpenWork, live: LivePipeline) {
+    this.#config = config;
+    this.#log = log;
+    this.#openWork = openWork;
+    this.#live = live;
+    const resume = async (options: ReplayOptions, more: Partial<ReplayRequest>): Promise<void> => {
+      if (this.#mustLoad(options)) await this.#load();
+      const request = { ...parseReplayOptions(options, config), ...more };
+      // The replay logs its own failure.
+      (await this.#start(request, true)).finished.then(
+        ({ incompleteKeys = [] }) => {
+          for (const { key, reason } of incompleteKeys)
+            log.warn({ replay: request.name, key, reason }, 'The history of this key is incomplete.');
+        },
+        () => undefined,
+      );
+    };
+    this.#recovery = new ReplayRecovery(live, resume, log);
+  }
+
+  /** From now on, whenever this process owns the pipeline, it finishes replays whose process has disappeared. */
+  recover(): void {
+    this.#isStarted = true;
+    this.#recovery.start();
+  }
+
+  async start(options: ReplayOptions): Promise<Replay> {
+    if (this.#mustLoad(options)) await this.#load();
+    const request = parseReplayOptions(options, this.#config);
+    refusePartial(request);
+    return this.#start(request, false);
+  }
+
+  async rebuild(options: RebuildOptions): Promise<Replay> {
+    if (this.#mustLoad(options)) await this.#load();
+    return this.#start(parseRebuildOptions(options, this.#config), false);
+  }
+
+  /** The hook and the named handlers decide what the options mean. */
+  #mustLoad(options: RebuildOptions | undefined): boolean {
+    return this.#config.code.current === null && options?.dryRun !== true && !this.#isClosing();
+  }
+
+  #load(): Promise<void> {
+    return this.#config.code.load({
+      pipeline: this.#config.name,
+      signal: this.#closing.signal,
+      log: this.#log,
+    });
+  }
+
+  async #start(request: ReplayRequest, isRecovery: boolean): Promise<Replay> {
+    const { name } = request;
+    if (this.#isClosing()) throw this.#closed();
+    if (this.#running.has(name)) {
+      throw new PipelineError(
+        'REPLAY_TAKEN',
+        `A replay named ${name} is already running in this process.`,
+        'Wait for it, stop it, or give this replay another name with as (--as).',
+      );
+    }
+    this.#running.set(name, null);
+    const opening = this.#open(request, isRecovery);
+    this.#tasks.add(opening.catch(() => undefined));
+    try {
+      const replay = await opening;
+      this.#running.set(name, replay);
+      const ended = replay.finished.then(
+        () => this.#running.delete(name),
+        () => this.#running.delete(name),
+      );
+      this.#tasks.add(ended);
+      // `close` may have been called while the replay was opening.
+      if (this.#isClosing()) void replay.stop();
+      return replay;
+    } catch (error) {
+      this.#running.delete(name);
+      throw this.#isClosing() ? this.#closed() : error;
+    }
+  }
+
+  /** Opens the range as a dry run does, and reads no event. */
+  async preview(options: ReplayOptions): Promise<ReplayPreview> {
+    if (this.#mustLoad(options)) await this.#load();
+    const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
+    if (this.#isClosing()) throw this.#closed();
+    const log = this.#log.child({ replay: request.name });
+    if (request.keys !== undefined) {
+      const summary = await (await this.#start(request, false)).finished;
+      return { ...previewOf(summary, this.#config, warningsOf(request)), complete: summary.complete };
+    }
+    const config = this.#configFor(request, log);
+    const closed = this.#openWork({ config, request, signal: this.#closing.signal, log }).then(
+      async (opened) => {
+        await opened.reader.close();
+        return previewOf(opened, this.#config, warningsOf(request));
+      },
+    );
+    this.#tasks.add(closed.catch(() => undefined));
+    return unlessStopped({ name: this.#config.name, signal: this.#closing.signal }, () => closed);
+  }
+
+  /** Whether the caller is a replay's handler, before its first await. */
+  get insideHandler(): boolean {
+    return [...this.#running.values()].some((replay) => replay?.insideHandler === true);
+  }
+
+  /** Refuses new replays and interrupts the running ones. Resolves when all have ended. */
+  async close(): Promise<void> {
+    // Running replays are stopped first, so that they do not report the abort of their readers as a failure.
+    for (const replay of this.#running.values()) void replay?.stop();
+    this.#closing.abort();
+    this.#recovery.close();
+    await this.#tasks.idle();
+  }
+
+  async #open(request: ReplayRequest, isRecovery: boolean): Promise<RunningReplay> {
+    const log = this.#log.child({ replay: request.name });
+    if (!request.dryRun) {
+      await this.#live.checkIdentity();
+      await openHandlers(this.#config, this.#log, this.#closing.signal);
+    }
+    const warnings = warningsOf(request);
+    for (const warning of warnings) log.warn({}, warning);
+    const replay = {
+      config: this.#configFor(request, log),
+      live: this.#live,
+      openWork: this.#openWork,
+      request,
+      log,
+      tally: new Tally(),
+      signal: this.#closing.signal,
+      holdOf: await this.#holdsFor(request, isRecovery, log),
+      isDeployment: (): boolean => this.#isStarted && this.#isClosing(),
+    };
+    const opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
+    const preview = previewOf(opened, this.#config, warnings);
+    if (!preview.complete)
+      log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
+    return new RunningReplay({ ...replay, ...opened, preview, work: new UnitLoop(opened.units, replay) });
+  }
+
+  #configFor({ isLive }: ReplayRequest, log: Logger): PipelineConfig {
+    const opening = { pipeline: this.#config.name, signal: this.#closing.signal, log };
+    return isLive ? withPlannedRows(this.#config, opening) : this.#config;
+  }
+
+  /** A rebuild through a named handler keeps no live event waiting, but a key has only one of those at a time too. */
+  async #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<UnitsRequest['holdOf']> {
+    const { isLive, dryRun, handlerName } = request;
+    if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request)))) return null;
+    const live = isLive ? this.#live : apartFrom(this.#live);
+    const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
+    const namesKeys = isLive || (await live.mayStoreKeys());
+    return (keys, signal) =>
+      new LiveHold({
+        live,
+        request,
+        keys: namesKeys ? keys : [undefined],
+        automatic: !isRecovery,
+        timeout,
+        signal,
+        log,
+      });
+  }
+
+  #isClosing(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  #closed(): PipelineError {
+    return new PipelineError(
+      'PIPELINE_STATE',
+      `The pipeline ${this.#config.name} was stopped in this process, so it cannot replay.`,
+      'Call definePipeline() again. An interrupted replay resumes where it stopped.',
+    );
+  }
+}

@@ -1,0 +1,205 @@
+import {
+  StrandlineError,
+  type IdListStore,
+  type Offset,
+  type OpenRequest,
+  type Position,
+  type SourceStream,
+} from '@strandline/core';
+import {
+  Tasks,
+  type Background,
+  type BackgroundWork,
+  type EarlierLog,
+  type Recording,
+  type Recovery,
+  type RecoveryStatus,
+  type RunnerParts,
+  type RunnerRecovery,
+  type SavedProgress,
+  type Session,
+} from '@strandline/delivery';
+import { Expiry } from './history/expiry.js';
+import { HistoryNotes, listsOf } from './history/notes.js';
+import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
+import { unpin } from './history/pin.js';
+import { RebuiltEvents } from './history/rebuilt-events.js';
+import { HistoryRecorder } from './history/recorder.js';
+import { Pruning } from './prune/pruning.js';
+import { Baseline } from './repair/baseline.js';
+import { openStream } from './repair/open-stream.js';
+import { readRepairRecord, type RepairRecord } from './repair/record.js';
+import { StartPlan } from './repair/start-plan.js';
+import { planFirstStart, warnOfSecondBuild } from './start-from/first-start.js';
+import { StartProgress } from './start-from/start-progress.js';
+import { readBy } from './verify/lost-events.js';
+import { OnGap } from './verify/on-gap.js';
+
+export const RECOVERY: Recovery = { forRunner: (runner) => new OwnerRecovery(runner), unpin, historyMarker };
+
+/** Sources pass it on like the errors of the offset store. */
+class UncheckedServer extends StrandlineError {
+  constructor() {
+    super('PIPELINE_STATE', 'The server has changed.', 'Its log is checked before it is read.');
+  }
+}
+
+/** Connects the history, repairs, `startFrom` and pruning to the runner of one log. `RunnerRecovery` describes each method. */
+export class OwnerRecovery implements RunnerRecovery {
+  readonly #runner: RunnerParts;
+  readonly #repairOnly: boolean;
+  readonly #lists: IdListStore | undefined;
+  /** A partition has no table to compare with. */
+  readonly #onGap: OnGap | undefined;
+  /** Only with `startFrom`. */
+  readonly #start: StartProgress | undefined;
+  readonly #tasks = new Tasks();
+  readonly #checked = new WeakSet<Session>();
+  /** The history and the pruner of the latest session. */
+  #history: OpenedHistory | null = null;
+  #pruning: Pruning | null = null;
+  /** A new server has passed its check, and no session has run on it yet. */
+  #isNewServer = false;
+  #isRepairing = false;
+  #lastRepair: RepairRecord | null = null;
+  /** Where the last session ended at a gap. */
+  #gapAt: Position | null = null;
+
+  /** @param repairOnly delivers the rows of an unfinished repair, and nothing from the log */
+  constructor(runner: RunnerParts, repairOnly = false) {
+    const { config, signal, log } = runner;
+    this.#runner = runner;
+    this.#repairOnly = repairOnly;
+    this.#lists = listsOf(config);
+    this.#onGap = config.partition === undefined ? new OnGap(config, signal, log) : undefined;
+    this.#start = config.startFrom && this.#lists && new StartProgress(config, this.#lists, log);
+  }
+
+  async beforeOpen(): Promise<boolean> {
+    const { config, signal, log } = this.#runner;
+    if (config.startFrom !== undefined) {
+      await planFirstStart(config, config.startFrom, { pipeline: config.name, signal, log });
+      await this.#start?.load();
+    }
+    return this.#isNewServer;
+  }
+
+  open(request: OpenRequest, progress: () => SavedProgress): Promise<SourceStream> {
+    return openStream(this.#runner.config, {
+      ...request,
+      repairOnly: this.#repairOnly,
+      // The claim would name a new server in the offset, after which no start would check that server. `recover` makes the check.
+      claim: async (seed) => {
+        if ((await this.#onGap?.mustCheck(progress())) === true) throw new UncheckedServer();
+        return request.claim(seed);
+      },
+    });
+  }
+
+  async recover(error: unknown, failedAt: Offset | null): Promise<void> {
+    if (!(error instanceof UncheckedServer)) return this.#repair(error, failedAt);
+    this.#isRepairing = true;
+    try {
+      await this.#onGap?.check();
+      this.#isNewServer = true;
+    } catch (refutation) {
+      await this.#repair(refutation, failedAt);
+    } finally {
+      this.#isRepairing = false;
+    }
+  }
+
+  async isStartPlan(plan: string): Promise<boolean> {
+    return (this.#lists && (await StartPlan.load(this.#lists, this.#runner.config.name)))?.note.plan === plan;
+  }
+
+  async keysChanged(): Promise<void> {
+    await this.#lists?.prepare();
+    await (await HistoryNotes.read(this.#lists, this.#runner.config.name)).setKeysChanged();
+  }
+
+  async record(stream: SourceStream, earlier: EarlierLog): Promise<Recording | null> {
+    const { config } = this.#runner;
+    const history = await openHistory(config, stream, earlier);
+    this.#history = history;
+    if (history === null) return null;
+    return {
+      historyMark: history.historyMark,
+      rebuilt: this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b)),
+      recorderFor: (context) => new HistoryRecorder(context, history),
+    };
+  }
+
+  async claimed({ offset }: SourceStream, background: Background): Promise<void> {
+    const [{ config, log }, lists] = [this.#runner, this.#lists];
+    this.#isNewServer = false;
+    // Another process may have planned the latest repair.
+    if (lists !== undefined) this.#lastRepair = await readRepairRecord(lists, config.name);
+    await this.#start?.load();
+    await warnOfSecondBuild(config, offset, log);
+    if (lists === undefined || this.#history === null) return;
+    const baseline = new Baseline({ pipeline: config.name, config, lists, log });
+    await baseline.start(offset, this.#history.continues, background);
+  }
+
+  continued(last: Session): void {
+    if (this.#checked.has(last)) return;
+    this.#checked.add(last);
+    const read = readBy(last);
+    if (read !== null && this.#onGap !== undefined) this.#tasks.add(this.#onGap.continued(read));
+  }
+
+  workBeside(session: Session): readonly BackgroundWork[] {
+    const [{ config, log }, history, start] = [this.#runner, this.#history, this.#start];
+    const { name: pipeline, prune } = config;
+    this.#pruning = prune ? new Pruning({ ...config, pipeline, config: prune, log }) : null;
+    const work: (BackgroundWork | null | undefined)[] = [
+      this.#pruning?.run,
+      start && ((signal) => start.follow(session, signal)),
+      history &&
+        ((signal) => new Expiry({ config, stream: session.stream, log }, history.owned, signal).run()),
+    ];
+    return work.flatMap((one) => one ?? []);
+  }
+
+  /** Opening finds the gap and repairs it. A gap that only reading finds would recur. */
+  async reopensAfter(error: StrandlineError, { executor }: Session): Promise<boolean> {
+    if ((await this.#onGap?.mayRepair(error)) !== true) return false;
+    const recurs = this.#gapAt === executor.progress.watermark;
+    this.#gapAt = executor.progress.watermark;
+    return !recurs;
+  }
+
+  async close(error: unknown, last: Session | null): Promise<void> {
+    if (error instanceof StrandlineError) await this.#onGap?.explain(error, last && readBy(last));
+    await this.#tasks.idle();
+  }
+
+  status(session: Session | null): RecoveryStatus {
+    const [last, startFrom] = [this.#lastRepair, this.#start?.status(session)];
+    return {
+      prune: this.#pruning?.status ?? null,
+      repairing: this.#isRepairing,
+      ...(this.#isRepairing && { compared: this.#onGap?.compared ?? 0 }),
+      repairs: last?.number ?? 0,
+      lastRepair: last && { at: last.at, code: last.code, rows: last.rows },
+      ...(startFrom && { startFrom }),
+    };
+  }
+
+  async #repair(error: unknown, failedAt: Offset | null): Promise<void> {
+    const [onGap, { counters }] = [this.#onGap, this.#runner];
+    if (onGap === undefined || !(error instanceof StrandlineError) || !(await onGap.mayRepair(error)))
+      throw error;
+    this.#isRepairing = true;
+    try {
+      const rows = await onGap.repair(error, failedAt);
+      if (rows === null) return;
+      this.#gapAt = null;
+      counters.repairs += 1;
+      counters.repairedRows += rows;
+    } finally {
+      this.#isRepairing = false;
+    }
+  }
+}

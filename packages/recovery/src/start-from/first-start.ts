@@ -1,0 +1,181 @@
+import {
+  isUndeliverable,
+  type HistoryEntry,
+  type IdListStore,
+  type Logger,
+  type LogReader,
+  type LogReaderRequest,
+  type LogRecovery,
+  type Offset,
+  type OffsetSeed,
+  type OutboxReader,
+} from '@strandline/core';
+import {
+  decodeProgress,
+  loadProgress,
+  PipelineError,
+  repairPosition,
+  type PipelineConfig,
+  type StartFromConfig,
+} from '@strandline/delivery';
+import { entryOf } from '../history/entries.js';
+import { listsOf } from '../history/notes.js';
+import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';
+import { LISTING_TTL } from '../prune/settlement.js';
+import { StartPlan } from '../repair/start-plan.js';
+import { LogSlice } from '../replay/log-slice.js';
+import { Origin } from './origin.js';
+
+type Opening = Omit<LogReaderRequest, 'from'>;
+
+/** Milliseconds. */
+const UNLISTED = 1.5 * LISTING_TTL;
+
+interface FirstStart {
+  readonly config: PipelineConfig;
+  readonly origin: Origin;
+  readonly lists: IdListStore;
+  readonly opening: Opening;
+}
+
+/** Whether the pipeline has never run, or was reset. */
+export async function isNew(config: PipelineConfig): Promise<boolean> {
+  const { offset, behind } = await loadProgress(config);
+  return offset === null && behind === null;
+}
+
+/**
+ * Warns if a pipeline that was reset begins its snapshot or its `startFrom` events again. An inbox keeps its records through a reset,
+ * because nothing shows whether the handler's tables were emptied: if they were not, every effect would be doubled. Only a rebuild
+ * knows that, since it clears them itself. A handler can hide its inbox, so the warning does not depend on finding one.
+ *
+ * @param offset the one that was just claimed
+ */
+export async function warnOfSecondBuild(config: PipelineConfig, offset: Offset, log: Logger): Promise<void> {
+  const { at, isCommitted } = decodeProgress(offset);
+  if (
+    isCommitted ||
+    at.kind === 'log' ||
+    ((await config.offsets.replaced(config.name))?.offset ?? null) === null
+  )
+    return;
+  const lists = config.startFrom && listsOf(config);
+  if (at.kind === 'repair' && at.plan !== (lists && (await StartPlan.load(lists, config.name)))?.note.plan)
+    return;
+  log.warn(
+    {},
+    'The pipeline was reset, and delivers its events again. If the handler uses an inbox, that skips the events it has recorded, ' +
+      'so an emptied table is not filled again. To fill it, run strandline rebuild.',
+  );
+}
+
+/**
+ * Gives a new pipeline its first offset. The end of the log divides the events: those up to it are copied from the other
+ * pipeline's history, and the pipeline's own log has the rest. The offset is saved last, so a crash starts this over.
+ */
+export async function planFirstStart(
+  config: PipelineConfig,
+  options: StartFromConfig,
+  opening: Opening,
+): Promise<void> {
+  if (!(await isNew(config))) return;
+  const lists = listsOf(config);
+  const recovery = await config.source.recovery?.(opening);
+  if (lists === undefined || recovery === undefined) return;
+  const origin = await Origin.find(config, options, opening);
+  await lists.prepare();
+  const lock = await recovery.lock?.();
+  try {
+    if (!(await isNew(config))) return;
+    const prepared = await preparedLog(config, recovery, opening);
+    const seed = prepared ?? (await recovery.restart());
+    opening.log.info({ from: options.pipeline }, 'listing the events to catch up on');
+    const confirm = async (): Promise<boolean> => (await lock?.isHeld()) !== false;
+    await storePlan({ config, origin, lists, opening }, options, seed, confirm).catch(
+      async (error: unknown) => {
+        // A slot that nobody reads would retain the log. The offset may have been saved in spite of the error.
+        const isUnused = prepared === null && (await confirm()) && (await isNew(config).catch(() => false));
+        if (isUnused) await recovery.undoRestart?.().catch(() => undefined);
+        throw origin.explain(error);
+      },
+    );
+  } finally {
+    await lock?.release();
+  }
+}
+
+/** A slot that exists is kept: an administrator may have created it, or it may be another pipeline's by mistake. */
+async function preparedLog(
+  { source }: PipelineConfig,
+  recovery: LogRecovery,
+  opening: Opening,
+): Promise<OffsetSeed | null> {
+  try {
+    const { identity, earliest, head } = await source.inspect(opening);
+    return identity['slot'] === undefined || earliest === null ? null : { identity, watermark: head };
+  } catch (error) {
+    if (recovery.gapOf(error) === null) throw error;
+    return null;
+  }
+}
+
+async function storePlan(
+  { config, origin, lists, opening }: FirstStart,
+  { pipeline }: StartFromConfig,
+  seed: OffsetSeed,
+  confirmLock: () => Promise<boolean>,
+): Promise<void> {
+  const { reader, omissions } = await origin.open(seed);
+  let outbox: OutboxReader | null = null;
+  try {
+    if (!origin.keepsPayloads && config.history?.payloads !== true)
+      outbox = (await config.source.outbox?.(opening)) ?? null;
+    const entries = entriesUpTo(reader, seed, outbox, opening.signal);
+    const plan = await StartPlan.write(lists, config.name, { pipeline, omissions }, entries);
+    if (plan === null || !(await confirmLock())) throw interrupted();
+    const watermark = repairPosition({ plan: plan.note.plan, row: 0, log: seed.watermark });
+    // Before the reader is closed: from now on the offset keeps the rows from being pruned. A round of pruning that is under way
+    // finds a new pipeline only with its next listing, and a pin covers the time until then.
+    await config.history?.store.hold(pipeline, {
+      holder: plan.note.plan,
+      cutoff: 0,
+      lapsesAt: Date.now() + UNLISTED,
+    });
+    await config.offsets.claim(config.name, { identity: seed.identity, watermark });
+  } finally {
+    await Promise.all([reader.close(), outbox?.close()]);
+  }
+}
+
+/** An entry has the content of its event unless the outbox row can supply it. */
+async function* entriesUpTo(
+  reader: LogReader,
+  { watermark: until }: OffsetSeed,
+  outbox: OutboxReader | null,
+  signal: AbortSignal,
+): AsyncGenerator<readonly HistoryEntry[]> {
+  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until, before: null });
+  for await (const { events } of slice.read()) {
+    for (let from = 0; from < events.length; from += ROWS_PER_QUERY) {
+      signal.throwIfAborted();
+      const page = events.slice(from, from + ROWS_PER_QUERY);
+      const rows = (await outbox?.read(page)) ?? [];
+      yield page.map((event, index) => {
+        const [entry, row] = [entryOf(event, false), rows[index] ?? null];
+        return row !== null && !isUndeliverable(row) && isRowOf(entry, row, '')
+          ? entry
+          : entryOf(event, true);
+      });
+    }
+  }
+  if (!slice.isOver) throw interrupted();
+}
+
+function interrupted(): Error {
+  return new PipelineError(
+    'PIPELINE_START_FROM',
+    'A connection was lost, or the SQL store lost writes, while the events to catch up on were listed. Nothing was delivered.',
+    'Start the pipeline again.',
+    { transient: true },
+  );
+}

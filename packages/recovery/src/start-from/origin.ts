@@ -1,0 +1,172 @@
+import type {
+  KeyMapping,
+  LogReaderRequest,
+  LogStart,
+  LogState,
+  OffsetSeed,
+  SourceIdentity,
+} from '@strandline/core';
+import {
+  loadProgress,
+  PipelineError,
+  problemOf,
+  validated,
+  type PipelineConfig,
+  type StartFromConfig,
+} from '@strandline/delivery';
+import { z } from 'zod';
+import { startSchema } from '../replay/options.js';
+import { RecordedLog, type OpenedRange } from '../replay/recorded-log.js';
+import { resolveTarget, startOf } from '../replay/targets.js';
+
+type Opening = Omit<LogReaderRequest, 'from'>;
+
+const OTHERWISE = 'To deliver the rows of the table instead, remove startFrom and start with a snapshot.';
+
+/** The pipeline in whose history a new one starts. */
+export class Origin {
+  /** Whether its history has the content of the events, because their rows may be deleted. */
+  readonly keepsPayloads: boolean;
+  /** Of the new pipeline. */
+  readonly #name: string;
+  readonly #config: PipelineConfig;
+  readonly #options: StartFromConfig;
+  readonly #opening: Opening;
+  readonly #from: LogStart;
+  readonly #identity: SourceIdentity;
+
+  /** Checks everything that can be checked without a log of the new pipeline. Throws `PIPELINE_START_FROM`. */
+  static async find(
+    own: PipelineConfig,
+    options: StartFromConfig,
+    request: Pick<Opening, 'signal' | 'log'>,
+  ): Promise<Origin> {
+    const { pipeline: name } = options;
+    const opening = { ...request, pipeline: name };
+    const recorded = await own.history?.store.state(name);
+    const { saved, offset } = await loadProgress({ ...own, name });
+    if (own.history === undefined || !recorded || saved === null || offset === null)
+      throw refusal(
+        `The ${recorded ? 'offset store has no offset' : 'SQL store has no history'} of the pipeline ${name}.`,
+        `Give both pipelines the same offsets and deadLetters, and run ${name} with history first. ${OTHERWISE}`,
+      );
+    const source = (await own.source.sibling?.({ ...opening, identity: offset.identity })) ?? own.source;
+    const { retention, payloads } = recorded;
+    const config = { ...own, name, source, history: { store: own.history.store, retention, payloads } };
+    const state = await source.inspect(opening);
+    await checkMapping(config, own.source.keyMapping, offset.identity, state, opening);
+    const { at } = validated(
+      z.object({ at: startSchema }),
+      options,
+      'startFrom',
+      'PIPELINE_CONFIG',
+      'Correct startFrom.',
+    );
+    if (
+      typeof at === 'object' &&
+      'bookmark' in at &&
+      (await own.offsets.bookmarks.get(name, at.bookmark)) === null
+    )
+      throw refusal(
+        `The pipeline ${name} has no bookmark named ${JSON.stringify(at.bookmark)}.`,
+        'Correct startFrom.at. With the config of that pipeline, strandline bookmark list shows its bookmarks.',
+      );
+    const from = startOf(at === 'earliest' ? at : await resolveTarget(at, config), state);
+    return new Origin(own.name, config, options, opening, from, state.identity);
+  }
+
+  private constructor(
+    name: string,
+    config: PipelineConfig,
+    options: StartFromConfig,
+    opening: Opening,
+    from: LogStart,
+    identity: SourceIdentity,
+  ) {
+    this.keepsPayloads = config.history?.payloads === true;
+    this.#name = name;
+    this.#config = config;
+    this.#options = options;
+    this.#opening = opening;
+    this.#from = from;
+    this.#identity = identity;
+  }
+
+  /** Opens its events up to the position after which the new pipeline reads its own log. */
+  async open({ identity, watermark: until }: OffsetSeed): Promise<OpenedRange> {
+    const { source, name } = this.#config;
+    const { fromTable, allowIncomplete } = this.#options;
+    if (identity['slot'] !== undefined && identity['slot'] === this.#identity['slot'])
+      throw refusal(`This pipeline names the replication slot of ${name}.`, 'Give it a slot of its own.');
+    const state = await source.inspect(this.#opening);
+    const recorded = await RecordedLog.of(this.#config, this.#opening, state);
+    if (recorded === null)
+      throw refusal(`The pipeline ${name} has not finished its start snapshot.`, 'Let it finish.');
+    const range = {
+      name: this.#name,
+      from: this.#from,
+      until,
+      before: null,
+      filter: {},
+      fromTable,
+      allowIncomplete,
+    };
+    const opened = await recorded.open(range).catch((error: unknown) => {
+      throw this.explain(error);
+    });
+    const isLate = state.compare(opened.reader.start, until) > 0;
+    if (!isLate && (allowIncomplete || !opened.isPartialRebuild)) return opened;
+    await opened.reader.close();
+    if (isLate) throw refusal(`${opened.reader.start} is past the end of the log.`, 'Correct startFrom.at.');
+    throw this.#incomplete(opened.omissions.join(' '));
+  }
+
+  /** Replaces the remedy of a replay, which names its flags. */
+  explain(error: unknown): unknown {
+    const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
+    return isIncomplete ? this.#incomplete(problemOf(error), error) : error;
+  }
+
+  #incomplete(problem: string, cause?: unknown): Error {
+    const { at, fromTable } = this.#options;
+    const table =
+      at === 'earliest' && !fromTable
+        ? 'To take older events from the outbox, set startFrom.fromTable: true. '
+        : '';
+    return new PipelineError(
+      'PIPELINE_START_FROM',
+      `The history of ${this.#config.name} lacks events that this pipeline would need. ${problem}`,
+      `${table}Otherwise choose another startFrom.at, or set startFrom.allowIncomplete: true to start without them.`,
+      { cause },
+    );
+  }
+}
+
+/** The history has the ids and keys of the other pipeline's mapping, and live events must continue them. */
+async function checkMapping(
+  config: PipelineConfig,
+  keyMapping: KeyMapping | undefined,
+  saved: SourceIdentity,
+  state: LogState,
+  opening: Opening,
+): Promise<void> {
+  const { name, deadLetters } = config;
+  const key = keyMapping && (await deadLetters?.keyMappings?.().load(name, { readOnly: true }));
+  const notes = (await RecordedLog.of(config, opening, state))?.timeline.notes;
+  const differences = [
+    ['table', 'outboxes'].some((field) => saved[field] !== state.identity[field]) && 'it reads other tables',
+    (key ?? keyMapping?.description) !== keyMapping?.description &&
+      `its key is ${key ?? ''}, not ${keyMapping?.description ?? ''}`,
+    notes?.contentsChangedAt(keyMapping) !== notes?.contentsChangedAt(undefined) &&
+      'it maps the type or the payload differently',
+  ].filter((difference) => difference !== false);
+  if (differences.length > 0)
+    throw refusal(
+      `The pipeline ${name} has other outbox options: ${differences.join('; ')}.`,
+      `Copy its outbox options as they are written, and select events with filter. ${OTHERWISE}`,
+    );
+}
+
+function refusal(problem: string, remedy: string): Error {
+  return new PipelineError('PIPELINE_START_FROM', problem, remedy);
+}

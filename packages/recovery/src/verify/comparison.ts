@@ -1,0 +1,380 @@
+import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
+import { deadLetterPages, repairOf, rowsWithIds } from '@strandline/delivery';
+import { HistoryNotes, type Doubt } from '../history/notes.js';
+import { ROWS_PER_QUERY } from '../history/restore.js';
+import { isCut } from '../history/spans.js';
+import { Timeline } from '../history/timeline.js';
+import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
+import { RepairPlan } from '../repair/plan.js';
+import { StartPlan } from '../repair/start-plan.js';
+import type { OnIds } from '../repair/unread-ids.js';
+import { IdJoin, type Reason } from '../support/id-join.js';
+import { distinct, notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
+import { verdictOf } from '../coverage/coverage.js';
+import { RowOrder } from '../coverage/row-order.js';
+import type { CheckProgress } from './check-progress.js';
+import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
+import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
+import { IdTypes } from './id-types.js';
+import { LateRows, passedBy } from './late-rows.js';
+import { waitingLetters } from './parked-keys.js';
+import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
+import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
+import { RowCheck } from './row-check.js';
+
+const REPORTED_ROWS = 100;
+/** Milliseconds between the log lines of a long comparison. */
+const PROGRESS_INTERVAL = 5_000;
+
+interface ComparisonOptions {
+  readonly progress?: CheckProgress;
+  /**
+   * For the check of a new server's log. A dead letter then accounts for no row, since the log must have its event unless the
+   * history does. Nor does an id alone, once commits have been lost whose ids new rows can take.
+   */
+  readonly isStrict?: boolean;
+}
+
+export interface Compared {
+  readonly report: VerifyReport;
+  readonly log: RemainingLog;
+  readonly gaps: readonly OpenGap[];
+  /** The losses that a repair of the gaps cannot rule out. */
+  readonly gapDoubts: readonly Doubt[];
+  /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
+  readonly orderProblem: string | null;
+}
+
+export type Restarted = RemainingLog & { readonly resume: OffsetChange };
+
+/** The result of reading the table and everything that accounts for its rows. */
+interface Read extends Pick<Compared, 'log' | 'gaps'> {
+  /** Whether there is a gap, after the saved offset or before it. */
+  readonly hasGap: boolean;
+  readonly baseline: readonly BaselineList[];
+  readonly isRetyped: boolean;
+  readonly late: LateRows;
+  readonly counts: Record<Reason, number>;
+}
+
+type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & {
+  readonly reused: string | null;
+};
+
+/**
+ * One comparison of the outbox with everything that accounts for a row. The order of reading makes it exact beside a
+ * running pipeline: the table, the end of the log, the log after the saved offset, and then the history. A row of the table
+ * lies before that end. If it lies before the offset too, the history had settled it before the offset was saved.
+ *
+ * It reads every row. No value shows that a row is old enough to be left out, because applications write ids and times themselves,
+ * also into columns that have a default: a row that commits now can have an id from a block that was taken yesterday.
+ */
+export class Comparison {
+  readonly #context: VerifyContext;
+  readonly #options: ComparisonOptions;
+  #join = new IdJoin();
+  #knownTypes = new IdTypes();
+  #check: RowCheck | null = null;
+  #records = 0;
+  #loggedAt = performance.now();
+
+  constructor(context: VerifyContext, options: ComparisonOptions = {}) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /**
+   * Begins again if the rows turn out to be sorted by the wrong column.
+   *
+   * @param restarted the checked offset, and the start of a new log that replaces what follows it
+   */
+  async run(onMissing: VerifyOptions['onMissing'], restarted?: Restarted): Promise<Compared> {
+    const { outbox, log } = this.#context;
+    for (;;) {
+      const read = await this.#read(restarted);
+      const { replaceable, problem, dispute } = await this.#checkOrder(read);
+      if (replaceable.length === 0 || outbox.avoid === undefined) {
+        if (problem === null && dispute !== null)
+          log.warn(
+            { dispute },
+            'a repair follows the counter; check that the application takes no ids in blocks',
+          );
+        return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
+      }
+      log.info(
+        { columns: replaceable },
+        'these columns do not follow commit order; comparing again without them',
+      );
+      for (const { table, column } of replaceable) await outbox.avoid(table, column);
+      await this.#join.close();
+      [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
+    }
+  }
+
+  /** After `run`: see `RowCheck`. Empty unless there is a gap. */
+  get recent(): readonly HistoryEntry[] {
+    return this.#check?.recent ?? [];
+  }
+
+  /** The ids of the rows that are compared, in the order of a repair. */
+  scan(): AsyncIterable<readonly string[]> {
+    return this.#context.outbox.scan('insertion');
+  }
+
+  async #read(restarted: Restarted | undefined): Promise<Read> {
+    const context = this.#context;
+    const { outbox, signal } = context;
+    const join = this.#join;
+    const rowTypes = new IdTypes();
+    // Both are checked again below; this only saves a scan that would be useless.
+    await loadOffset(context);
+    const earlier = await loadBaseline(context);
+    for await (const ids of this.scan()) {
+      this.#count(ids.length, 'table');
+      rowTypes.add(ids);
+      await join.addRows(ids);
+    }
+    const end = await outbox.logEnd();
+    const onIds: OnIds = (ids, state) => join.addKnown(state, ids);
+    if (restarted !== undefined) await readAfter(context, restarted.resume, end, onIds);
+    const log = restarted ?? (await readRemainingLog(context, end, onIds));
+    const { gap } = log;
+    await this.#addUnfinishedRepair(log);
+    const timeline = await this.#timeline(gap !== null);
+    // Only a start finds out whether the new entries name existing tables.
+    if (
+      gap === null &&
+      timeline !== null &&
+      log.offset.identity['outboxes'] !== timeline.state.identity['outboxes']
+    )
+      throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
+    const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);
+    const hasGap = gap !== null || gaps.length > 0;
+    const lost = gap && {
+      offset: log.offset,
+      waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
+    };
+    const hasLostIds =
+      this.#options.isStrict === true && timeline?.steps.some(({ span }) => isCut(span)) === true;
+    this.#check =
+      timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
+    await this.#addSettled();
+    if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
+    const baseline = await this.#addBaseline();
+    const isRetyped = rowTypes.replaces(this.#knownTypes);
+    const late = new LateRows(context, gaps, gap !== null, passedBy(timeline, log.offset.watermark));
+    return { log, gaps, hasGap, baseline, isRetyped, late, counts: await join.join(signal) };
+  }
+
+  async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
+    const order = new RowOrder(this.#context, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
+    const { recent } = this;
+    const tables = (await this.#context.outbox.orderValues?.(recent.map(({ id }) => id))) ?? [];
+    order.learn(recent, tables);
+    for await (const rows of this.missing()) await order.check(rows);
+    return order;
+  }
+
+  #count(records: number, reading: 'table' | 'history'): void {
+    this.#records += records;
+    this.#context.onRead?.(this.#records);
+    if (performance.now() - this.#loggedAt < PROGRESS_INTERVAL) return;
+    this.#loggedAt = performance.now();
+    const fields = { reading, rows: this.#join.rows, read: this.#records };
+    this.#context.log.info(fields, 'still comparing the outbox with the history');
+  }
+
+  async #judge(
+    { log, gaps, hasGap, baseline, isRetyped, late, counts }: Read,
+    onMissing: VerifyOptions['onMissing'],
+  ): Promise<Omit<Compared, 'orderProblem'>> {
+    const context = this.#context;
+    const { outbox, lists, pipeline } = context;
+    const { gap } = log;
+    // With a gap, some of those rows are really missing.
+    const isUnknown = isRetyped && !hasGap;
+    const { reused, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
+    const missing = isUnknown
+      ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
+      : { ...listed, unknown: 0 };
+    const notes = await HistoryNotes.read(lists, pipeline);
+    const hidden = (await outbox.hiddenTables?.()) ?? null;
+    const findings: Findings = {
+      gap,
+      isKept: log.kept !== undefined,
+      gaps,
+      isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
+      isRetyped,
+      abandonsStart:
+        gap !== null &&
+        StartPlan.among(notes.all, lists, pipeline)?.hasEntriesAfter(log.offset.watermark) === true,
+      hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId?.()) === true,
+      reused,
+      hidden,
+      check: this.#check,
+      late: isUnknown ? null : late.example,
+      // Pruning keeps the rows of a gap, unless it has relied on a part of the store that is gone.
+      looksEmptied:
+        log.offset.behind === 'SQL store' ||
+        (context.config.prune === undefined && (this.#join.rows === counts.pending || notes.hasDeletedRows)),
+    };
+    const isWhole = log.kept?.isComplete === true && gaps.length === 0 && listed.missing === 0;
+    const ofGaps = isWhole ? [] : gapDoubts(findings);
+    const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
+    const doubts = distinct([
+      ...notedDoubts(notes.gaps),
+      ...(isAccepted ? [] : ofGaps),
+      ...(missing.unknown > 0 ? [CHANGED_IDS] : []),
+      ...(hidden === null ? [] : [{ code: 'hidden-tables', problem: hidden } as const]),
+    ]);
+    const report = {
+      verdict: verdictOf(missing.missing > 0 || gap !== null, doubts),
+      doubts,
+      table: outbox.table,
+      // The remainder was settled or deleted while the comparison ran.
+      rows: Object.values(counts).reduce((sum, count) => sum + count, listed.missing),
+      ...counts,
+      preexistingAt:
+        baseline
+          .map(({ takenAt }) => takenAt ?? '')
+          .toSorted()
+          .at(-1) ?? '',
+      ...missing,
+      order: outbox.order,
+      gap,
+      risks: risksOf(findings, missing.missing),
+    };
+    return { report, log, gaps, gapDoubts: ofGaps };
+  }
+
+  /** After `run`: the missing rows as they are now, in the order of the scan. */
+  async *missing(): AsyncGenerator<readonly MissingRow[]> {
+    for await (const events of this.missingEvents())
+      yield events.map((event) => missingRowOf(event, this.#context.config));
+  }
+
+  /** The same with their content. */
+  async *missingEvents(): AsyncGenerator<readonly OutboxEvent[]> {
+    const { outbox, history, pipeline } = this.#context;
+    for await (const candidates of this.#join.unmatched(ROWS_PER_QUERY)) {
+      // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
+      const recorded = await history.lookUp(pipeline, candidates);
+      const isMissing = (id: string): boolean =>
+        recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
+      const ids = [...new Set(candidates)].filter(isMissing);
+      const events = await rowsWithIds(outbox, ids);
+      // A row that was missing at the scan, and has been deleted since.
+      const gone = ids.filter((id, index) => events[index] === null && recorded.get(id)?.pending !== false);
+      if (this.#check !== null) this.#check.counts.deleted += gone.length;
+      yield events.filter((event) => event !== null);
+    }
+  }
+
+  /** After `run`: the rows that it counted as unknown are no longer judged. */
+  acceptUnknown(): Promise<void> {
+    return acceptRows(this.#context.lists, this.#context.pipeline, this.#join.unmatched(20 * ROWS_PER_QUERY));
+  }
+
+  close(): Promise<void> {
+    return this.#join.close();
+  }
+
+  /** Null if the gap keeps the source from describing its log, as a missing publication does. */
+  async #timeline(hasGap: boolean): Promise<Timeline | null> {
+    const { config, source, recovery, pipeline, signal, log } = this.#context;
+    const opening = { pipeline, signal, log };
+    try {
+      return await Timeline.read({ ...config, opening }, await source.inspect(opening));
+    } catch (error) {
+      if (hasGap && recovery.gapOf(error) !== null) return null;
+      throw error;
+    }
+  }
+
+  async #addSettled(): Promise<void> {
+    const { history, deadLetters, pipeline, signal } = this.#context;
+    const check = this.#check;
+    const onRecorded = (ids: readonly string[]): void => {
+      signal.throwIfAborted();
+      this.#knownTypes.add(ids);
+      this.#count(ids.length, 'history');
+    };
+    const checked = check?.settledIds(onRecorded, this.#options.progress);
+    for await (const ids of checked ?? history.settledIds(pipeline)) {
+      if (checked === undefined) onRecorded(ids);
+      await this.#join.addKnown('delivered', ids);
+    }
+    if (this.#options.isStrict === true) return;
+    for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
+      await this.#join.addKnown(
+        'deadLetters',
+        (await check?.deadLetterIds(letters)) ?? letters.map(({ event }) => event.id),
+      );
+    }
+  }
+
+  /** After a gap, its remaining rows are missing again. */
+  async #addUnfinishedRepair({ offset, gap }: RemainingLog): Promise<void> {
+    const at = repairOf(offset.watermark);
+    if (at === null || gap !== null) return;
+    const plan = new RepairPlan(this.#context.lists, this.#context.pipeline, at.plan);
+    for await (const ids of plan.remaining(at)) await this.#join.addKnown('pending', ids);
+  }
+
+  async #addBaseline(): Promise<readonly BaselineList[]> {
+    const { lists, history, pipeline } = this.#context;
+    // The history knows that these were read and never settled.
+    const unsettled = new Set(await history.pendingIds(pipeline));
+    const baseline = await loadBaseline(this.#context);
+    for (const { list } of baseline) {
+      for await (const ids of idsOf(lists, pipeline, list)) {
+        this.#knownTypes.add(ids);
+        await this.#join.addKnown(
+          'preexisting',
+          ids.filter((id) => !unsettled.has(id)),
+        );
+      }
+    }
+    const names = (all: readonly BaselineList[]): string =>
+      all
+        .map(({ list }) => list)
+        .sort()
+        .join();
+    if (names(await loadBaseline(this.#context)) !== names(baseline))
+      throw unavailable('it has just recorded the existing rows again', 'Run `strandline verify` again.');
+    return baseline;
+  }
+
+  async #isUnsure(baseline: readonly BaselineList[]): Promise<boolean> {
+    for (const list of baseline)
+      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context, list))) return true;
+    return false;
+  }
+
+  async #listMissing(onMissing: VerifyOptions['onMissing'], late: LateRows): Promise<Listed> {
+    const found = {
+      missing: 0,
+      undeliverable: 0,
+      missingRows: [] as MissingRow[],
+      reused: null as string | null,
+    };
+    for await (const rows of this.missing()) {
+      found.missing += rows.length;
+      found.undeliverable += rows.filter(({ undeliverable }) => undeliverable !== null).length;
+      found.missingRows.push(...rows.slice(0, REPORTED_ROWS - found.missingRows.length));
+      found.reused ??= rows.find(({ id }) => this.#check?.reused.has(id))?.id ?? null;
+      await late.check(rows);
+      if (rows.length > 0) await onMissing?.(rows);
+    }
+    return found;
+  }
+}
+
+/** A row that the pipeline would park is missing like any other: a repair stores it as a dead letter. */
+export function missingRowOf(event: OutboxEvent, { onUndeliverable }: VerifyContext['config']): MissingRow {
+  const { id, key, type } = event;
+  if (isUndeliverable(event) && onUndeliverable === 'stop')
+    return { id, key: null, type, undeliverable: event.undeliverable('').code };
+  // An unordered row's key is made from its position, which it has only in a repair.
+  return { id, key: key === `unordered:${event.position}` ? null : key, type, undeliverable: null };
+}

@@ -1,0 +1,136 @@
+import type {
+  DeadLetterStore,
+  HistoryStore,
+  IdListStore,
+  Logger,
+  LogRecovery,
+  Offset,
+  OffsetStore,
+  OutboxReader,
+  Source,
+} from '@strandline/core';
+import {
+  decodeProgress,
+  PipelineError,
+  recordsOf,
+  requireProgress,
+  type HistoryConfig,
+  type PipelineConfig,
+  type Progress,
+  type SavedProgress,
+} from '@strandline/delivery';
+import { baselineLists, type BaselineList } from '../repair/baseline.js';
+import type { LogGap } from './report.js';
+
+/** Everything that a comparison reads. It is also the request for the source's readers. */
+export interface VerifyContext {
+  readonly config: PipelineConfig & { readonly history: HistoryConfig };
+  readonly pipeline: string;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+  readonly source: Source;
+  readonly offsets: OffsetStore;
+  readonly history: HistoryStore;
+  readonly deadLetters: DeadLetterStore;
+  readonly lists: IdListStore;
+  readonly recovery: LogRecovery;
+  /** The caller closes it. */
+  readonly outbox: OutboxReader;
+  /** Called with the number of rows and history entries that a comparison has read so far. */
+  readonly onRead?: (count: number) => void;
+  /** Set if the table has shown that the log does not continue the offset, although the source accepts it. */
+  readonly refuted?: LogGap | null;
+}
+
+const RESNAPSHOT =
+  'If the pipeline cannot start because of a gap, read the table again, as its error describes.';
+
+/** Throws `VERIFY_UNAVAILABLE` for a pipeline without history or without an outbox table. */
+export async function openContext(
+  config: PipelineConfig,
+  signal: AbortSignal,
+  log: Logger,
+): Promise<VerifyContext> {
+  const { name: pipeline, source, offsets, deadLetters } = config;
+  const noTable = (): Error =>
+    unavailable(
+      'its source has no outbox table',
+      'verify needs a Postgres, MySQL or MariaDB source with outbox: { … }.',
+    );
+  if (source.outbox === undefined || source.recovery === undefined) throw noTable();
+  const history = config.history?.store;
+  const lists = history && deadLetters?.idLists?.();
+  if (
+    config.history === undefined ||
+    history === undefined ||
+    deadLetters === undefined ||
+    lists === undefined
+  )
+    throw unavailable(
+      'it keeps no history of what was delivered',
+      `Add history: {} beside deadLetters; rows committed after the next start can then be verified. ${RESNAPSHOT}`,
+    );
+  const request = { pipeline, signal, log };
+  const recovery = await source.recovery(request);
+  const outbox = await source.outbox(request);
+  if (outbox === null) throw noTable();
+  return {
+    ...request,
+    config: { ...config, history: config.history },
+    source,
+    offsets,
+    history,
+    deadLetters,
+    lists,
+    recovery,
+    outbox,
+  };
+}
+
+/** Where a start would resume, with the offset store's own copy. */
+export type CheckedOffset = Offset &
+  Pick<SavedProgress, 'saved' | 'behind'> & { readonly progress: Progress };
+
+/** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
+export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
+  const { saved, owner, offset, behind } = await requireProgress(config);
+  if (offset === null)
+    throw unavailable(
+      'it has no offset',
+      'If it never ran, start it. If the offset was lost or reset, run `strandline offsets set now`, and then `strandline verify --repair`.',
+    );
+  const progress = decodeProgress(offset);
+  if (progress.at.kind === 'snapshot')
+    throw unavailable('its start snapshot is not finished', `Let it finish. ${RESNAPSHOT}`);
+  // A claim marks the offset before the history is opened. The owner's first checkpoint follows that.
+  const records = behind === null ? [offset, owner?.checkpoint ?? offset] : [offset];
+  if (progress.isCommitted && records.some(({ identity }) => recordsOf(identity).historyMark === undefined))
+    throw unavailable(
+      'its last owner did not record history',
+      `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,
+    );
+  return { ...offset, progress, saved, behind };
+}
+
+/** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */
+export async function loadBaseline({
+  history,
+  lists,
+  pipeline,
+}: VerifyContext): Promise<readonly BaselineList[]> {
+  if ((await history.state(pipeline)) === null)
+    throw unavailable(
+      'it has not run with history yet',
+      `Start it; rows committed after that can be verified. ${RESNAPSHOT}`,
+    );
+  const baseline = await baselineLists(lists, pipeline);
+  if (baseline.length > 0 && baseline.every(({ takenAt }) => takenAt !== null)) return baseline;
+  throw unavailable(
+    'it has not finished recording the rows that predate its history',
+    `Let it run; it logs a warning if it cannot read the table. ${RESNAPSHOT}`,
+  );
+}
+
+export function unavailable(reason: string, remedy: string): Error {
+  return new PipelineError('VERIFY_UNAVAILABLE', `Cannot verify this pipeline: ${reason}.`, remedy);
+}

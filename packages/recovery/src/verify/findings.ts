@@ -1,0 +1,106 @@
+import type { Doubt } from '../history/notes.js';
+import type { OpenGap } from '../coverage/gaps.js';
+import type { LogGap } from './report.js';
+import type { RowCheck } from './row-check.js';
+
+export interface Findings {
+  readonly gap: LogGap | null;
+  /** The gap ends in a log that can be continued, although it is another server's. */
+  readonly isKept: boolean;
+  readonly gaps: readonly OpenGap[];
+  /** Rows of a gap may be among those that count as older than the history. */
+  readonly isBaselineUnsure: boolean;
+  /** Null if there is no gap. */
+  readonly check: RowCheck | null;
+  /** Rows may have been deleted, unless a recorded row that is still there shows otherwise. */
+  readonly looksEmptied: boolean;
+  readonly isRetyped: boolean;
+  /** A repair would replace the rest of the list with which a pipeline with `startFrom` begins. */
+  readonly abandonsStart: boolean;
+  /** There is a gap, and the table has rows that no repair can find. */
+  readonly hasRowsWithoutId: boolean;
+  /** The id of a missing row that may be older than delivered events of its key. */
+  readonly late: string | null;
+  /** The id of a missing row that was recorded with other content. */
+  readonly reused: string | null;
+  /** Why whole tables may be missing from the scan. */
+  readonly hidden: string | null;
+}
+
+export const CHANGED_IDS: Doubt = {
+  code: 'changed-ids',
+  problem:
+    'The type of the id column has changed, so the rows that existed then cannot be matched with the history.',
+};
+
+/** The doubts that describe the present. An operator cannot accept them, only remove their cause. */
+export function standingDoubts(doubts: readonly Doubt[]): readonly Doubt[] {
+  return doubts.filter(({ code }) => code === 'hidden-tables');
+}
+
+/** Why the rows of the table may not be all the events of a gap. */
+export function gapDoubts({
+  gaps,
+  isBaselineUnsure,
+  check,
+  looksEmptied,
+  isRetyped,
+  hasRowsWithoutId,
+}: Findings): readonly Doubt[] {
+  const doubts: Doubt[] = [];
+  const deletes = check !== null && (check.counts.deleted > 0 || check.mayHaveAgedOut);
+  const keepsNone = check?.counts.kept === 0 && (looksEmptied || check.reused.size > 0);
+  if (!isRetyped && (deletes || keepsNone)) {
+    const evidence = deletes
+      ? 'rows get deleted from the outbox'
+      : 'nothing shows that the outbox keeps its rows';
+    doubts.push({
+      code: 'deleted-rows',
+      problem: `Part of the log was never read, and ${evidence}. Events whose rows were deleted are lost, and cannot be listed.`,
+    });
+  }
+  if (check !== null && check.counts.hasUnchecked && check.reused.size > 0) {
+    doubts.push({
+      code: 'unrecorded',
+      problem:
+        'Part of the log was never read, and ids were reused. A new row cannot be told from an undeliverable one that had its id.',
+    });
+  }
+  if (isBaselineUnsure || gaps.some(({ isHidden }) => isHidden)) {
+    doubts.push({
+      code: 'unrecorded',
+      problem:
+        'Part of the log was never read, and its rows cannot be told from those that are older than the history.',
+    });
+  }
+  if (hasRowsWithoutId) {
+    doubts.push({
+      code: 'missing-ids',
+      problem:
+        'Part of the log was never read, and the outbox has rows without an id, which a repair cannot deliver. Give them ids, or delete them.',
+    });
+  }
+  return doubts;
+}
+
+export function risksOf(
+  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart }: Findings,
+  missing: number,
+): readonly string[] {
+  const risks: readonly (string | false)[] = [
+    gap?.kind === 'unusable' &&
+      (isKept
+        ? `It moves the pipeline to this database for good (${gap.code}), and continues from the slot that is there.`
+        : `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`),
+    abandonsStart &&
+      'It gives up the rest of the startFrom history, and with it the commit order and the events whose rows are gone. To keep both, clear the projection and start the pipeline under a new name instead.',
+    hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,
+    late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
+    reused !== null &&
+      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated or reformatted. It delivers them as new events: a receiver that deduplicates will drop them, and an inbox will apply them. If the payload column's type has changed, first see docs/runbooks/schema-change.md#changing-the-payloads-type.`,
+    isRetyped &&
+      missing > 0 &&
+      'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',
+  ];
+  return risks.filter((risk) => risk !== false);
+}

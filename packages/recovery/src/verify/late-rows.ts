@@ -1,0 +1,90 @@
+import type { Position, RecordedEntry } from '@strandline/core';
+import { isLogPosition, UNKNOWN_KEY } from '@strandline/delivery';
+import { hasExpired } from '../history/spans.js';
+import type { Timeline } from '../history/timeline.js';
+import type { OpenGap } from '../coverage/gaps.js';
+import type { VerifyContext } from './context.js';
+import type { MissingRow } from './report.js';
+
+/** The most keys that are remembered as checked. */
+const MAX_KEYS = 100_000;
+
+export type IsPassed = (entries: readonly RecordedEntry[]) => boolean;
+
+/**
+ * Whether an event with these entries is of the present log, and lies at or before a watermark in it. If they have expired, it
+ * lies before all that the history still has.
+ */
+export function passedBy(timeline: Timeline | null, watermark: Position): IsPassed {
+  if (timeline === null || !isLogPosition(watermark)) return () => false;
+  const steps = timeline.steps.filter(({ generation, isTable }) => generation === 0 && !isTable);
+  const isPassed = (position: Position): boolean => timeline.compare(position, watermark) <= 0;
+  const expiredUpTo = steps.filter(({ span }, index) => index === 0 || hasExpired(span));
+  return (entries) =>
+    entries.length === 0
+      ? steps.length > 0 && expiredUpTo.every(({ span }) => isPassed(span.after))
+      : entries.some(
+          ({ span, position }) => steps.some((step) => step.span.id === span) && isPassed(position),
+        );
+}
+
+/** Finds out whether a repair may deliver a missing row after newer events of its key. */
+export class LateRows {
+  /** The id of one such row. */
+  example: string | null = null;
+  readonly #context: VerifyContext;
+  /** Entries of this span and of later ones may be newer than a missing row. Infinity if none can be. */
+  readonly #firstSpan: number;
+  readonly #checked = new Set<string>();
+  #hasKeyless: boolean | undefined;
+  readonly #isPassed: IsPassed;
+
+  /** @param hasGap whether the log has a gap after the saved offset. The rows of that gap follow all recorded events. */
+  constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean, isPassed: IsPassed) {
+    this.#isPassed = isPassed;
+    this.#context = context;
+    // Without any gap, the rows have bypassed the log at an unknown time.
+    const spans = gaps.flatMap(({ span, isCovered }) => (isCovered ? [] : span));
+    this.#firstSpan = Math.min(...spans, hasGap || gaps.length > 0 ? Infinity : 0);
+  }
+
+  async check(rows: readonly MissingRow[]): Promise<void> {
+    this.example ??= await this.#skipped(rows);
+    for (const { id, key } of rows) {
+      if (this.example !== null || this.#firstSpan === Infinity) return;
+      if (key === null || this.#checked.has(key)) continue;
+      if (this.#checked.size >= MAX_KEYS) this.#checked.clear();
+      this.#checked.add(key);
+      // An event that was recorded without a key may be of this one.
+      this.#hasKeyless ??= await this.#mayHaveNewer(UNKNOWN_KEY);
+      if (this.#hasKeyless || (await this.#mayHaveNewer(key))) this.example = id;
+    }
+  }
+
+  /** An offset that is moved within the recorded part of the log leaves no gap. The events that it skips stay pending instead. */
+  async #skipped(rows: readonly MissingRow[]): Promise<string | null> {
+    const { history, pipeline } = this.#context;
+    const recorded = await history.lookUp(
+      pipeline,
+      rows.map(({ id }) => id),
+      { entries: true },
+    );
+    for (const { id, key } of rows) {
+      const { pending = false, entries = [] } = recorded.get(id) ?? {};
+      if (key === null || !pending || !this.#isPassed(entries)) continue;
+      const [newest] = await history.newest(pipeline, key, 1);
+      if (newest?.id !== id) return id;
+    }
+    return null;
+  }
+
+  async #mayHaveNewer(key: string): Promise<boolean> {
+    const { history, pipeline } = this.#context;
+    const [newest] = await history.newest(pipeline, key, 1);
+    // An expired entry has no key any more.
+    if (newest === undefined)
+      return this.#firstSpan === 0 && (await history.remembered(pipeline, null, 1)).length > 0;
+    const { spans = [] } = (await history.lookUp(pipeline, [newest.id])).get(newest.id) ?? {};
+    return spans.some((span) => span >= this.#firstSpan);
+  }
+}

@@ -1,0 +1,231 @@
+import { StrandlineError, type GapKind, type Logger, type LogRecovery, type Offset } from '@strandline/core';
+import {
+  addToProblem,
+  decodeProgress,
+  errorFields,
+  loadProgress,
+  problemOf,
+  type PipelineConfig,
+  type SavedProgress,
+} from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
+import { writeRepairRecord } from '../repair/record.js';
+import { asGap, isUnproven, refuteLog } from './change-of-server.js';
+import { openContext, type VerifyContext } from './context.js';
+import {
+  describeLostEvents,
+  reportUnnoticedLoss,
+  type LostEventsRequest,
+  type ReadEvents,
+} from './lost-events.js';
+import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
+import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
+
+/** Consecutive attempts at a gap that changes while it is repaired. */
+const ATTEMPTS = 3;
+
+class NoGap extends Error {
+  override readonly message = 'A second reader finds no gap in the log.';
+}
+
+/** The `onGap` option: plans the same repair as `verify --repair` where that is safe, and explains a stop otherwise. */
+export class OnGap {
+  readonly #config: PipelineConfig;
+  readonly #signal: AbortSignal;
+  readonly #log: Logger;
+  #attempts = 0;
+  /** The offset and the server of the last check that passed. */
+  #checked: string | null = null;
+  /** The rows and history entries that the latest comparison has read. */
+  compared = 0;
+
+  constructor(config: PipelineConfig, signal: AbortSignal, log: Logger) {
+    this.#config = config;
+    this.#signal = signal;
+    this.#log = log;
+  }
+
+  /** Whether the server has changed, and `check` has not passed for it yet. */
+  async mustCheck(progress: SavedProgress): Promise<boolean> {
+    if (!(await this.#isUnproven(progress))) return false;
+    return (await this.#subjectOf(progress)) !== this.#checked;
+  }
+
+  /**
+   * Throws `PIPELINE_LOG_INCOMPLETE`, which is a gap, if the table shows that the log does not continue the offset. It runs under
+   * the lock, so that a standby does not hold the slot while another process replaces it.
+   */
+  async check(): Promise<void> {
+    await this.#withContext((context) =>
+      withRepairLock(context, async () => {
+        const subject = await this.#subjectOf(await loadProgress(this.#config));
+        const error = await refuteLog(context);
+        if (error !== null) throw error;
+        this.#checked = subject;
+      }),
+    );
+  }
+
+  /** A replay may be the first to read a new server's log. */
+  async beforeReplay(): Promise<void> {
+    if (listsOf(this.#config) !== undefined && (await this.mustCheck(await loadProgress(this.#config))))
+      await this.check();
+  }
+
+  /** A new server's log may begin after the offset without lacking a row. The table decides that, whatever `onGap` says. */
+  async mayRepair(error: StrandlineError): Promise<boolean> {
+    if ((await this.#kindOf(error)) !== 'lost') return false;
+    const { onGap, source, name: pipeline } = this.#config;
+    if (onGap === 'repair' || error.code === 'PIPELINE_LOG_INCOMPLETE') return onGap === 'repair';
+    if (!(await this.#isUnproven(await loadProgress(this.#config)))) return false;
+    return (await source.inspect({ pipeline, signal: this.#signal, log: this.#log })).earliest !== null;
+  }
+
+  /**
+   * Resolves when the pipeline should be opened again: with the rows to deliver, or with null if another process has dealt
+   * with the gap. Throws a transient error, or the given one with the reason why it was not repaired.
+   *
+   * @param failedAt the saved offset with which the source failed to open
+   */
+  async repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null> {
+    try {
+      return await this.#withContext((context) =>
+        withRepairLock(context, (locked) => this.#plan(locked, error, failedAt)),
+      );
+    } catch (cause) {
+      if (!(cause instanceof StrandlineError) || cause.transient || cause === error) throw cause;
+      throw this.#config.onGap === 'repair' ? notRepaired(error, cause.message) : error;
+    }
+  }
+
+  /** Adds the known facts about a gap to the error that stops the pipeline. Never rejects. */
+  explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
+    return this.#withHistory(async (request) => {
+      if ((await this.#kindOf(error)) !== 'unusable') return;
+      if (request.onGap === 'repair') {
+        const { offset } = await loadProgress(request);
+        if (offset !== null)
+          notRepaired(error, await whyUnusable(request.source, request.opening, read?.offset ?? offset));
+      }
+      addToProblem(error, await describeLostEvents(request, read));
+    });
+  }
+
+  /** The pipeline has continued after a session of this process lost its ownership. Never rejects. */
+  continued(read: ReadEvents): Promise<void> {
+    return this.#withHistory((request) => reportUnnoticedLoss(request, read));
+  }
+
+  async #isUnproven(progress: SavedProgress): Promise<boolean> {
+    return listsOf(this.#config) !== undefined && isUnproven(await this.#recovery(), progress);
+  }
+
+  async #subjectOf({ offset }: SavedProgress): Promise<string> {
+    const { source, name: pipeline } = this.#config;
+    const { identity } = await source.inspect({ pipeline, signal: this.#signal, log: this.#log });
+    return JSON.stringify([
+      offset?.watermark,
+      identity['timeline'],
+      identity['server'],
+      identity['serverId'],
+    ]);
+  }
+
+  async #withContext<T>(work: (context: VerifyContext) => Promise<T>): Promise<T> {
+    this.compared = 0;
+    const context = await openContext(this.#config, this.#signal, this.#log);
+    try {
+      return await work({ ...context, onRead: (count) => (this.compared = count) });
+    } finally {
+      await context.outbox.close();
+    }
+  }
+
+  /** Never rejects. */
+  async #withHistory(work: (request: LostEventsRequest) => Promise<void>): Promise<void> {
+    const { history, name: pipeline } = this.#config;
+    const [signal, log] = [this.#signal, this.#log];
+    try {
+      if (history !== undefined) await work({ ...this.#config, history, opening: { pipeline, signal, log } });
+    } catch (cause) {
+      if (!signal.aborted)
+        log.warn({ err: errorFields(cause) }, 'cannot list the events that the database may have lost');
+    }
+  }
+
+  async #plan(
+    context: LockedContext,
+    error: StrandlineError,
+    failedAt: Offset | null,
+  ): Promise<number | null> {
+    const { offsets, lists, pipeline, log } = context;
+    const saved = await offsets.load(pipeline);
+    if (saved?.epoch !== failedAt?.epoch || saved?.watermark !== failedAt?.watermark) return null;
+    const [{ code }, repairs] = [error, this.#config.onGap === 'repair'];
+    log.warn({ code, problem: problemOf(error) }, 'the log has a gap; comparing the outbox with the history');
+    try {
+      const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context);
+      const refuted = refutation && asGap(refutation, 'lost');
+      const { found, at, rows } = await planRepair(
+        { ...context, refuted },
+        {
+          approve: async (compared) => {
+            if (compared.report.gap === null) throw new NoGap();
+            const reason = await whyUnsafe(context, compared);
+            if (!repairs && (reason !== null || compared.report.missing > 0)) throw error;
+            if (reason !== null) throw notRepaired(error, reason);
+          },
+          // A refuted log still has events, and is given up only after the approval.
+          mayRestartFirst: async (lost) =>
+            repairs && refuted === null && !(await mayBeRestored(context, lost)),
+          planned: (count, after) => writeRepairRecord(lists, pipeline, { code, rows: count, after }),
+        },
+      );
+      if (at === null || found.gap === null) throw new NoGap();
+      // `isBounded` is a released field.
+      log.warn(
+        { code, rows, order: found.order, isBounded: false, position: at.log },
+        'repairing the gap: the missing rows are delivered from the table, and then the log continues',
+      );
+      this.#attempts = 0;
+      return rows;
+    } catch (cause) {
+      if (cause === error) throw error;
+      if (cause instanceof StrandlineError && cause.code === 'PIPELINE_OFFSET_MOVED') {
+        await fenceFormerOwner(context, saved);
+        return null;
+      }
+      // The log was lost again, or the address has resolved to two different servers.
+      const hasChanged = cause instanceof NoGap || context.recovery.gapOf(cause) === 'lost';
+      if (!hasChanged || !(cause instanceof Error)) throw cause;
+      this.#attempts += 1;
+      if (this.#attempts < ATTEMPTS) return null;
+      throw notRepaired(error, cause.message);
+    }
+  }
+
+  async #kindOf(error: StrandlineError): Promise<GapKind | null> {
+    if (error.code === 'PIPELINE_LOG_INCOMPLETE') return 'lost';
+    return (
+      (await this.#recovery())?.gapOf(error.code === 'PIPELINE_STORE_BEHIND' ? error.cause : error) ?? null
+    );
+  }
+
+  async #recovery(): Promise<LogRecovery | undefined> {
+    const { source, name: pipeline } = this.#config;
+    return source.recovery?.({ pipeline, signal: this.#signal, log: this.#log });
+  }
+}
+
+function notRepaired(error: StrandlineError, reason: string): StrandlineError {
+  return addToProblem(error, `The automatic repair was refused. ${reason}`);
+}
+
+/**
+ * An owner that is cut off from the database can still save its offset, and would defeat every attempt to replace it.
+ */
+async function fenceFormerOwner({ offsets, pipeline }: VerifyContext, saved: Offset | null): Promise<void> {
+  const latest = await offsets.load(pipeline);
+  if (latest !== null && decodeProgress(latest).isCommitted && latest.epoch === saved?.epoch)
+    await offsets.claim(pipeline, latest);
+}

@@ -1,0 +1,45 @@
+import { isUndeliverable, type OffsetChange, type OutboxEvent, type PositionRange } from '@strandline/core';
+import { AlreadySettled, type Compare } from '@strandline/delivery';
+import { furthestSpan } from '../history/spans.js';
+import { eventsUntil } from '../repair/unread-ids.js';
+import type { VerifyContext } from './context.js';
+
+/*
+ * The offset is saved more often than the history, so after a crash it knows of a few more settled events.
+ * A repair goes by the history, and repeats those of them that precede the log. A key must then also repeat whatever followed
+ * them. Suppose that its events 1 and 2 were settled just before the crash, and the binlog now begins between the two. If event 2
+ * stayed settled, the key would see 1, 2, 1.
+ */
+
+/** The settled ranges that an offset may keep: those before the first event that it has as settled and the history does not. */
+export async function recordedRanges(
+  context: VerifyContext,
+  resume: OffsetChange,
+): Promise<readonly PositionRange[]> {
+  const { config, source, history, outbox, pipeline, signal, log } = context;
+  const { identity, watermark, completed } = resume;
+  if (completed.length === 0) return [];
+  const spans = (await history.state(pipeline))?.spans ?? [];
+  const pending = new Set(await history.pendingIds(pipeline));
+  const end = await outbox.logEnd();
+  await using reader = await source.reader({ pipeline, signal, log, from: { after: watermark, identity } });
+  const compare: Compare = (a, b) => reader.compare(a, b);
+  const recordedTo = furthestSpan(spans, compare)?.through ?? watermark;
+  const settled = new AlreadySettled(resume, compare);
+  const isUnrecorded = (event: OutboxEvent): boolean =>
+    // An event that an operator has skipped is never recorded, and no repair repeats it.
+    !(isUndeliverable(event) && config.onUndeliverable === 'stop') &&
+    (pending.has(event.id) || compare(event.position, recordedTo) > 0);
+  let reached = watermark;
+  for await (const events of eventsUntil(reader, end, signal)) {
+    for (const event of events) {
+      if (settled.lookUp(event.position) === 'settled' && isUnrecorded(event))
+        return completed
+          .filter(({ first }) => compare(first, reached) <= 0)
+          .map((range) => (compare(range.last, reached) > 0 ? { ...range, last: reached } : range));
+      if (settled.passed) return completed;
+      reached = event.position;
+    }
+  }
+  return completed;
+}

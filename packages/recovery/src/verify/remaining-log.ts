@@ -1,0 +1,147 @@
+import {
+  StrandlineError,
+  type KeptLog,
+  type LogReader,
+  type LogRelation,
+  type LogStart,
+  type OffsetChange,
+  type Position,
+} from '@strandline/core';
+import { inLog, problemOf, rangesInLog, relationTo } from '@strandline/delivery';
+import { readIds, type OnIds } from '../repair/unread-ids.js';
+import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
+import { describeHiddenFork } from './lost-events.js';
+import type { LogGap } from './report.js';
+
+export interface RemainingLog {
+  /** The saved offset that was checked. */
+  readonly offset: CheckedOffset;
+  readonly gap: LogGap | null;
+  /** Where the log can be read from: the offset, or the oldest position behind a gap. Null if it must be restarted. */
+  readonly resume: OffsetChange | null;
+  /** Set if `resume` lies in a log that was kept when the server got another identity. */
+  readonly kept?: KeptLog;
+}
+
+/**
+ * Passes on the ids of the events between the saved offset and `end`. Reading the log, instead of waiting for the owner,
+ * gives the same answer whether the pipeline runs, lags or is stopped.
+ *
+ * @param end null to find out only where the log continues
+ */
+export async function readRemainingLog(
+  context: VerifyContext,
+  end: Position | null,
+  onIds: OnIds,
+): Promise<RemainingLog> {
+  const offset = await loadOffset(context);
+  if (context.refuted) return { offset, gap: context.refuted, resume: null };
+  const resume = inLog(offset);
+  try {
+    await readAfter(context, resume, end, onIds);
+    return { offset, gap: null, resume };
+  } catch (error) {
+    const gap = gapOf(context, error);
+    if (gap.kind === 'lost') return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+    const fork = await describeHiddenFork({ source: context.source, opening: context }, offset.saved, offset);
+    const problem = `${gap.problem} ${fork}`.trim();
+    return readKeptLog(context, { offset, gap: { ...gap, problem }, resume: null }, end, onIds);
+  }
+}
+
+export async function readAfter(
+  context: VerifyContext,
+  { watermark: after, identity, completed }: OffsetChange,
+  end: Position | null,
+  onIds: OnIds,
+): Promise<void> {
+  const reader = await openReader(context, { after, identity });
+  await readIds(reader, end ?? reader.start, onIds, context.signal, { completed });
+}
+
+/** A slot that `pg_upgrade` has kept has the rows of the new server in commit order, also those that were deleted. */
+async function readKeptLog(
+  context: VerifyContext,
+  unusable: RemainingLog,
+  end: Position | null,
+  onIds: OnIds,
+): Promise<RemainingLog> {
+  const { recovery, history, pipeline } = context;
+  try {
+    const saved = inLog(unusable.offset);
+    const kept = (await recovery.findKeptLog?.(saved)) ?? null;
+    if (kept === null) return unusable;
+    const { resume } = kept;
+    // A slot that was created before a dump was loaded would deliver the whole table again.
+    let recorded = 0;
+    if (resume.watermark !== saved.watermark)
+      await readAfter(context, resume, end, async (ids) => {
+        if (recorded === 0) recorded = (await history.lookUp(pipeline, ids)).size;
+      });
+    if (recorded > 0) return unusable;
+    await readAfter(context, resume, end, onIds);
+    return { ...unusable, resume, kept };
+  } catch (error) {
+    if (recovery.gapOf(error) === null) throw error;
+    return unusable;
+  }
+}
+
+/** The remainder of a purged binlog, or a slot that was created by hand, still has the commit order of its rows. */
+async function readBehindGap(
+  context: VerifyContext,
+  lost: RemainingLog,
+  end: Position | null,
+  onIds: OnIds,
+): Promise<RemainingLog> {
+  const { source, pipeline, signal, log } = context;
+  // What another log has before its end may have been delivered or not. Only the table and the history can tell.
+  const relation = await relationTo(source, { pipeline, signal, log }, lost.offset, lost.offset.identity);
+  if (relation.kind === 'unrelated') return lost;
+  let reader: LogReader | null = null;
+  try {
+    reader = await openReader(context, 'earliest');
+    const found = await locateGap(context, lost, reader, relation);
+    if (found.resume !== null) await readIds(reader, end ?? reader.start, onIds, context.signal);
+    return found;
+  } catch (error) {
+    const gap = gapOf(context, error);
+    return gap.kind === 'lost' ? lost : { ...lost, gap };
+  } finally {
+    await reader?.close();
+  }
+}
+
+async function locateGap(
+  context: VerifyContext,
+  lost: RemainingLog,
+  reader: LogReader,
+  relation: LogRelation,
+): Promise<RemainingLog> {
+  const offset = await loadOffset(context);
+  const saved = inLog(offset);
+  const { identity, start } = reader;
+  // A failover may have discarded the idle log that the offset lies in. The new server's events then begin at the fork.
+  const isDiscarded = relation.kind === 'forked' && reader.compare(relation.at, saved.watermark) < 0;
+  if (reader.compare(start, isDiscarded ? relation.at : saved.watermark) > 0) {
+    const { source, pipeline, signal, log } = context;
+    const ranges = await rangesInLog(source, { pipeline, signal, log }, saved);
+    const completed = ranges.filter(({ last }) => reader.compare(last, start) > 0);
+    return { ...lost, offset, resume: { identity, watermark: start, completed } };
+  }
+  // A running owner has released the log up to a newer offset.
+  if (offset.watermark !== lost.offset.watermark) return { offset, gap: null, resume: saved };
+  // The log has a hole after the offset.
+  return { ...lost, gap: lost.gap && { ...lost.gap, kind: 'unusable' } };
+}
+
+function openReader({ source, pipeline, signal, log }: VerifyContext, from: LogStart): Promise<LogReader> {
+  return source.reader({ pipeline, signal, log, from });
+}
+
+/** Rethrows an error that is not about a gap. */
+function gapOf({ recovery }: VerifyContext, error: unknown): LogGap {
+  const kind = recovery.gapOf(error);
+  if (kind === null || !(error instanceof StrandlineError)) throw error;
+  return { kind, code: String(error.code), problem: problemOf(error) };
+}

@@ -1,0 +1,98 @@
+import type { GapKind } from '@strandline/core';
+import type { Doubt } from '../history/notes.js';
+import type { Verdict } from '../coverage/coverage.js';
+
+/** A committed row that was never delivered, and that the stream will not deliver. */
+export interface MissingRow {
+  readonly id: string;
+  /** Null if the row has none, or is undeliverable. */
+  readonly key: string | null;
+  readonly type: string | null;
+  /** The code of the error that keeps a repair from delivering it, such as `PG_NULL_KEY`; null if there is none. */
+  readonly undeliverable: string | null;
+}
+
+/** The log does not continue the saved offset, so the pipeline stops there until it is repaired. */
+export interface LogGap {
+  readonly kind: GapKind;
+  /** The code of the source's error. */
+  readonly code: string;
+  readonly problem: string;
+}
+
+/** Each row of one snapshot of the table is counted once. Rows that were deleted before it cannot be judged. */
+export interface VerifyReport {
+  readonly verdict: Verdict;
+  /** Why events may have been lost beyond the missing rows. They are reported until an operator accepts them. */
+  readonly doubts: readonly Doubt[];
+  readonly table: string;
+  readonly rows: number;
+  /** Settled according to the history, including rows whose entries have expired. */
+  readonly delivered: number;
+  /** Stored as dead letters, and not yet settled in the history. */
+  readonly deadLetters: number;
+  /** The stream or an unfinished repair will deliver them. */
+  readonly pending: number;
+  /** Not judged: they predate the history, or `snapshotWhere` left them out. */
+  readonly preexisting: number;
+  /** When those rows were recorded, ISO 8601. */
+  readonly preexistingAt: string;
+  /** Not judged: the history has other ids, because the type of the id column has changed. */
+  readonly unknown: number;
+  readonly missing: number;
+  /** How many of the missing rows a repair leaves out. */
+  readonly undeliverable: number;
+  /** The first 100 missing rows. `onMissing` gets all of them. */
+  readonly missingRows: readonly MissingRow[];
+  /** The columns that missing rows are listed and repaired by. Their commit order is unknown. */
+  readonly order: string;
+  readonly gap: LogGap | null;
+  /** Sentences that say why a repair needs confirmation. Empty if it does not. */
+  readonly risks: readonly string[];
+  /** Only with `acceptReformatted`. */
+  readonly reformatted?: Reformatted;
+}
+
+/** The records whose rows differ from them. A refused one may have a reused id, or its payload is no longer JSON. */
+export interface Reformatted {
+  readonly accepted: number;
+  readonly refused: number;
+}
+
+export interface VerifyOptions {
+  /** Called for all missing rows in `order`, some at a time. A returned promise is awaited. */
+  readonly onMissing?: ((rows: readonly MissingRow[]) => unknown) | undefined;
+  /** Accepts the doubts that are found: later comparisons no longer report them. A gap must be repaired first. */
+  readonly accept?: boolean | undefined;
+  /**
+   * Confirms that rows which differ from their records were only reformatted, as by a change from `json` to `jsonb`. Replays and
+   * repairs then take them as they are, if the log shows that their ids were not reused.
+   */
+  readonly acceptReformatted?: boolean | undefined;
+  /** Cancels the comparison when it aborts. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted'> {
+  /** Called before anything is changed; throw to cancel. Without it, a repair with `risks` is refused. */
+  readonly review?: ((report: VerifyReport) => unknown) | undefined;
+  /** Called when more rows are settled and saved. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+}
+
+export interface RepairReport {
+  /** After the repair. It is `missing` while the repair is unfinished, or undeliverable rows remain. */
+  readonly verdict: Verdict;
+  readonly doubts: readonly Doubt[];
+  /** The result of the comparison before the repair. */
+  readonly found: VerifyReport;
+  /** Rows of the repair. After a restart of the log, they include rows that were committed since `found`. */
+  readonly rows: number;
+  /** How many of them are settled and saved: handled, or stored as dead letters. */
+  readonly settled: number;
+  /**
+   * Unless it is `completed`, the next repair or start continues. `paused`: an operator has paused the pipeline. `blocked`:
+   * the remaining rows wait for held or halted keys, or for keys that have failed and cannot be parked yet.
+   */
+  readonly state: 'completed' | 'interrupted' | 'paused' | 'blocked';
+}

@@ -1,0 +1,248 @@
+import {
+  isUndeliverable,
+  UNDELIVERABLE_CHECKSUM,
+  type DeadLetter,
+  type HistoryEntry,
+  type OutboxEvent,
+  type RecordedId,
+} from '@strandline/core';
+import { AlreadySettled, inLog, isSameLog, rowsWithIds, UNKNOWN_KEY } from '@strandline/delivery';
+import { hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
+import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';
+import type { Step } from '../history/sequence.js';
+import { entriesOf } from '../history/stretches.js';
+import type { Timeline } from '../history/timeline.js';
+import type { OpenGap } from '../coverage/gaps.js';
+import { RECENT } from '../coverage/row-order.js';
+import type { CheckProgress, RowCounts } from './check-progress.js';
+import type { CheckedOffset, VerifyContext } from './context.js';
+
+/** The facts about a log that does not continue the saved offset. */
+interface LostLog {
+  readonly offset: CheckedOffset;
+  /** The ids of the events whose dead letters wait. */
+  readonly waiting: ReadonlySet<string>;
+}
+
+/**
+ * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads
+ * the row of each recorded id, and so also learns whether the outbox deletes its rows.
+ */
+export class RowCheck {
+  /** Ids that were recorded for another row than the one that has them now. */
+  readonly reused = new Set<string>();
+  counts: RowCounts = { entries: 0, kept: 0, keptBeforeGaps: 0, gone: 0, deleted: 0, hasUnchecked: false };
+  /** The entries that were passed, whether this process or an earlier one has read their rows. */
+  #passed = 0;
+  #recent: HistoryEntry[] = [];
+  readonly #firstGap: number;
+  readonly #contentsChangedAt: string;
+  readonly #context: VerifyContext;
+  readonly #timeline: Timeline;
+  readonly #lost: LostLog | null;
+  /** The keys with a recorded event that a repair will repeat. */
+  readonly #repairedKeys = new Set<string>();
+  #unsettled: ReadonlySet<string> = new Set();
+
+  constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[], lost: LostLog | null) {
+    this.#lost = lost;
+    this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
+    this.#contentsChangedAt = timeline.notes.contentsChangedAt(context.config.source.keyMapping);
+    this.#context = context;
+    this.#timeline = timeline;
+  }
+
+  /** Whether a job that deletes rows by age may have reached those of a gap. Pruning spares them. */
+  get mayHaveAgedOut(): boolean {
+    const deletes = this.counts.gone > 0 || this.#timeline.notes.hasDeletedRows;
+    return deletes && this.counts.keptBeforeGaps === 0 && this.#context.config.prune === undefined;
+  }
+
+  /** After `settledIds`: the newest entries of the log whose rows are still there, in commit order. */
+  get recent(): readonly HistoryEntry[] {
+    // A new generation of the log can have recorded a row again.
+    const ids = new Set<string>();
+    return this.#recent.slice(-RECENT).filter(({ id }) => !ids.has(id) && ids.add(id));
+  }
+
+  /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
+  async checkUnsettled(): Promise<void> {
+    for (const ids of chunksOf([...this.#unsettled]))
+      this.counts.deleted += ids.length - new Set(await this.#context.outbox.existing(ids)).size;
+  }
+
+  /** The ids of the settled events that are still the rows of the table, in pages. */
+  async *settledIds(
+    onRecorded: (ids: readonly string[]) => void,
+    progress: CheckProgress | undefined,
+  ): AsyncGenerator<readonly string[]> {
+    const { history, pipeline, outbox } = this.#context;
+    const timeline = this.#timeline;
+    this.#unsettled = new Set(await history.pendingIds(pipeline));
+    const stretches = timeline.steps.map((step) => ({
+      step,
+      after: step.isTable ? step.span.after : step.start,
+      through: step.end,
+    }));
+    const parts = stretches.map(({ step, after, through }) => [step.span.id, after, through]);
+    const subject = JSON.stringify([
+      this.#lost?.offset.watermark,
+      this.#lost?.offset.completed.length,
+      this.#firstGap,
+      parts,
+    ]);
+    this.counts = (await progress?.load(subject)) ?? this.counts;
+    /** @param read gives those of the records whose rows are still there */
+    const kept = async <T>(
+      records: readonly T[],
+      span: number,
+      read: () => Promise<readonly T[]>,
+    ): Promise<readonly T[]> => {
+      this.#passed += records.length;
+      if (this.#passed <= this.counts.entries) return records;
+      const found = await read();
+      this.counts.entries = this.#passed;
+      if (span < this.#firstGap) this.counts.keptBeforeGaps += found.length;
+      if (this.reused.size === 0) await progress?.saveIfDue(this.counts);
+      return found;
+    };
+    const settled = (records: readonly { readonly id: string }[]): string[] =>
+      records.map(({ id }) => id).filter((id) => !this.#unsettled.has(id));
+    for (const stretch of stretches) {
+      const { step } = stretch;
+      const isOwed = this.#owedIn(step);
+      for await (const page of entriesOf(timeline, stretch, { content: true })) {
+        onRecorded(page.map(({ id }) => id));
+        for (const entries of chunksOf(page.filter(hasId))) {
+          const owed = new Set(entries.filter(isOwed));
+          const found = await kept(entries, step.span.id, () => this.#matching(entries, owed));
+          if (!step.isTable) this.#remember(found);
+          yield settled(found.filter((entry) => !owed.has(entry)));
+        }
+      }
+    }
+    // Last, because expiry moves ids from the entries to here.
+    for await (const page of history.rememberedChecksums(pipeline)) {
+      onRecorded(page.map(({ id }) => id));
+      for (const marks of chunksOf(page)) {
+        const read = async (): Promise<typeof marks> => {
+          const rows = await rowsWithIds(
+            outbox,
+            marks.map(({ id }) => id),
+          );
+          return (await withAccepted(history, pipeline, marks, rows)).filter(({ id, checksum }, index) =>
+            this.#judge(
+              { id, checksum },
+              rows[index] ?? null,
+              (row) => checksum === null || this.#contentsChangedAt !== '' || hasChecksum(row, checksum),
+            ),
+          );
+        };
+        yield settled(await kept(marks, 0, read));
+      }
+    }
+  }
+
+  /** Whether a row that was not matched stays missing although its id is recorded: for another row, or in a lost commit. */
+  isRefuted(id: string, recorded: RecordedId | undefined): boolean {
+    return (
+      this.reused.has(id) || (recorded !== undefined && recorded.spans.length > 0 && !this.#unsettled.has(id))
+    );
+  }
+
+  /**
+   * The ids of those dead letters that no repair could deliver. Any other one that the history lacks was stored just before a
+   * crash, and is delivered again with its neighbours, as the log would have done. That keeps its key in order.
+   */
+  async deadLetterIds(letters: readonly DeadLetter[]): Promise<readonly string[]> {
+    const { outbox, config } = this.#context;
+    // A repair parks an undeliverable row again, and so puts it into the history.
+    if (config.onUndeliverable !== 'stop') return [];
+    const rows = await outbox.read(
+      letters.map(({ event }) => event).filter(({ id }) => !this.reused.has(id)),
+    );
+    return rows.flatMap((row) => (row !== null && isUndeliverable(row) ? [row.id] : []));
+  }
+
+  /**
+   * Tells the events of a step that a repair of the lost log must deliver although the history has them as settled, because their
+   * key would otherwise end on an older event. To be asked for each entry, in order.
+   *
+   * - The log would have repeated it, because the offset has gone back. That includes a checkpoint in place of a lost offset,
+   *   which does not show whether an operator had moved it back.
+   * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a dead letter
+   *   behind that event.
+   */
+  #owedIn({ span, generation, isTable }: Step): (entry: HistoryEntry) => boolean {
+    if (this.#lost === null) return () => false;
+    const { steps, compare } = this.#timeline;
+    const { offset, waiting } = this.#lost;
+    const isOfOffset =
+      generation === steps.at(-1)?.generation &&
+      isSameLog(span.identity, offset.identity, 'any') &&
+      // An operator may have set it in a newer generation, which has no span yet.
+      (generation === 0 || offset.progress.isCommitted);
+    const settled = isOfOffset && !isTable ? new AlreadySettled(inLog(offset), compare) : null;
+    return ({ id, key, position }) => {
+      const isRepeated = settled?.lookUp(position) === 'new';
+      if (key !== UNKNOWN_KEY && (isRepeated || (this.#unsettled.has(id) && waiting.has(id))))
+        this.#repairedKeys.add(key);
+      return isRepeated || ((isTable || waiting.has(id)) && this.#repairedKeys.has(key));
+    };
+  }
+
+  #remember(entries: readonly HistoryEntry[]): void {
+    for (const entry of entries)
+      this.#recent.push(entry.content === null ? entry : { ...entry, content: null });
+    if (this.#recent.length > 2 * RECENT) this.#recent = this.#recent.slice(-RECENT);
+  }
+
+  async #matching(
+    entries: readonly HistoryEntry[],
+    owed: ReadonlySet<HistoryEntry>,
+  ): Promise<readonly HistoryEntry[]> {
+    const { outbox, config, history, pipeline } = this.#context;
+    const { retention, payloads } = config.history;
+    const rows = await outbox.read(entries);
+    // Pruning deletes a row once no replay needs it.
+    const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
+    this.counts.deleted += entries.filter(
+      (entry, index) =>
+        rows[index] === null && (owed.has(entry) || Date.parse(entry.transaction.commitTime) > prunedBefore),
+    ).length;
+    const { keysChangedAt } = this.#timeline.notes;
+    const checked = await withAccepted(history, pipeline, entries, rows);
+    return entries.filter((entry, index) =>
+      this.#judge(entry, rows[index] ?? null, (row) =>
+        isRowOf(checked[index] ?? entry, row, keysChangedAt, this.#contentsChangedAt),
+      ),
+    );
+  }
+
+  #judge(
+    { id, checksum }: { readonly id: string; readonly checksum: number | null },
+    row: OutboxEvent | null,
+    matches: (row: OutboxEvent) => boolean,
+  ): boolean {
+    if (row === null) {
+      this.counts.gone += 1;
+      return false;
+    }
+    const isSame = matches(row);
+    if (isSame) this.counts.kept += 1;
+    else this.reused.add(id);
+    this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
+    return isSame;
+  }
+}
+
+/** The position stands in for the id of an undeliverable row that has none. Failing to find that row shows nothing. */
+function hasId(entry: HistoryEntry): boolean {
+  return !wasUndeliverable(entry) || entry.id !== entry.position;
+}
+
+function chunksOf<T>(items: readonly T[]): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(items.length / ROWS_PER_QUERY) }, (_, index) =>
+    items.slice(index * ROWS_PER_QUERY, (index + 1) * ROWS_PER_QUERY),
+  );
+}
