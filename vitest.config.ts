@@ -50,7 +50,7 @@ const promises = [
   'bounded-memory',
   'at-least-once',
   'exactly-once-effects',
-].map((name) => `test/integration/${name}.test.ts`);
+].map((name) => `test/integration/promises/${name}.test.ts`);
 
 const mutants = 'test/simulation/test/mutants.test.ts';
 

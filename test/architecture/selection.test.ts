@@ -61,6 +61,21 @@ test('a file that no list names is in the last part', () => {
   expect(longRuns(files, parts.slice(-1))).toMatchObject([{ files }]);
 });
 
+test('a suite of test/integration is in the folder of its part, or in one that CI runs', () => {
+  const folders = new Map(
+    parts.flatMap((part) =>
+      longRuns(all, [part])
+        .filter(({ share }) => share === undefined)
+        .flatMap((run) => run.files.map(({ file }) => [file, part] as const)),
+    ),
+  );
+  const misplaced = [...folders].filter(
+    ([file, part]) =>
+      file.startsWith('test/integration/') && path.dirname(file) !== `test/integration/${part}`,
+  );
+  expect(misplaced).toEqual([]);
+});
+
 test('every pattern of the CI list has a file, so a renamed suite cannot leave CI unnoticed', () => {
   const files = ciRuns(all).flatMap((run) => run.files);
   expect(CI.files.filter((pattern) => !files.some(({ file }) => matches(file, pattern)))).toEqual([]);
@@ -78,7 +93,7 @@ test('CI runs every suite of the promises that test/README.md lists, on Postgres
   const rows = /^## The promises\n\n((?:\|.*\n)+)/m.exec(readme)?.[1]?.trim().split('\n').slice(2) ?? [];
   expect(rows).toHaveLength(8);
   const files = [...rows.join().matchAll(/`([\w-]+)`/g)].map(
-    ([, name = '']) => `test/integration/${name}.test.ts`,
+    ([, name = '']) => `test/integration/promises/${name}.test.ts`,
   );
   for (const name of ['postgres: killed', 'mysql: killed', 'on postgres killed', 'on mysql killed'])
     expect(files.filter((file) => runsOf(inCi, file, name).length === 0)).toEqual([]);
@@ -90,8 +105,8 @@ describe('the parts that a change concerns', () => {
     ['docs/reference/glossary.md', []],
     ['packages/core/test/helper.ts', []],
     ['test/integration/deleted.test.ts', []],
-    ['test/integration/chaos.test.ts', ['chaos']],
-    ['test/integration/verify-answers.test.ts', ['variants']],
+    ['test/integration/chaos/chaos.test.ts', ['chaos']],
+    ['test/integration/promises/verify-answers.test.ts', ['variants']],
     ['test/chaos/src/plan.ts', ['chaos']],
     ['packages/kafka/src/relay/index.ts', ['chaos', 'kafka']],
     ['packages/core/src/index.ts', parts],

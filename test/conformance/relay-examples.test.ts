@@ -11,7 +11,7 @@ import {
   type TestBroker,
 } from '@strandline/test-kit/brokers';
 import { expect, test, vi } from 'vitest';
-import { CommandFolder, CONFIG, type StrandlineCommand } from '../integration/strandline-command.js';
+import { CommandFolder, CONFIG, type StrandlineCommand } from '../integration/shared/strandline-command.js';
 
 type Variables = Record<string, string>;
 

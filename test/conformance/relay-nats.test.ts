@@ -6,7 +6,7 @@ import { NatsBroker } from '@strandline/test-kit/brokers';
 import { relayNats } from 'strandline';
 import { runPipeline, testContext, testEvent } from 'strandline/testing';
 import { expect, test } from 'vitest';
-import { CommandFolder } from '../integration/strandline-command.js';
+import { CommandFolder } from '../integration/shared/strandline-command.js';
 import { complaints, diagnose, expectOutage, relaySuite, versionsOf } from './relay-suite.js';
 
 const broker = relaySuite(() => NatsBroker.start());

@@ -13,7 +13,7 @@ import {
 import type { Finding } from 'strandline/adapter';
 import { memorySource, runPipeline, testContext, testEvent, type TestEventOptions } from 'strandline/testing';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { CommandFolder, CONFIG } from '../integration/strandline-command.js';
+import { CommandFolder, CONFIG } from '../integration/shared/strandline-command.js';
 
 const KEYS = 12;
 const TRACE = { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`, tracestate: 'vendor=1' };

@@ -33,9 +33,9 @@ function writeExamples(folder: string, page: Page): void {
   const names = new Set<string>();
   for (const { language, text, line } of page.blocks) {
     if (language !== 'ts' && language !== 'typescript') continue;
-    // These need an ORM, so `integration/orm-inbox-app` compiles them.
+    // These need an ORM, so `integration/orms/orm-inbox-app` compiles them.
     if (text.includes("from './db.ts'")) continue;
-    // `integration/package-nest` compiles these.
+    // `integration/packaging/package-nest` compiles these.
     if (QUOTED_FILE.test(text)) continue;
     const named = FILE_NAME.exec(text.split('\n', 1).join())?.[1];
     const name = named === undefined || names.has(named) ? `${line}.ts` : named;

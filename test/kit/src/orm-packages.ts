@@ -6,7 +6,7 @@ import { ROOT } from './programs.js';
 
 /** The ORMs and query builders that the tests and the benchmark run on. */
 export const ormPackages = new NpmPackages({
-  source: path.join(ROOT, 'test', 'integration', 'outbox-libraries', 'npm'),
+  source: path.join(ROOT, 'test', 'integration', 'orms', 'outbox-libraries', 'npm'),
   cache: path.join(ROOT, '.cache', 'outbox-libraries'),
   afterwards: generatePrismaClients,
 });

@@ -1,6 +1,7 @@
 /**
  * Which command runs which test file. A file belongs to the first list that names it: `QUICK`, then `CI`, then the
  * `PARTS` in their order. The last part takes all that remain, so a new or renamed file always runs somewhere.
+ * A part's suites on real servers are in the folder of `test/integration` that has its name.
  *
  * A pattern is the end of a file's path without `.test.ts`, from the start of a folder or file name. `*` is any text.
  * `--dry-run` prints the files of a command with their recorded times.
@@ -25,26 +26,13 @@ export const QUICK = {
 /** `npm run test:ci`, which `.ci/run` calls after `npm test`. Both together must stay within 30 minutes on two cores. */
 export const CI = {
   files: [
-    // The suites of promises 2 and 3 that `npm test` lacks
-    'integration/ownership',
-    'integration/take-overs',
-    'integration/parking',
-    'integration/overflow',
-    'integration/handler-combinations',
-    // Promise 8
-    'integration/verify-answers',
-    'integration/replay-sequence',
-    'integration/checkpoints',
-    'integration/prepared-failover',
-    // Promise 7, beside an effect's ordinary mistakes
-    'integration/inbox-mistakes',
-    // Promise 1, beside a handler's
-    'integration/handler-mistakes',
+    // The suites of the eight promises that `npm test` lacks, and the ordinary mistakes of handlers and effects
+    'integration/promises/*',
     // A failover, with the automatic repair
-    'integration/failover-mysql',
+    'integration/failover/failover-mysql',
     // What earlier releases stored, and one install of the tarball
-    'integration/upgrade-*',
-    'integration/package-install',
+    'integration/upgrades/*',
+    'integration/packaging/package-install',
     // The long unit suites, except that of outages
     'packages/core/*',
     'packages/kafka/*',
@@ -98,21 +86,21 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   chaos: {
     about: 'real processes under faults, on every database and through Kafka',
-    files: ['*chaos*'],
+    files: ['integration/chaos/*'],
     concerns: ['test/chaos/', 'packages/kafka/', ...SOURCES, ...RECOVERY],
   },
   packaging: {
     about: 'Node versions, package managers, bundlers, a git install, and the demo',
-    files: ['integration/package*', '*demo'],
-    concerns: ['infra/release/', 'test/integration/package/', 'examples/', 'packages/conformance/', ...CLI],
+    files: ['integration/packaging/*'],
+    concerns: ['infra/release/', 'test/integration/packaging/', 'examples/', 'packages/conformance/', ...CLI],
   },
   orms: {
     about: 'writing events, and the inbox, with drivers and ORMs',
-    files: ['outbox-*', 'orm-inbox*'],
+    files: ['integration/orms/*'],
     concerns: [
       'packages/outbox/',
       'packages/handlers/src/inbox/',
-      'test/integration/outbox-libraries/',
+      'test/integration/orms/',
       'docs/guides/',
       'examples/producers/',
       ...SOURCES,
@@ -120,75 +108,67 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   browser: {
     about: 'the console in Chromium',
-    files: ['console*'],
+    files: ['integration/browser/*'],
     concerns: ['packages/admin/'],
   },
   kafka: {
     about: 'the Kafka source, relay and offset store',
-    files: ['*kafka*'],
+    files: ['integration/kafka/*', 'conformance/*-kafka'],
     concerns: ['packages/kafka/', 'packages/source-kit/', 'packages/conformance/', 'packages/handlers/'],
   },
   brokers: {
     about: 'RabbitMQ, NATS, SQS, SNS and webhooks',
-    files: ['relay-*', 'webhook-*'],
+    files: ['integration/brokers/*', 'conformance/relay-*'],
     concerns: ['packages/handlers/', 'examples/'],
   },
   versions: {
     about: 'the version matrix of the databases, and major upgrades',
-    files: ['*-versions*', 'conformance/source-*', 'log-reader-*', 'major-upgrade', 'final-release'],
+    files: ['integration/versions/*', 'conformance/source-*', 'conformance/log-reader-*'],
     concerns: ['packages/conformance/', 'docs/runbooks/', ...SOURCES],
   },
   failover: {
     about: 'replicas, promotions and lost commits',
-    files: ['*failover*', 'follow-primary', '*standbys', '*lost-commits', '*continuity'],
+    files: ['integration/failover/*'],
     concerns: ['docs/runbooks/', 'packages/cli/', ...SOURCES, ...RECOVERY],
   },
   patroni: {
     about: 'switchovers and failovers under Patroni with etcd',
-    files: ['patroni'],
+    files: ['integration/patroni/*'],
     concerns: ['docs/runbooks/', 'packages/cli/', 'packages/handlers/', ...POSTGRES, ...RECOVERY],
   },
   clusters: {
     about: 'HAProxy, strict Patroni, Group Replication, Galera, semi-sync, PgBouncer and Sentinel',
-    files: ['clusters-*'],
+    files: ['integration/clusters/*'],
     concerns: ['packages/cli/', 'packages/handlers/', ...SOURCES, ...RECOVERY],
   },
   recovery: {
     about: 'verify, repair, replay, history and pruning',
-    files: [
-      '*verify*',
-      '*repair*',
-      '*gap*',
-      '*replay*',
-      'rebuild',
-      'changed-keys',
-      'second-build',
-      'whole-sequence',
-      '*history*',
-      '*prune*',
-      '*checkpoint*',
-      'projections',
-    ],
+    files: ['integration/recovery/*', 'conformance/history-store'],
     concerns: ['packages/cli/', ...SOURCES, ...RECOVERY],
   },
   maintenance: {
     about: "the DBA's routine: locks, dumps, and where init puts our tables",
-    files: ['maintenance-*'],
+    files: ['integration/maintenance/*'],
     concerns: ['packages/cli/', 'packages/stores/', ...SOURCES],
   },
   postgres: {
     about: 'the Postgres source',
-    files: ['postgres-*'],
+    files: ['integration/postgres/*'],
     concerns: ['docs/runbooks/', ...POSTGRES],
   },
   mysql: {
     about: 'the source for MySQL and MariaDB',
-    files: ['mysql-*', 'mariadb-*'],
+    files: ['integration/mysql/*'],
     concerns: MYSQL,
   },
   stores: {
     about: 'offsets, dead letters and the inbox',
-    files: ['offset*', 'dead-letter*', 'sql-state', 'inbox*'],
+    files: [
+      'integration/stores/*',
+      'conformance/offset-store',
+      'conformance/dead-letter-store',
+      'conformance/sql-state',
+    ],
     concerns: [
       'packages/stores/',
       'packages/sql/',
@@ -199,12 +179,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   cli: {
     about: 'commands, init, doctor, the admin API and telemetry',
-    files: ['cli', '*-cli', 'init*', 'doctor*', 'admin-*', 'metrics', 'tracing'],
+    files: ['integration/cli/*'],
     concerns: [...CLI, ...SOURCES, ...RECOVERY],
   },
   delivery: {
     about: 'every other suite',
-    files: ['*'],
+    files: ['integration/delivery/*', '*'],
     concerns: ['packages/handlers/', 'packages/outbox/', 'docs/guides/', ...CLI, ...SOURCES, ...RECOVERY],
   },
 };

@@ -1,0 +1,66 @@
+import { FailoverStage, GroupMembers, TcpProxy, runSql } from '@strandline/test-kit';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { recover } from '../shared/failover-checks.js';
+
+let group: GroupMembers;
+let stage: FailoverStage;
+
+async function startGroup(): Promise<() => PromiseLike<void>> {
+  group = await GroupMembers.start();
+  return () => group[Symbol.asyncDispose]();
+}
+
+// The tests of a group run one after another on one deployment.
+describe('on the primary of Group Replication', { timeout: 300_000 }, () => {
+  beforeAll(startGroup, 300_000);
+  beforeAll(async () => {
+    stage = await FailoverStage.start(group.primary);
+    return () => stage[Symbol.asyncDispose]();
+  });
+
+  test('a switchover needs no command', async () => {
+    expect(await recover(stage, () => group.switchOver(stage))).toBe(0);
+  });
+
+  test('a crash of the primary needs no command', async () => {
+    expect(await recover(stage, () => group.failOver(stage))).toBe(0);
+  });
+
+  test('the parked and the held key then get all their events', () => stage.finish());
+});
+
+describe('on a secondary of Group Replication, with the store on the primary', { timeout: 300_000 }, () => {
+  let readers: TcpProxy;
+
+  beforeAll(startGroup, 300_000);
+  beforeAll(async () => {
+    readers = await TcpProxy.start(group.secondaries[0].url);
+    return () => readers[Symbol.asyncDispose]();
+  });
+  beforeAll(async () => {
+    stage = await FailoverStage.start(group.primary, {
+      // As the MySQL guide says for a replica.
+      async configure(project) {
+        project.route('source', readers);
+        project.edit(/firstStart: .*/, '');
+        await group.untilReady();
+        await project.succeed('offsets', 'set', 'now', '--yes');
+      },
+    });
+    return () => stage[Symbol.asyncDispose]();
+  });
+
+  test('a member that leaves is reported, and the pipeline follows its address to another', async () => {
+    const [leaving, remaining] = group.secondaries;
+    const isReported = async (): Promise<boolean> => (await stage.status()).includes('SOURCE_READ_ONLY');
+    const repairs = await recover(stage, async () => {
+      await runSql(leaving.url, 'stop group_replication');
+      await stage.until('status reports SOURCE_READ_ONLY', isReported);
+      readers.redirect(remaining.url);
+    });
+    expect(repairs).toBe(0);
+    await stage.until('the problem has ended', async () => !(await isReported()));
+  });
+
+  test('the parked and the held key then get all their events', () => stage.finish());
+});

@@ -1,0 +1,125 @@
+import type { Offset } from '@strandline/core';
+import { sourceKinds, TestLog, testOutbox, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import {
+  deadLetters,
+  definePipeline,
+  memoryOffsets,
+  mysql,
+  PermanentError,
+  postgres,
+  type MysqlOptions,
+  type Pipeline,
+  type PipelineOptions,
+  type StrandlineError,
+} from 'strandline';
+import { describe, expect, test } from 'vitest';
+import { lettersIn } from '../shared/failing-shop.js';
+
+type Mapping = Pick<NonNullable<MysqlOptions['outbox']>, 'key'> & { readonly foldKeys?: boolean };
+
+const byPrefix = (length: number): Mapping => ({ key: (row) => row['key']?.slice(0, length) ?? null });
+
+/** Two events of the key `Order-42` are parked under a first mapping. */
+async function parkedUnder(kind: DatabaseKind, first: Mapping) {
+  const outbox = await testOutbox(kind);
+  const storage = new Map<string, Offset>();
+  const log = new TestLog();
+  const seen: string[] = [];
+  const pipelines: Pipeline[] = [];
+  let isBroken = true;
+  const start = async ({ key, foldKeys }: Mapping, parking: PipelineOptions['parking'] = {}) => {
+    const choice = outbox.sourceChoice();
+    const table = { table: 'outbox', id: 'id', payload: 'payload', key: key ?? 'key' };
+    const pipeline = definePipeline({
+      name: 'shop',
+      source:
+        'mysql' in choice
+          ? mysql({ ...choice.mysql, outbox: table, foldKeys: foldKeys ?? false })
+          : postgres({ ...choice.postgres, outbox: table }),
+      offsets: memoryOffsets({ storage }),
+      deadLetters: deadLetters(lettersIn(outbox.url)),
+      parking: { poll: 20, ...parking },
+      log,
+      handle({ payloadText }) {
+        if (isBroken) throw new PermanentError('no');
+        seen.push(payloadText ?? '');
+      },
+    });
+    pipeline.finished.catch(() => undefined);
+    pipelines.push(pipeline);
+    await pipeline.start();
+    return pipeline;
+  };
+  const put = (payload: string) => outbox.insert([{ key: 'Order-42', payload }]);
+  const pipeline = await start(first);
+  await put('1');
+  await put('2');
+  await waitUntil('both are parked', () => pipeline.status().settled === 2);
+  await pipeline.stop();
+  isBroken = false;
+  return {
+    start,
+    put,
+    seen,
+    log,
+    refusal: (mapping: Mapping): Promise<StrandlineError> =>
+      start(mapping).then(
+        () => expect.fail('it started'),
+        (error: unknown) => error as StrandlineError,
+      ),
+    async sql(text: string): Promise<void> {
+      const { db } = outbox as unknown as { db: { pool: { query(text: string): Promise<unknown> } } };
+      await db.pool.query(text);
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      await Promise.all(pipelines.map((one) => one.stop()));
+      await outbox[Symbol.asyncDispose]();
+    },
+  };
+}
+
+const REFUSED = { code: 'PIPELINE_KEY_MAPPING' };
+
+describe.each(sourceKinds)('%s: a changed key mapping', (kind) => {
+  const changes: Mapping[] = [
+    { key: 'id' },
+    { key: ['key', 'id'] },
+    byPrefix(3),
+    ...(kind === 'postgres' ? [] : [{ foldKeys: true }]),
+  ];
+
+  test('is refused while dead letters wait, and starts after the remedy', async () => {
+    await using shop = await parkedUnder(kind, {});
+    await shop.put('3');
+    for (const change of changes) expect(await shop.refusal(change)).toMatchObject(REFUSED);
+    const previous = await shop.start({});
+    expect(previous.status().suspecting).toBe(false);
+    await previous.deadLetters?.retry();
+    await waitUntil('the key is live', () => shop.seen.length === 3 && previous.status().parked === 0);
+    await previous.stop();
+    await shop.start({ key: ['key', 'id'] });
+    await shop.put('4');
+    await waitUntil('the next event is handled', () => shop.seen.length === 4);
+    expect(shop.seen).toEqual(['1', '2', '3', '4']);
+  });
+
+  test('is refused for dead letters without a recorded mapping', async () => {
+    await using shop = await parkedUnder(kind, {});
+    await shop.sql('drop table strandline_key_mappings');
+    expect(await shop.refusal({ key: 'id' })).toMatchObject(REFUSED);
+    await shop.sql('delete from outbox');
+    expect(await shop.refusal({ key: ['key', 'id'] })).toMatchObject(REFUSED);
+    await shop.start({});
+    expect(shop.log.count('cannot confirm the key mapping')).toBe(1);
+  });
+
+  test('is told from a key function whose text alone has changed', async () => {
+    await using shop = await parkedUnder(kind, byPrefix(8));
+    expect(await shop.refusal(byPrefix(3))).toMatchObject(REFUSED);
+    await (await shop.start({ key: ({ key }) => key ?? null })).stop();
+    await shop.sql('delete from outbox');
+    const { code, remedy } = await shop.refusal({});
+    expect(code).toBe(REFUSED.code);
+    await shop.start({}, { acceptKeyMapping: /acceptKeyMapping: '(\w+)'/.exec(remedy)?.[1] });
+  });
+});

@@ -1,0 +1,301 @@
+import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { asReader, databaseKinds, readerOf } from '@strandline/test-kit';
+import { memoryOffsets } from 'strandline';
+import { describe, expect, test } from 'vitest';
+import { MAPPING, TenantStage } from '../shared/tenant-stage.js';
+
+describe.each(databaseKinds)('several tables on %s', (kind) => {
+  const prefix = kind === 'postgres' ? 'PG' : 'MYSQL';
+
+  test('a pattern keeps commit order, picks up new tenants and outlives dropped ones', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const first = await stage.start();
+    await stage.insert('b:1', 'a:1', 'b:2');
+    await stage.addTenants('c');
+    await stage.insert('c:1', 'a:2');
+    await stage.dropTenant('a');
+    await stage.insert('b:3');
+    await stage.untilHandled('b:3');
+    await first.stop();
+
+    await stage.addTenants('d', 'e');
+    await stage.insert('d:1', 'e:1');
+    await stage.dropTenant('d');
+    await stage.insert('c:2');
+    await stage.start();
+    await stage.untilHandled('c:2');
+    expect(stage.ids).toEqual(['b:1', 'a:1', 'b:2', 'c:1', 'a:2', 'b:3', 'd:1', 'e:1', 'c:2']);
+    expect(stage.handled.map(({ payload }) => payload)).toEqual(stage.ids.map((row) => ({ row })));
+    expect(stage.handled[0]).toMatchObject({ id: `${stage.table('b')}:1`, table: stage.table('b') });
+  });
+
+  test('a list has a mapping for each table, also when one statement writes two of them', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const audit = kind === 'postgres' ? '"audit.log"' : '`audit.log`';
+    const schema = kind === 'postgres' ? 'public' : stage.database.name;
+    const copy = `insert into ${schema}.${audit} values (new.k, new.id)`;
+    await stage.sql(
+      `create table ${audit} (entity varchar(40), n bigint primary key)`,
+      ...(kind === 'postgres'
+        ? [`create function copy() returns trigger language plpgsql as 'begin ${copy}; return new; end'`]
+        : []),
+      `create trigger ${kind === 'postgres' ? '' : `${stage.database.name}_a.`}copy after insert on ${stage.table('a')}
+       for each row ${kind === 'postgres' ? 'execute function copy()' : copy}`,
+    );
+    const outboxes = [
+      { table: [stage.table('a'), stage.table('b')], ...MAPPING },
+      { table: '"audit.log"', id: 'n', key: 'entity' },
+    ];
+    const mistyped = stage.start({ outboxes: [...outboxes, { table: 'nope', ...MAPPING }] });
+    await expect(mistyped).rejects.toMatchObject({ code: `${prefix}_TABLE_MISSING` });
+    const first = await stage.start({ outboxes });
+    await stage.insert('a:1', 'b:1');
+    await stage.untilHandled('b:1');
+    await first.stop();
+    await stage.dropTenant('a');
+    await stage.insert('b:2');
+    await stage.start({ outboxes });
+    await stage.untilHandled('b:2');
+    expect(stage.ids).toEqual(['a:1', `${schema}.audit.log:1`, 'b:1', 'b:2']);
+  });
+
+  test('a pipeline that grows keeps the ids and idempotency keys of its table, and skips no unsettled row', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const { name } = stage.database;
+    if (kind === 'postgres')
+      await stage.sql(`create publication strandline_${name} for all tables with (publish = 'insert')`);
+    const outbox = { table: stage.table('a'), ...MAPPING, key: 'id' };
+    const keys = new Map<string, string>();
+    const handle = (event: OutboxEvent, { idempotencyKey }: HandlerContext): void => {
+      if (event.id === '1' && !keys.has('failed')) throw new Error('not yet');
+      keys.set(event.id, idempotencyKey);
+      stage.handled.push(event);
+    };
+    const retry = { attempts: 1_000 };
+    const single = await stage.start({ outbox, outboxes: null }, { handle, retry });
+    // The second row of `a` is settled as the second row of the transaction, which its first row is about to become.
+    await stage.insert('b:1', 'a:1', 'a:2');
+    await stage.untilHandled('2');
+    await single.stop();
+    expect(stage.storage.get(name)?.completed).toHaveLength(1);
+
+    keys.set('failed', '');
+    await expect(stage.start()).rejects.toMatchObject({ code: `${prefix}_CONFIG` });
+    await stage.start({ outbox }, { handle });
+    await stage.untilHandled('1');
+    await stage.untilHandled('b:1');
+    expect(keys.get('1')).toBe(`${name}/${stage.table('a')}/1`);
+    expect(keys.get(`${stage.table('b')}:1`)).not.toBe(keys.get('1'));
+  });
+
+  test('a pipeline of the same name on other tables is refused, unless an operator moves the offset', async () => {
+    await using stage = await TenantStage.create(kind);
+    const { name, url } = stage.database;
+    const only = (tenant: string) => ({ outboxes: { table: stage.table(tenant), ...MAPPING } });
+    await stage.addTenants('a1', 'b');
+    if (kind === 'postgres')
+      await stage.sql(`create publication strandline_${name} for all tables with (publish = 'insert')`);
+    const first = await stage.start(only('a*'), stage.withHistory());
+    await stage.insert('a1:1');
+    await stage.untilHandled('a1:1');
+    const refusal = {
+      code: `${prefix}_CONFIG`,
+      message: expect.stringContaining('of the same name') as string,
+    };
+    await expect(stage.start(only('b'))).rejects.toMatchObject(refusal);
+    await first.stop();
+
+    const others = [
+      stage.define(only('b'), { ...stage.withHistory(), offsets: memoryOffsets() }),
+      kind === 'postgres'
+        ? stage.define({ outboxes: null, outbox: only('b').outboxes })
+        : // The first pipeline's table is hidden from this user.
+          stage.define({ ...only('b*'), url: asReader(url) }),
+    ];
+    for (const other of others) await expect(other.start()).rejects.toMatchObject(refusal);
+    await expect(stage.define(only('b')).control.pause()).rejects.toMatchObject({
+      code: 'PIPELINE_IDENTITY',
+    });
+
+    await stage.define(only('b')).offset.set({ position: stage.storage.get(name)?.watermark ?? '' });
+    await stage.start(only('b'), stage.withHistory());
+    await stage.insert('a1:2', 'b:1');
+    await stage.untilHandled('b:1');
+    expect(stage.ids).toEqual(['a1:1', 'b:1']);
+  });
+
+  test('a pipeline keeps its offset while all of its entries are replaced in steps, and its table is renamed', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const renamed = stage.table('b').replace('.outbox', '.events');
+    const run = async (tables: string[], row: string, id: string): Promise<void> => {
+      const pipeline = await stage.start({ outboxes: { table: tables, ...MAPPING } });
+      await stage.sql(`insert into ${tables.at(-1) ?? ''} values (${row}, 'key', null)`);
+      await stage.untilHandled(id);
+      await pipeline.stop();
+    };
+    await run([stage.table('a')], '1', 'a:1');
+    await run([stage.table('a'), stage.table('b')], '1', 'b:1');
+    await (await stage.start()).stop();
+    await run([stage.table('b')], '2', 'b:2');
+    await stage.sql(`alter table ${stage.table('b')} rename to ${kind === 'postgres' ? 'events' : renamed}`);
+    await run([renamed], '3', 'b.events:3');
+    expect(new Set(stage.ids)).toEqual(new Set(['a:1', 'b:1', 'b:2', 'b.events:3']));
+  });
+
+  test('an interrupted snapshot resumes although its table was dropped', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b', 'c');
+    await stage.insert('c:1', 'b:1', 'b:2', 'a:1', 'a:2');
+    let isStuck = false;
+    const handle = (event: OutboxEvent): void => {
+      isStuck = event.id === `${stage.table('b')}:2`;
+      if (isStuck) throw new Error('not yet');
+      stage.handled.push(event);
+    };
+    const first = await stage.start({ start: 'snapshot' }, { handle, retry: { attempts: 1_000 } });
+    await stage.until('the snapshot is stuck', () => isStuck);
+    await first.stop();
+    await stage.dropTenant('b');
+    await stage.addTenants('d');
+    await stage.insert('d:1', 'c:2');
+    await stage.start({ start: 'snapshot' });
+    await stage.untilHandled('c:2');
+    expect(stage.ids).toEqual(['a:1', 'a:2', 'b:1', 'c:1', 'd:1', 'c:2']);
+  });
+
+  test('verify, repair, doctor, prune and destroy tell equal ids of different tables apart', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const define = (): ReturnType<TenantStage['define']> => stage.define({}, stage.withHistory());
+    const first = define();
+    await first.start();
+    await stage.insert('a:1', 'b:2');
+    await stage.untilHandled('b:2');
+    await first.stop();
+    await stage.addTenants('c');
+    await stage.insert('b:1', 'c:2');
+    await define().offset.set('now');
+    const report = await define().verify();
+    expect(report.missingRows.map(({ id }) => id)).toEqual([
+      `${stage.table('b')}:1`,
+      `${stage.table('c')}:2`,
+    ]);
+    expect(await define().repair()).toMatchObject({ settled: 2, state: 'completed' });
+    expect(stage.ids).toEqual(['a:1', 'b:2', 'b:1', 'c:2']);
+
+    const running = define();
+    await running.start();
+    expect(await running.verify()).toMatchObject({ rows: 4, delivered: 4 });
+    const source = (kind === 'postgres' ? 'postgres' : 'mysql') + '-outboxes';
+    const findings = await stage.diagnose();
+    expect(findings.find(({ check }) => check === source)).toMatchObject({ result: 'pass' });
+    expect(findings.filter(({ result }) => result === 'fail')).toEqual([]);
+    // The history needs these rows, so none may go.
+    expect((await running.prune({ keep: 0, patience: 60_000 })).figures.rowsDeleted).toBe(0);
+    await running.stop();
+
+    const items = await define().destroy();
+    expect(items.filter(({ outcome }) => outcome !== 'removed')).toEqual([]);
+    const plain = await stage.start();
+    expect((await plain.prune({ keep: 0, patience: 60_000 })).figures.rowsDeleted).toBe(4);
+  });
+
+  test('a replay restores the rows of each table', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const pipeline = await stage.start({}, stage.withHistory());
+    await stage.insert('b:1', 'a:1');
+    await stage.untilHandled('a:1');
+    await pipeline.stop();
+    const replay = await stage.define({}, stage.withHistory()).replay({ key: 'key', from: 'earliest' });
+    await replay.finished;
+    expect(stage.handled.slice(2).map(({ payload }) => payload)).toEqual([{ row: 'b:1' }, { row: 'a:1' }]);
+  });
+});
+
+describe.each(['mysql', 'mariadb'] as const)('tenants on %s', (kind) => {
+  test('are streamed without a grant on them, and an insert that is logged as a statement stops the pipeline', async () => {
+    await using stage = await TenantStage.create(kind);
+    const pipeline = await stage.start({ url: asReader(stage.database.url).replace(/\/[^/]+$/, '/') });
+    await stage.addTenants('a');
+    await stage.insert('a:1');
+    await stage.untilHandled('a:1');
+    await stage.sql(
+      "set session binlog_format = 'STATEMENT'",
+      `insert into ${stage.table('a')} values (2, 'key', null)`,
+      "set session binlog_format = 'ROW'",
+    );
+    await expect(pipeline.finished).rejects.toMatchObject({ code: 'MYSQL_STATEMENT' });
+  });
+});
+
+describe('tenants on Postgres, with a role that may not alter the publication', () => {
+  async function restricted(
+    stage: TenantStage,
+  ): Promise<{ url: string; publish: (tenant: string) => string }> {
+    const { name, url } = stage.database;
+    await stage.addTenants('a');
+    await stage.sql(
+      `create role ${readerOf(name)} login replication password '${new URL(url).password}'`,
+      `create publication strandline_${name} for table ${stage.table('a')} with (publish = 'insert')`,
+    );
+    const publish = (tenant: string): string =>
+      `alter publication strandline_${name} add table ${stage.table(tenant)}`;
+    return { url: asReader(url), publish };
+  }
+
+  test('one that is published before its first insert is picked up, without any grant', async () => {
+    await using stage = await TenantStage.create('postgres');
+    const { url, publish } = await restricted(stage);
+    await stage.start({ url });
+    await stage.addTenants('b');
+    await stage.until('the table is reported', () => stage.log.has('not in the publication'));
+    await stage.sql(publish('b'));
+    await stage.insert('b:1');
+    await stage.dropTenant('a');
+    await stage.insert('b:2');
+    await stage.untilHandled('b:2');
+    expect(stage.ids).toEqual(['b:1', 'b:2']);
+  });
+
+  test("doctor's remedy has new tenants published from their first row", async () => {
+    await using stage = await TenantStage.create('postgres');
+    const { url } = await restricted(stage);
+    await stage.start({ url });
+    const finding = (await stage.diagnose()).find(({ check }) => check === 'postgres-outboxes');
+    await stage.sql(/begin; .*/.exec(finding?.remedy ?? '')?.[0] ?? 'no remedy');
+    await stage.addTenants('b');
+    await stage.insert('b:1', 'a:1');
+    await stage.untilHandled('a:1');
+    expect(stage.ids).toEqual(['b:1', 'a:1']);
+  });
+
+  test('one that is written first stops the pipeline, and a repair delivers its rows', async () => {
+    await using stage = await TenantStage.create('postgres');
+    const { url, publish } = await restricted(stage);
+    await stage.sql(
+      `grant usage on schema ${stage.database.name}_a to public`,
+      `grant select on ${stage.table('a')} to public`,
+    );
+    const pipeline = await stage.start({ url }, stage.withHistory());
+    await stage.addTenants('b');
+    await stage.insert('b:1', 'a:1');
+    await expect(pipeline.finished).rejects.toThrow(/alter publication .* add table .*_b"."outbox"/);
+    await stage.sql(publish('b'));
+    await expect(stage.start({ url }, stage.withHistory())).rejects.toMatchObject({
+      code: 'PG_PUBLICATION_CHANGED',
+      message: expect.stringContaining(stage.table('b')) as string,
+    });
+    expect(stage.ids).toEqual([]);
+    const repair = await stage.define({}, stage.withHistory()).repair({ review: () => undefined });
+    expect(repair.state).toBe('completed');
+    await stage.start({ url }, stage.withHistory());
+    await stage.insert('b:2');
+    await stage.untilHandled('b:2');
+    expect(stage.ids).toEqual(['a:1', 'b:1', 'b:2']);
+  });
+});

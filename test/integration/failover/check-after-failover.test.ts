@@ -1,0 +1,139 @@
+import { writeFileSync } from 'node:fs';
+import type { OutboxReader, Source } from '@strandline/core';
+import type { PostgresServer } from '@strandline/servers';
+import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
+import { afterEach, expect, test, vi } from 'vitest';
+import { Cluster } from '../shared/postgres-cluster.js';
+import { Deployment, row, run } from '../shared/postgres-deployment.js';
+import { range } from '../shared/verify-project.js';
+
+const SERIAL = `create table outbox (id serial primary key, key text, payload text) partition by list (id);
+  create table rest partition of outbox default`;
+
+class Site extends Deployment {
+  onGap: 'repair' | 'stop' = 'repair';
+  /** Called before each page of rows is read by id. */
+  onRead: (ids: number) => void = () => undefined;
+  readonly #cluster = new Cluster('16');
+  #server: PostgresServer | null = null;
+
+  static async with(table: string, settings = {}): Promise<Site> {
+    const site = new Site();
+    site.#server = await site.#cluster.start('db', settings);
+    await site.install(site.#server, table);
+    await site.startWithRow();
+    return site;
+  }
+
+  override define(): Pipeline {
+    return definePipeline({
+      name: this.name,
+      source: this.#watched(postgres(this.options)),
+      offsets: memoryOffsets({ storage: this.storage }),
+      deadLetters: deadLetters({ postgres: { url: this.admin } }),
+      history: {},
+      onGap: this.onGap,
+      log: this.log,
+      handle: (event) => this.events.push(event),
+    });
+  }
+
+  /** The slot will never send these rows, and no signal of the server says so. */
+  async omit(...ids: number[]): Promise<void> {
+    await this.sql(
+      'create table attached (like outbox)',
+      ...ids.map((id) => row(id).replace('outbox', 'attached')),
+      `alter table outbox attach partition attached for values in (${ids.join()})`,
+    );
+  }
+
+  async promote(): Promise<void> {
+    const server = this.#server ?? expect.fail('no server');
+    await server.stop();
+    writeFileSync(this.#cluster.path('db', 'data', 'standby.signal'), '');
+    await server.start();
+    await run(server.url, 'select pg_promote()', 'checkpoint');
+  }
+
+  #watched(source: Source): Source {
+    const open = source.outbox?.bind(source) ?? expect.fail('no outbox');
+    return {
+      ...source,
+      outbox: async (request) => {
+        const outbox = (await open(request)) ?? expect.fail('no outbox');
+        const read: OutboxReader['read'] = outbox.read.bind(outbox);
+        return Object.assign(outbox, {
+          read: (...args: Parameters<typeof read>) => {
+            this.onRead(args[0].length);
+            return read(...args);
+          },
+        });
+      },
+    };
+  }
+}
+
+afterEach(() => vi.useRealTimers());
+
+test('rows that a promoted server omits precede the later ones', async () => {
+  await using site = await Site.with(SERIAL);
+  await site.release();
+  await site.omit(2, 3);
+  await site.sql(row(4));
+  await site.promote();
+
+  site.onGap = 'stop';
+  await site.start();
+  expect((await site.failure('PIPELINE_LOG_INCOMPLETE')).message).toContain('omits row 2');
+  expect(site.ids).toEqual([1]);
+
+  site.onGap = 'repair';
+  await site.start();
+  await site.sql(row(5));
+  await site.delivers(1, 2, 3, 4, 5);
+  expect(await site.pipeline.verify()).toMatchObject({ verdict: 'complete' });
+});
+
+test('without a free replication slot the check is left out with a warning', async () => {
+  await using site = await Site.with(SERIAL, { max_replication_slots: '1' });
+  await site.release();
+  await site.sql(row(2));
+  await site.promote();
+  await site.start();
+  await site.delivers(1, 2);
+  expect(site.log.fieldsOf('its log cannot be checked')).toMatchObject({ err: { code: 'PG_SLOT_LIMIT' } });
+});
+
+test('a repair shows its progress, and the next process continues its comparison', async () => {
+  const ROWS = 6_000;
+  await using site = await Site.with(SERIAL);
+  await site.sql(`insert into outbox select n, 'k', 'p' from generate_series(2, ${String(ROWS)}) n`);
+  await site.delivers(...range(1, ROWS));
+  await site.dropSlot();
+  await site.sql(row(ROWS + 1));
+
+  // Each page seems to take ten seconds.
+  vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true });
+  let [read, stopped] = [0, Promise.resolve()];
+  let status: unknown;
+  // Pages end with the history's chunks, whose sizes depend on when they were written.
+  let entries = 0;
+  site.onRead = (ids) => {
+    vi.setSystemTime(Date.now() + 10_000);
+    if (read >= ROWS / 2) {
+      site.onRead = () => undefined;
+      [entries, status, stopped] = [read, site.pipeline.status(), site.stop()];
+    }
+    read += ids;
+  };
+  await site.start();
+  await stopped;
+  expect(status).toMatchObject({ repairing: true, compared: expect.toSatisfy((n) => n > ROWS) as number });
+
+  read = 0;
+  site.onRead = (ids) => void (read += ids);
+  await site.start();
+  await site.delivers(...range(1, ROWS + 1));
+  expect(site.log.fieldsOf('continuing an earlier comparison')).toEqual({ entries });
+  expect(read).toBeLessThan(ROWS * 0.6);
+});

@@ -1,0 +1,647 @@
+import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import {
+  startMariadb,
+  startMysql,
+  startReplica,
+  type MysqlReplica,
+  type MysqlServer,
+} from '@strandline/servers';
+import { waitUntil } from '@strandline/test-kit';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { InitProject, row } from '../shared/mysql-init-project.js';
+import { endDumps, purge } from '../shared/mysql-topology.js';
+
+/** The settings of a fresh installation with its binlog on. `init --apply` changes what it needs. */
+const STOCK = {
+  mysql: { 'gtid-mode': 'OFF', 'enforce-gtid-consistency': 'OFF', 'binlog-row-metadata': 'MINIMAL' },
+  mariadb: {
+    'binlog-format': 'MIXED',
+    'binlog-row-metadata': 'NO_LOG',
+    'gtid-strict-mode': 'OFF',
+    'log-slave-updates': 'OFF',
+  },
+};
+
+const AS_STATEMENT = 'set session binlog_format = statement';
+const GTID_MODES = ['OFF', 'OFF_PERMISSIVE', 'ON_PERMISSIVE', 'ON'];
+
+const servers = new Map<string, MysqlServer>();
+
+async function stock(kind: 'mysql' | 'mariadb'): Promise<MysqlServer> {
+  const start = kind === 'mysql' ? startMysql : startMariadb;
+  const server = servers.get(kind) ?? (await start({ origin: 'local', settings: STOCK[kind] }));
+  servers.set(kind, server);
+  return server;
+}
+
+afterAll(async () => {
+  for (const server of servers.values()) await server[Symbol.asyncDispose]();
+});
+
+async function setGtidMode(app: InitProject, mode: 'ON' | 'OFF'): Promise<void> {
+  const [now] = await app.sql('set global enforce_gtid_consistency = ON', 'select @@gtid_mode as mode');
+  const steps = mode === 'ON' ? GTID_MODES : GTID_MODES.toReversed();
+  await app.sql(
+    ...steps.slice(steps.indexOf(String(now?.['mode']))).map((step) => `set global gtid_mode = ${step}`),
+  );
+}
+
+async function newestLog(app: InitProject): Promise<{ name: string; file: string; size: number }> {
+  const newest = (await app.sql('show binary logs')).at(-1);
+  const name = String(newest?.['Log_name']);
+  return {
+    name,
+    file: path.join(app.primary.dataDirectory ?? '', name),
+    size: Number(newest?.['File_size']),
+  };
+}
+
+describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind) => {
+  test.each([
+    ['now', 'set'],
+    ['snapshot', 'reset'],
+  ] as const)('a lost offset is not a first start (--start %s)', async (start, command) => {
+    await using app = await InitProject.create(await stock(kind), undefined, '--start', start);
+    await app.deliver(1);
+    await app.insert(2);
+    app.loseOffset();
+    await app.start();
+    await app.follow(await app.failure('MYSQL_OFFSET_MISSING'), command);
+    await app.delivered(1, 1, 2);
+  });
+
+  test('a first start that cannot be recorded does not happen', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.sql(`revoke insert on strandline_${app.name}.strandline_starts from ${app.name}`);
+    await app.start();
+    await app.followSql(await app.failure('MYSQL_OFFSET_MISSING'));
+    await app.insert(1);
+    await app.delivered(1);
+  });
+
+  test('heartbeats, checksums, clean-up and an online schema change do not stop it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.sql('create table mysql.heartbeat (id int primary key)', 'create table sums (n int)');
+    await app.start();
+    await app.insert(1);
+    await app.sql(
+      AS_STATEMENT,
+      'insert into mysql.heartbeat values (1)',
+      'replace into sums select count(*) from outbox',
+      "update outbox set payload = ''",
+      'delete from outbox where id < 0',
+    );
+    await app.sql(
+      'create table ghost like outbox',
+      'insert into ghost select * from outbox',
+      'rename table outbox to retired, ghost to outbox',
+      row(9, 'retired'),
+      'optimize table outbox',
+    );
+    await app.insert(2);
+    await app.delivered(1, 2);
+  });
+
+  test('an insert logged as a statement stops it until the operator skips it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.sql(AS_STATEMENT, `/*!50000 ${row(2)} */`);
+    await app.insert(3);
+    await app.start();
+    await app.follow(await app.failure('MYSQL_STATEMENT'), 'set');
+    await app.delivered(1, 3);
+  });
+
+  test('a trigger that the user cannot see stops it, and the printed grant clears other tables', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.sql(
+      'create table orders (n int)',
+      'create table visits (id serial)',
+      "create trigger placed after insert on orders for each row insert into outbox (k) values ('a')",
+    );
+    await app.start();
+    await app.sql(AS_STATEMENT, 'insert into orders values (1)');
+    await app.follow(await app.failure('MYSQL_STATEMENT'), 'reset');
+    await app.delivered(1);
+    await app.sql(AS_STATEMENT, 'insert into visits values ()');
+    await app.followSql(await app.failure('MYSQL_STATEMENT'));
+    await app.insert(2);
+    await app.delivered(1, 2);
+  });
+
+  // MariaDB's log shows such a trigger only by the id that it generates.
+  test.each(kind === 'mysql' ? ['null', 'new.n'] : ['null'])(
+    'a hidden trigger in another database stops it (id %s)',
+    async (id) => {
+      await using app = await InitProject.create(await stock(kind));
+      const crm = `crm_${app.name}`;
+      await app.sql(
+        `create database ${crm}`,
+        `use ${crm}`,
+        'create table orders (n int primary key)',
+        `create trigger placed after insert on orders for each row insert into ${app.name}.outbox (id, k) values (${id}, 'a')`,
+      );
+      await app.start();
+      await app.sql(AS_STATEMENT, `use ${crm}`, 'insert into orders values (1)');
+      await app.follow(await app.failure('MYSQL_STATEMENT'), 'set');
+      // MySQL does not list the databases of a statement on a table that a foreign key references.
+      await app.sql(
+        AS_STATEMENT,
+        `use ${crm}`,
+        'create table items (n int, foreign key (n) references orders (n))',
+        'insert into orders values (2)',
+      );
+      await app.follow(await app.failure('MYSQL_STATEMENT'), 'reset');
+      await app.delivered(1, 2);
+    },
+  );
+
+  test('tools do not stop an outbox without auto-increment, and each table that they write is named once', async () => {
+    await using app = await InitProject.create(await stock(kind), 'id int primary key, k text, payload text');
+    await app.sql(
+      'create database tools',
+      'create table tools.sums (n int)',
+      'create table sums (n int)',
+      'create table orders (n int)',
+    );
+    await app.start();
+    await app.sql(
+      AS_STATEMENT,
+      'replace into sums select count(*) from outbox',
+      'replace into tools.sums select count(*) from orders',
+      'update tools.sums set n = 1',
+    );
+    await app.insert(1);
+    await app.delivered(1);
+    expect([app.log.count('tools.sums'), app.log.count(`${app.name}.sums`)]).toEqual([1, 1]);
+  });
+
+  test('with minimal metadata, a change of columns needs a restart, or a snapshot if rows were unread', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.sql('set global binlog_row_metadata = MINIMAL');
+    app.options.metadata = 'minimal';
+    await app.start();
+    await app.sql(row(1), 'alter table outbox add note text first', row(2));
+    expect((await app.failure('MYSQL_TABLE_CHANGED')).remedy).toMatch(/^Restart the pipeline/);
+    await app.start();
+    await app.delivered(1, 2);
+    await app.stop();
+    await app.sql(row(3), 'alter table outbox drop note');
+    await app.start();
+    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.insert(4);
+    await app.delivered(1, 2, 1, 2, 3, 4);
+  });
+
+  test('rows logged with minimal metadata are read as advised, or by a snapshot after an unlogged change', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.start();
+    await app.sql('set global binlog_row_metadata = MINIMAL', row(1));
+    expect((await app.failure('MYSQL_ROW_METADATA')).remedy).toContain("metadata: 'minimal'");
+    app.options.metadata = 'minimal';
+    await app.start();
+    await app.delivered(1);
+    await app.stop();
+    await app.sql(row(2), 'set sql_log_bin = 0', 'alter table outbox add note text first');
+    await app.start();
+    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.insert(3);
+    await app.delivered(1, 1, 2, 3);
+  });
+
+  test('a partial row image can be skipped', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.start();
+    await app.sql('set binlog_row_image = minimal', "insert into outbox (k) values ('a')", row(2));
+    await app.follow(await app.failure('MYSQL_ROW_IMAGE'), 'set');
+    await app.delivered(2);
+  });
+
+  test('a renamed outbox is followed, also across a restart', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.start();
+    await app.sql('alter table outbox rename to moved', row(1, 'moved'));
+    await app.delivered(1);
+    await app.stop();
+    await app.sql('create view outbox as select * from moved', row(2));
+    await app.sql('drop view outbox', 'rename table moved to outbox', row(3));
+    await app.start();
+    await app.delivered(1, 2, 3);
+  });
+
+  test('the offset moves to the new name of the table', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.sql('rename table outbox to moved', `grant select on moved to ${app.name}`, row(2, 'moved'));
+    app.options.outbox = { table: 'moved', id: 'id', key: 'k' };
+    await app.start();
+    await app.follow(await app.failure('MYSQL_OFFSET_FOREIGN'), 'set');
+    await app.delivered(1, 2);
+  });
+
+  test('a view of another table in its place stops it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.sql(
+      'create table other like outbox',
+      'drop table outbox',
+      'create view outbox as select * from other',
+    );
+    await app.sql(row(2), 'drop view outbox', 'rename table other to outbox', row(3));
+    await app.start();
+    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.delivered(1, 2, 3);
+    await app.insert(9);
+    await app.delivered(1, 2, 3, 9);
+  });
+
+  test('JSON is parsed, a spatial column shifts nothing, and keys fold only on request', async () => {
+    await using app = await InitProject.create(
+      await stock(kind),
+      'id int primary key, spot point, k varchar(9) character set latin1, payload json',
+    );
+    const insert = (id: number): Promise<unknown> => app.sql(row(id).replace("'a'", "'Ä1 '"));
+    await app.start();
+    await insert(1);
+    await app.delivered(1);
+    await app.stop();
+    app.options.foldKeys = true;
+    await app.start();
+    await insert(2);
+    await app.delivered(1, 2);
+    expect(app.handled.map(({ key, payload }) => [key, payload])).toEqual([
+      ['Ä1 ', { amount: 100 }],
+      ['a1', { amount: 200 }],
+    ]);
+    expect(app.log.count('collation')).toBe(1);
+  });
+
+  test('an incident stops it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.sql(
+      'create table notes (t text) engine = MyISAM',
+      'set global max_binlog_stmt_cache_size = 4096',
+    );
+    await expect(
+      app.sql("insert into notes values (repeat('x', 60000)), (repeat('y', 60000))"),
+    ).rejects.toThrow();
+    await app.sql('set global max_binlog_stmt_cache_size = default', row(2));
+    await app.start();
+    await app.follow(await app.failure('MYSQL_INCIDENT'), 'reset');
+    await app.delivered(1, 1, 2);
+    await app.insert(9);
+    await app.delivered(1, 1, 2, 9);
+  });
+
+  test('a flipped bit stops it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.insert(2);
+    const { file } = await newestLog(app);
+    await app.sql('flush binary logs');
+    const bytes = readFileSync(file);
+    bytes.write('3', bytes.lastIndexOf('200}'));
+    writeFileSync(file, bytes);
+    await app.start();
+    await app.follow(await app.failure('MYSQL_DECODE'), 'reset');
+    await app.delivered(1, 1, 2);
+    await app.insert(9);
+    await app.delivered(1, 1, 2, 9);
+    expect(app.handled[2]?.payloadText).toBe('{"amount": 200}');
+  });
+
+  test('a log that lost its tail, as in a restored disk snapshot, is refused', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    const { file, size } = await newestLog(app);
+    await app.deliver(2);
+    await app.sql('flush binary logs', row(3));
+    truncateSync(file, size);
+    await app.start();
+    await app.follow(await app.failure('MYSQL_POSITION_AHEAD'), 'reset');
+    await app.delivered(1, 2, 1, 2, 3);
+    await app.insert(9);
+    await app.delivered(1, 2, 1, 2, 3, 9);
+  });
+
+  test.each([
+    ['set', [1, 3]],
+    ['reset', [1, 1, 2, 3]],
+  ] as const)('after a purge, offsets %s works as printed', async (command, ids) => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.insert(2);
+    await purge(app);
+    await app.insert(3);
+    await app.start();
+    await app.follow(await app.failure('MYSQL_PURGED'), command);
+    await app.delivered(...ids);
+  });
+});
+
+test('MariaDB is not asked to scan its binlog for a visibility check', async () => {
+  await using app = await InitProject.create(await stock('mariadb'));
+  await app.sql("set global log_output = 'TABLE', global general_log = ON");
+  await app.deliver(1);
+  const queries = JSON.stringify(
+    await app.sql('set global general_log = OFF', 'select argument from mysql.general_log'),
+  );
+  expect(queries).toContain('consistent snapshot');
+  expect(queries).not.toContain('binlog_gtid_pos');
+});
+
+test.each(['now', 'snapshot'])(
+  'without GTIDs, offsets skip keeps the neighbours of an event (--start %s)',
+  async (start) => {
+    const columns = 'id int primary key, k varchar(9), payload text';
+    await using app = await InitProject.create(await stock('mysql'), columns, '--start', start);
+    await setGtidMode(app, 'OFF');
+    if (start === 'now') await app.deliver();
+    await app.sql("insert into outbox (id, k) values (1, 'a'), (2, null), (3, 'a'), (4, null)");
+    await app.start();
+    await app.skip(await app.failure('MYSQL_NULL_KEY'));
+    await app.skip(await app.failure('MYSQL_NULL_KEY'));
+    await app.delivered(1, 3);
+    await app.stop();
+    await app.deliver(5);
+  },
+);
+
+describe('a server that does not log the outbox', () => {
+  /** Restarts a server's data under the settings of another one, which has the same password. */
+  async function moveData(from: MysqlServer, to: MysqlServer): Promise<void> {
+    await Promise.all([from.stop(), to.stop()]);
+    rmSync(to.dataDirectory ?? '', { recursive: true });
+    renameSync(from.dataDirectory ?? '', to.dataDirectory ?? '');
+    await to.start();
+  }
+
+  test('binlog-do-db: a snapshot without the filter delivers the unlogged rows', async () => {
+    await using filtered = await startMariadb({ origin: 'local', settings: { 'binlog-do-db': 'billing' } });
+    await using corrected = await startReplica(filtered, { origin: 'local' });
+    await using app = await InitProject.createUnfinished(filtered);
+    await app.insert(1);
+    await app.start();
+    const error = await app.failure('MYSQL_NOT_LOGGED');
+    expect(error.remedy).toMatch(/^Change the filter and restart/);
+    await moveData(filtered, corrected);
+    app.server = app.primary = corrected;
+    await app.follow(error, 'reset');
+    await app.insert(2);
+    await app.delivered(1, 2);
+  });
+
+  test('log_replica_updates: the primary continues the offset, and the corrected replica needs a snapshot', async () => {
+    await using primary = await startMariadb({ origin: 'local' });
+    await using silent = await startReplica(primary, {
+      origin: 'local',
+      settings: { 'log-slave-updates': 'OFF' },
+    });
+    await using corrected = await startReplica(primary, { origin: 'local' });
+    await using app = await InitProject.create(primary);
+    await app.deliver(1);
+    await app.insert(2);
+    await silent.catchUp();
+    app.server = silent;
+    await app.start();
+    const error = await app.failure('MYSQL_NOT_LOGGED');
+    expect(error.remedy).toMatch(/^Connect to the primary, or start this server with log_replica_updates/);
+    app.server = primary;
+    await app.start();
+    await app.delivered(1, 2);
+    await app.stop();
+
+    await app.insert(3);
+    await silent.catchUp();
+    await moveData(silent, corrected);
+    app.server = corrected;
+    await app.start();
+    await app.failure('MYSQL_PURGED');
+    await app.follow(error, 'reset');
+    await app.insert(4);
+    await app.delivered(1, 2, 1, 2, 3, 4);
+    await app.stop();
+    await app.deliver(5);
+  });
+});
+
+describe('a change of gtid_mode', () => {
+  test.each([
+    ['OFF', 'ON'],
+    ['ON', 'OFF'],
+  ] as const)('from %s to %s with a backlog loses nothing', async (from, to) => {
+    await using app = await InitProject.create(await stock('mysql'));
+    await setGtidMode(app, from);
+    await app.deliver(1);
+    await app.insert(2);
+    await setGtidMode(app, to);
+    await app.insert(3);
+    await app.start();
+    await app.followSql(await app.failure('MYSQL_GTID_MODE'));
+    await app.delivered(1, 2, 3);
+    await app.stop();
+    await setGtidMode(app, to);
+    await app.deliver(4);
+  });
+
+  test('off and on again does not hide the rows in between', async () => {
+    await using app = await InitProject.create(await stock('mysql'));
+    await setGtidMode(app, 'ON');
+    await app.deliver(1);
+    await setGtidMode(app, 'OFF');
+    await app.insert(2);
+    await setGtidMode(app, 'ON');
+    await app.start();
+    await app.followSql(await app.failure('MYSQL_GTID_MODE'));
+    await app.delivered(1, 2);
+  });
+
+  test('is followed by a running pipeline and by its standby', async () => {
+    await using app = await InitProject.create(await stock('mysql'));
+    await setGtidMode(app, 'ON');
+    const owner = await app.start();
+    await app.insert(1);
+    await app.delivered(1);
+    await setGtidMode(app, 'OFF');
+    await app.insert(2);
+    await app.delivered(1, 2);
+    await app.start();
+    await setGtidMode(app, 'ON');
+    await app.insert(3);
+    await app.delivered(1, 2, 3);
+    await waitUntil('it reconnects by GTID', () => app.log.count('lost the binlog connection') === 2);
+    await app.insert(4);
+    await app.delivered(1, 2, 3, 4);
+    await owner.stop();
+    await app.insert(5);
+    await app.delivered(1, 2, 3, 4, 5);
+    for (const { transaction } of app.handled.slice(3)) expect(transaction.id).toMatch(/^[\da-f-]{36}:\d+$/);
+  });
+});
+
+describe('the periodic check', () => {
+  test('notices a logical backup that was loaded without logging', async () => {
+    await using app = await InitProject.create(await stock('mysql'));
+    await setGtidMode(app, 'ON');
+    await app.start();
+    await app.sql(
+      'set sql_log_bin = 0',
+      row(1),
+      "set global gtid_purged = '+11111111-1111-1111-1111-111111111111:1'",
+    );
+    const error = await app.failure('MYSQL_PURGED');
+    expect(error.message).toContain(`known to be complete is '${String(error.position)}'`);
+    await app.follow(error, 'reset');
+    await app.delivered(1);
+    await app.insert(9);
+    await app.delivered(1, 9);
+  });
+
+  test('notices an older view that was swapped in', async () => {
+    await using app = await InitProject.create(await stock('mariadb'));
+    await app.sql(
+      'create table other like outbox',
+      'create view front as select * from other',
+      `grant select on other to ${app.name}`,
+    );
+    await app.start();
+    await app.sql('rename table outbox to retired, front to outbox', row(1));
+    const error = await app.failure('MYSQL_TABLE_MISSING');
+    app.options.outbox = { table: 'other', id: 'id', key: 'k' };
+    await app.follow(error, 'set');
+    await app.delivered(1);
+  });
+});
+
+describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
+  let primary: MysqlServer;
+  let replica: MysqlReplica;
+  const ignore = (table: string): string[] => [
+    'stop replica',
+    kind === 'mysql'
+      ? `change replication filter replicate_ignore_table = (${table})`
+      : `set global replicate_ignore_table = '${table}'`,
+    'start replica',
+  ];
+
+  beforeAll(async () => {
+    primary = await stock(kind);
+    // The replica follows by GTID from an empty log.
+    await using app = await InitProject.create(primary);
+    if (kind === 'mysql') await setGtidMode(app, 'ON');
+    await endDumps(primary);
+    await app.sql(kind === 'mysql' ? 'reset binary logs and gtids' : 'reset master');
+    replica = await startReplica(primary, {
+      settings: kind === 'mysql' ? {} : { 'gtid-strict-mode': 'OFF' },
+    });
+  });
+  afterAll(() => replica[Symbol.asyncDispose]());
+
+  async function movedToReplica(): Promise<InitProject> {
+    const app = await InitProject.create(primary);
+    await app.sql("alter table outbox add created_at datetime not null default '2020-01-01'");
+    await app.deliver(1);
+    await replica.catchUp();
+    app.server = replica;
+    return app;
+  }
+
+  test('a filter set while running stops it before the offset passes a filtered row', async () => {
+    await using app = await movedToReplica();
+    await app.sqlOn(replica, ...ignore(`${app.name}.outbox_archive`));
+    await app.start();
+    await app.insert(2);
+    await app.delivered(1, 2);
+    await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
+    await app.sql(row(3), 'create table later (n int)');
+    expect((await app.failure('MYSQL_NOT_LOGGED')).remedy).toMatch(/^Connect to the primary/);
+    if (kind === 'mariadb') await app.sql(`revoke replica monitor on *.* from ${app.name}`);
+    await replica.catchUp();
+    await app.start();
+    await app.failure('MYSQL_NOT_LOGGED');
+    app.server = primary;
+    await app.start();
+    await app.delivered(1, 2, 3);
+  });
+
+  test('a transaction that it skipped while nobody was reading is reported', async () => {
+    await using app = await movedToReplica();
+    await app.deliver(2);
+    expect(app.log.has('skipped')).toBe(false);
+    await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
+    await app.insert(3);
+    await replica.catchUp();
+    await app.sqlOn(replica, ...ignore(''));
+    await app.deliver(4);
+    expect(app.log.count('skipped')).toBe(1);
+  });
+
+  test('maintenance on it hides no row from the pipeline or the pruner', async () => {
+    await using app = await movedToReplica();
+    await app.sqlOn(
+      replica,
+      'set global read_only = OFF',
+      ...Array.from({ length: 5 }, () => 'analyze table outbox'),
+      row(100),
+    );
+    await app.start();
+    await app.delivered(1, 100);
+    await app.stop();
+    await app.insert(2, 3);
+    await replica.catchUp();
+    expect(await app.heldBack()).toContain('it has not reached');
+    await app.start();
+    await app.delivered(1, 100, 2, 3);
+    await app.stop();
+    await app.deliver(4);
+    expect(await app.heldBack()).toBe('');
+    await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
+    expect(await app.heldBack()).toContain('MYSQL_NOT_LOGGED');
+  });
+
+  if (kind === 'mysql') {
+    // Last, because it ends the replication.
+    test('refuses a file offset of the primary, and both remedies work', async () => {
+      await using app = await InitProject.create(primary);
+      await app.deliver(1);
+      await replica.catchUp();
+      await replica.promote();
+      await setGtidMode(app, 'OFF');
+      await app.deliver(2);
+      app.server = replica;
+      await app.start();
+      const error = await app.failure('MYSQL_OFFSET_FOREIGN');
+      expect(error.remedy).toMatch(/^Correct the connection/);
+      app.server = primary;
+      await app.deliver(3);
+      app.server = app.primary = replica;
+      await app.insert(4);
+      await app.follow(error, 'reset');
+      await app.insert(5);
+      await app.delivered(1, 2, 3, 1, 4, 5);
+    });
+    return;
+  }
+
+  test.each([
+    ['at', []],
+    ['after', [2]],
+  ])('seeded from a backup taken %s the offset', async (_, unlogged) => {
+    await using app = await movedToReplica();
+    await app.insert(...unlogged);
+    await replica.catchUp();
+    await endDumps(replica);
+    await app.sqlOn(replica, 'stop replica', 'reset master', 'start replica');
+    await app.insert(3);
+    await replica.catchUp();
+    await app.start();
+    if (unlogged.length > 0) {
+      expect((await app.failure('MYSQL_PURGED')).remedy).toMatch(/^Connect to a server that still has them/);
+      app.server = primary;
+      await app.start();
+    }
+    await app.delivered(1, ...unlogged, 3);
+  });
+});

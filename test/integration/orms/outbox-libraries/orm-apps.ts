@@ -1,0 +1,115 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { Executor } from '@strandline/outbox';
+import { ormPackages, type DatabaseKind } from '@strandline/test-kit';
+import {
+  batchInbox,
+  inbox,
+  type BatchContext,
+  type BatchEffect,
+  type Effect,
+  type InboxAdapter,
+  type InboxOptions,
+} from 'strandline';
+import { readPage } from '../../../docs/pages.js';
+import type { BatchHandle, Handle } from '../../shared/inbox-database.js';
+import { ORM_SOURCES, type Orm } from './orm-sources.js';
+
+export const orms = Object.keys(ORM_SOURCES) as Orm[];
+
+/** The adapter of the guide is for Postgres alone. */
+export const ormsOn = (kind: DatabaseKind): Orm[] =>
+  orms.filter((orm) => orm !== 'adapter' || kind === 'postgres');
+
+export const kindOf = (url: string): DatabaseKind => (url.startsWith('postgres') ? 'postgres' : 'mysql');
+
+/** Nothing in it is unique but the id, so a repeated effect shows as a second row. */
+export function paymentsTable(url: string): string {
+  const id = kindOf(url) === 'postgres' ? 'serial' : 'int auto_increment';
+  return `create table payments (id ${id} primary key, order_id varchar(191) not null, cents int not null)`;
+}
+
+/** The transaction of whichever ORM it is. */
+export type Tx = Record<string, (...args: unknown[]) => unknown>;
+
+/** The exports of an application's `db.ts` that tests use, beside those that the guide imports. */
+interface Helpers {
+  readonly client: InboxAdapter<Tx>;
+  readonly pay: (tx: Tx, orderId: string, cents: number) => Promise<unknown>;
+  readonly run: (tx: Tx, sql: string) => Promise<unknown>;
+  /** Runs on the client, as the application's requests do. */
+  readonly runAlone: (sql: string) => Promise<unknown>;
+  readonly nested: (tx: Tx, work: (tx: Tx) => Promise<unknown>) => Promise<unknown>;
+  readonly executor: (tx: Tx) => Executor;
+  readonly close: () => Promise<unknown>;
+}
+
+export interface AppOptions {
+  /** The size of its pool. Default: the library's own. */
+  readonly connections?: number;
+  /** Whether Kysely's pool lacks the listeners that the guide asks for. */
+  readonly isDeaf?: boolean;
+}
+
+/** The code of the guides' block that begins with `// <name>.ts`, or of their only block in JavaScript. */
+function snippet(name: string | null): string {
+  const blocks = ['effects-once', 'orms'].flatMap((page) => readPage(`docs/guides/${page}.md`).blocks);
+  const found = blocks.find(({ text, language }) =>
+    name === null ? language === 'js' : text.startsWith(`// ${name}.ts`),
+  );
+  if (found === undefined) throw new Error(`The guides have no example for ${name ?? 'the listeners'}.`);
+  return found.text;
+}
+
+/** A project beside the installed ORMs: `db.ts`, and the guide's example as `handle.ts`. */
+export class AppFolder implements Disposable {
+  static async create(orm: Orm, url: string, { connections, isDeaf }: AppOptions = {}): Promise<AppFolder> {
+    await ormPackages.install();
+    const parent = path.join(await ormPackages.directory(), 'apps');
+    mkdirSync(parent, { recursive: true });
+    const folder = new AppFolder(mkdtempSync(path.join(parent, `${orm}-`)));
+    const listeners = isDeaf === true ? '' : snippet(null);
+    folder.write('package.json', '{ "type": "module" }');
+    folder.write('db.ts', ORM_SOURCES[orm]({ url, kind: kindOf(url), connections, listeners }));
+    folder.write('handle.ts', snippet(orm));
+    return folder;
+  }
+
+  private constructor(readonly path: string) {}
+
+  file(name: string): string {
+    return path.join(this.path, name);
+  }
+
+  write(name: string, text: string): void {
+    writeFileSync(this.file(name), text);
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.path, { recursive: true, force: true });
+  }
+}
+
+export interface OrmApp extends Helpers, AsyncDisposable {
+  /** The guide's. */
+  readonly handle: Handle;
+  inbox(effect: Effect<Tx>, options?: InboxOptions): Handle;
+  batchInbox(effect: BatchEffect<Tx, BatchContext>, options?: InboxOptions): BatchHandle;
+}
+
+/** Loads such a project into this process. */
+export async function openApp(orm: Orm, url: string, options?: AppOptions): Promise<OrmApp> {
+  const folder = await AppFolder.create(orm, url, options);
+  const helpers = (await import(folder.file('db.ts'))) as Helpers;
+  const { handle } = (await import(folder.file('handle.ts'))) as { handle: Handle };
+  return {
+    ...helpers,
+    handle,
+    inbox: (effect, given) => inbox(helpers.client, effect, given),
+    batchInbox: (effect, given) => batchInbox(helpers.client, effect, given),
+    async [Symbol.asyncDispose]() {
+      await helpers.close();
+      folder[Symbol.dispose]();
+    },
+  };
+}

@@ -1,0 +1,159 @@
+import { sourceKinds, waitUntil } from '@strandline/test-kit';
+import { afterAll, describe, expect, test } from 'vitest';
+import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
+import { range, VerifyProject } from '../shared/verify-project.js';
+
+const servers = new OwnMysqlServers();
+afterAll(() => servers[Symbol.asyncDispose]());
+
+const doubtOf = (code: string): unknown => [expect.objectContaining({ code })];
+
+describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => {
+  test('a gap in an outbox that deletes its rows is unknown until it is accepted', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    await app.deliver([1]);
+    await app.insert([2, 3]);
+    await app.sql('delete from outbox where id < 3');
+    expect(await app.verify()).toMatchObject({ code: 0, verdict: 'complete' });
+    await app.loseLog();
+
+    expect(await app.command('verify --repair')).toMatchObject({
+      code: 5,
+      stdout: expect.stringContaining('verify --accept') as string,
+    });
+    await app.deliver([4]);
+    expect(app.handled()).toEqual(['1', '3', '4']);
+    expect(await app.verify()).toMatchObject({
+      code: 5,
+      verdict: 'unknown',
+      doubts: doubtOf('deleted-rows'),
+    });
+    expect((await app.command('verify --accept')).code).toBe(0);
+    expect(await app.verify()).toMatchObject({ code: 0, doubts: [] });
+    expect((await app.command('replay --from earliest --dry-run')).stderr).toContain('REPLAY_INCOMPLETE');
+  });
+
+  test('a new row does not hide one that was deleted while the repair was planned', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    await app.deliver([1]);
+    await app.insert([2, 3]);
+    await app.loseLog();
+
+    const onMissing = async () => {
+      await app.sql('delete from outbox where id = 2');
+      await app.insert([4]);
+    };
+    await (await app.define()).repair({ onMissing });
+    await app.stop();
+    await app.deliver([7]);
+    expect(app.handled().toSorted()).toEqual(['1', '3', '4', '7']);
+    expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: doubtOf('deleted-rows') });
+  });
+
+  test('rows that waited in the log when the history began are repaired', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    app.edit(/^ {2}history:/m, '  // history:');
+    await app.deliver([1]);
+    await (await app.define()).control.pause();
+    await app.stop();
+    await app.insert(range(2, 9));
+    app.edit('  // history:', '  history:');
+    await app.start();
+    await waitUntil('the existing rows are recorded', async () => (await app.command('verify')).code === 0);
+    await app.stop();
+    await app.loseLog();
+
+    expect(await app.verify()).toMatchObject({ preexisting: 1, ids: range(2, 9).map(String) });
+  });
+
+  test('a row with a reused id is missing after a gap, and its repair asks first', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    await app.deliver([1, 2]);
+    await app.sql('truncate outbox');
+    await app.insert([1], 'other');
+    await app.insert([2]);
+    await app.loseLog();
+
+    expect(await app.verify()).toMatchObject({ ids: ['1'], risks: [expect.stringContaining('reused')] });
+    expect((await app.command('verify --repair')).stderr).toContain('CLI_CONFIRMATION');
+    expect((await app.command('verify --repair --yes')).code).toBe(0);
+    expect(app.handled('other')).toEqual(['1']);
+    expect((await app.command('replay --from earliest --key k1 --dry-run')).stderr).toContain(
+      'id was reused',
+    );
+  });
+
+  if (kind === 'postgres')
+    test('a repair asks before it delivers a row after newer events of its key', async () => {
+      await using app = await VerifyProject.create(kind, servers);
+      await app.init();
+      await app.deliver([1]);
+      await app.insert([4]);
+      await app.command('offsets set now --yes');
+      await app.deliver([2]);
+      expect(await app.verify()).toMatchObject({ ids: ['4'], risks: [] });
+      await app.deliver([7]);
+
+      await expect((await app.define()).repair()).rejects.toMatchObject({ code: 'VERIFY_CONFIRMATION' });
+      expect(app.handled('k1')).toEqual(['1', '7']);
+      expect((await app.command('verify --repair --yes')).code).toBe(0);
+      expect(app.handled('k1')).toEqual(['1', '7', '4']);
+    });
+});
+
+test('ids that start over below the history make a gap unknown', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.insert([1]);
+  await app.init();
+  await app.start();
+  await app.stop();
+  await app.sql("truncate outbox; insert into outbox (id, k, payload) values (1, 'a', 'new')");
+  await app.loseLog();
+  expect((await app.command('verify --repair')).code).toBe(5);
+});
+
+test('a table that the pipeline has not started with is not called complete', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  await app.deliver([1]);
+  app.edit("start: 'now',", "outboxes: { table: 'mistyped', id: 'id', key: 'k', payload: 'payload' },");
+  expect(await app.command('verify')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('outboxes has changed') as string,
+  });
+});
+
+test('an offset that was moved forward is a gap before any start', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  await app.deliver([1]);
+  await app.insert([2]);
+  await app.sql('delete from outbox');
+  await app.command('offsets set now --yes');
+  expect(await app.verify()).toMatchObject({ code: 5, doubts: doubtOf('deleted-rows') });
+  await app.command('verify --accept');
+  await app.deliver([3]);
+  expect(await app.verify()).toMatchObject({ code: 0 });
+});
+
+test('rows whose ids have changed their type are unknown, and are not delivered again', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  await app.deliver([1, 2]);
+  await app.sql('alter table outbox alter id type uuid using gen_random_uuid()');
+
+  expect(await app.verify()).toMatchObject({
+    code: 5,
+    unknown: 2,
+    missing: 0,
+    doubts: doubtOf('changed-ids'),
+  });
+  expect((await app.command('verify --repair --yes')).code).toBe(5);
+  expect((await app.command('verify --accept')).code).toBe(0);
+  expect(await app.verify()).toMatchObject({ code: 0, preexisting: 2 });
+  expect(app.handled()).toHaveLength(2);
+});

@@ -1,0 +1,143 @@
+import { sourceKinds, testOutbox, waitUntil } from '@strandline/test-kit';
+import { deadLetters, PermanentError, type Handler } from 'strandline';
+import { expect, test } from 'vitest';
+import { InboxDatabase, increment } from '../shared/inbox-database.js';
+import { Pipelines } from '../shared/pipelines.js';
+
+test.each(sourceKinds)('%s: each rebuild through an inbox applies every event once', async (kind) => {
+  await using outbox = await testOutbox(kind);
+  await using database = await InboxDatabase.create(kind);
+  await using pipelines = new Pipelines(outbox, 'orders');
+  const apply = database.handler(increment(kind === 'postgres'));
+  const count = (): Promise<number> => database.counter('a');
+  let failAfterCommit = '';
+  const handle: Handler = async (event, ctx) => {
+    await apply(event, ctx);
+    if (event.id === failAfterCommit) throw new PermanentError('lost the answer');
+  };
+  const pipeline = await pipelines.start(handle, {
+    deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
+    history: {},
+    onReplayStart: () => database.run('delete from counters'),
+  });
+  await pipeline.bookmark('start');
+  const from = { bookmark: 'start' };
+  const [first = ''] = await outbox.insert([{ key: 'a' }, { key: 'a' }, { key: 'a' }]);
+  await waitUntil('the events are applied', async () => (await count()) === 3);
+
+  await (
+    await pipeline.replay({ from })
+  ).finished;
+  expect(await count()).toBe(3);
+
+  failAfterCommit = first;
+  await expect((await pipeline.replay({ from })).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+  expect(await count()).toBe(1);
+  failAfterCommit = '';
+  await (
+    await pipeline.replay({ from })
+  ).finished;
+  expect(await count(), 'after the resumed replay').toBe(3);
+
+  await pipeline.control.pause();
+  await outbox.insert([{ key: 'a' }]);
+  await waitUntil('the event waits', () => pipeline.status().unsettled === 1);
+  await (
+    await pipeline.replay({ from })
+  ).finished;
+  await pipeline.control.resume();
+  await waitUntil('it is settled', () => pipeline.status().unsettled === 0);
+  expect(await count(), 'after the live event that the rebuild had applied').toBe(4);
+});
+
+test.each(sourceKinds)('%s: a rebuild applies the events of a named inbox again, once', async (kind) => {
+  await using outbox = await testOutbox(kind);
+  await using database = await InboxDatabase.create(kind);
+  await using pipelines = new Pipelines(outbox, 'orders');
+  const pipeline = await pipelines.start(
+    database.handler(increment(kind === 'postgres'), { name: 'counters' }),
+    {
+      deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
+      history: {},
+      onReplayStart: () => database.run('delete from counters'),
+    },
+  );
+  await outbox.insert([{ key: 'a' }, { key: 'a' }]);
+  await waitUntil('the events are applied', async () => (await database.counter('a')) === 2);
+  await pipeline.control.pause();
+  await outbox.insert([{ key: 'a' }]);
+  await waitUntil('the event waits', () => pipeline.status().unsettled === 1);
+  for (const options of [{}, { key: 'a' }]) {
+    expect(await (await pipeline.rebuild(options)).finished).toMatchObject({ complete: true, events: 3 });
+    expect(await database.counter('a')).toBe(3);
+  }
+  await pipeline.control.resume();
+  await waitUntil('it is settled', () => pipeline.status().unsettled === 0);
+  expect(await database.counter('a')).toBe(3);
+});
+
+test.each([
+  ['before', undefined],
+  ['after', undefined],
+  ['before', 'counters'],
+])(
+  'an event that fails in a rebuild %s its effect, inbox %s, takes effect once when it is retried',
+  async (when, name) => {
+    await using outbox = await testOutbox('postgres');
+    await using database = await InboxDatabase.create('postgres');
+    await using pipelines = new Pipelines(outbox, 'orders');
+    const apply = database.handler(increment(true), name === undefined ? {} : { name });
+    // The first failure leaves a live record of an event that is parked.
+    let fails = 'after';
+    const handle: Handler = async (event, ctx) => {
+      if (fails === 'before') throw new PermanentError('broken');
+      await apply(event, ctx);
+      if (fails === 'after') throw new PermanentError('lost the answer');
+    };
+    const pipeline = await pipelines.start(handle, {
+      deadLetters: deadLetters({ postgres: { url: database.url } }),
+      history: {},
+      onReplayStart: () => database.run('delete from counters'),
+    });
+    const [, last = ''] = await outbox.insert([{ key: 'a' }, { key: 'a' }]);
+    await waitUntil('both are parked', () => pipeline.status().parkedEvents === 2);
+    fails = when;
+    expect(await (await pipeline.rebuild()).finished).toMatchObject({ unsettledKeys: ['a'] });
+    fails = '';
+    await pipeline.retryAll();
+    await waitUntil(
+      'they are delivered',
+      async () => (await pipeline.waitFor({ key: 'a', id: last })).state === 'delivered',
+    );
+    expect(await database.counter('a')).toBe(2);
+  },
+);
+
+test.each(sourceKinds)(
+  '%s: a retry, the history and a replay have the row, whatever handlers change',
+  async (kind) => {
+    await using outbox = await testOutbox(kind);
+    await using database = await InboxDatabase.create(kind);
+    await using pipelines = new Pipelines(outbox, 'orders');
+    const seen: string[] = [];
+    const handle: Handler = (event, { attempt }) => {
+      seen.push([event.key, event.type, event.payloadText].join());
+      Object.assign(event, { key: 'changed', type: 'changed', payloadText: 'changed' });
+      if (attempt === 1) throw new Error('try again');
+    };
+    const pipeline = await pipelines.start(handle, {
+      deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
+      history: { payloads: true },
+      handlers: { named: handle },
+      retry: { initialDelay: 0 },
+    });
+    await pipeline.bookmark('start');
+    await outbox.insert([{ key: 'a', payload: 'row' }]);
+    await waitUntil('the event is retried', () => seen.length === 2);
+    for (const handler of ['named', (...args: Parameters<Handler>) => handle(...args)])
+      await (
+        await pipeline.replay({ from: { bookmark: 'start' }, handler })
+      ).finished;
+    expect(seen).toEqual(Array.from({ length: 6 }, () => 'a,,row'));
+  },
+);

@@ -1,0 +1,79 @@
+import type { BatchContext, HandlerContext, OutboxEvent } from '@strandline/core';
+import { sourceKinds, waitUntil } from '@strandline/test-kit';
+import { PermanentError, type Pipeline, type PipelineOptions, type ReplayOptions } from 'strandline';
+import { expect, test } from 'vitest';
+import { HistoryStage } from '../shared/history-stage.js';
+
+/** A replay that retried a skipped event, or opened the breaker, would not end. */
+const NO_RETRY = { retry: { initialDelay: '1h', maxDelay: '1h' }, breaker: { keys: 2 } };
+
+async function statesOf(pipeline: Pipeline, key: string): Promise<string> {
+  return (await pipeline.history?.ofKey(key))?.events.map(({ state }) => state).join() ?? '';
+}
+
+test.each(sourceKinds)('%s: a replay passes over the events that were skipped live', async (kind) => {
+  await using stage = await HistoryStage.create(kind);
+  const failsOnce = new Set(['a', 'b', 'gone']);
+  const poison = new Set<string>();
+  const handle = (event: OutboxEvent): void => {
+    if (failsOnce.delete(event.key)) {
+      poison.add(event.id);
+      throw new PermanentError('poison');
+    }
+    stage.handled.push(event);
+  };
+  const live = await stage.start({ handle, onFailure: 'skip' });
+  await live.bookmark('start');
+  const from = { bookmark: 'start' };
+  const ids = await stage.insert('a', 'b', 'gone', 'a', 'b', 'gone', 'fine');
+  await stage.untilHandled(ids.slice(3));
+  await live.deadLetters?.discard('gone');
+  await live.stop();
+  // An owner deletes discarded dead letters with its first commit.
+  const next = await stage.start({ filter: ({ key }: OutboxEvent) => key !== 'noise' });
+  await stage.insert('noise');
+  await waitUntil(
+    'the filtered event is recorded',
+    async () => (await statesOf(next, 'noise')) === 'filtered',
+  );
+  await waitUntil(
+    'the discarded dead letter is deleted',
+    async () => (await next.deadLetters?.list({ key: 'gone' }, { after: null, limit: 1 }))?.length === 0,
+  );
+  expect(await statesOf(next, 'gone')).toBe('skipped,delivered');
+  await next.stop();
+
+  const seen: string[] = [];
+  const throwing = (input: OutboxEvent | readonly OutboxEvent[]): void => {
+    const events = 'key' in input ? [input] : input;
+    if (events.some(({ id }) => poison.has(id))) throw new Error('poison');
+    seen.push(...events.map(({ id }) => id));
+  };
+  const reporting = (events: readonly OutboxEvent[], ctx: HandlerContext): void => {
+    const failed = events.filter(({ id }) => poison.has(id));
+    for (const event of failed) (ctx as BatchContext).fail(event, new Error('poison'));
+    throwing(events.filter(({ key }) => !failed.some((event) => event.key === key)));
+  };
+  const replay = async (request: Partial<ReplayOptions>, options: object): Promise<unknown> => {
+    seen.length = 0;
+    const filter = ({ key }: OutboxEvent): boolean => key !== 'noise';
+    await using pipeline = stage.define({ ...NO_RETRY, filter, ...options } as Partial<PipelineOptions>);
+    return await (
+      await pipeline.replay({ from, ...request })
+    ).finished;
+  };
+  for (const [request, options] of [
+    [{}, { handle: throwing }],
+    [{ handler: throwing }, { batch: { max: 10 } }],
+    [{ handler: throwing }, { batch: { max: 10, across: 'keys' } }],
+    [{ handler: reporting }, { batch: { max: 10, across: 'keys' } }],
+  ] as const) {
+    expect(await replay(request, options)).toMatchObject({ state: 'completed', events: 4, passedOver: 3 });
+    expect(seen.toSorted()).toEqual(ids.slice(3).toSorted());
+  }
+
+  const broken = (): never => {
+    throw new PermanentError('broken');
+  };
+  await expect(replay({ handler: broken, key: 'a' }, {})).rejects.toThrow(`event ${ids[3] ?? ''},`);
+});

@@ -1,0 +1,190 @@
+import { EventEmitter, once } from 'node:events';
+import { CALL_RECORD, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import type { Pipeline } from 'strandline';
+import { describe, expect, test } from 'vitest';
+import { HistoryStage } from '../shared/history-stage.js';
+import { context, InboxDatabase, outboxEvent } from '../shared/inbox-database.js';
+
+/** Commit times before and after the inbox writes its records. */
+const LONG_AGO = '2020-01-01T00:00:00.000000Z';
+const LATER = '2200-01-01T00:00:00.000000Z';
+
+/** The context of a pipeline that reads a table on this server. */
+function on(outboxServer: string | null): HandlerContext {
+  return Object.assign(context(), { [CALL_RECORD]: { outboxServer } });
+}
+
+function logged(transaction: string, payloadText: string, commitTime = LONG_AGO): OutboxEvent {
+  return outboxEvent('1', { payloadText, transaction: { id: transaction, ordinal: 1, commitTime } });
+}
+
+function repaired(payloadText: string): OutboxEvent {
+  return { ...logged('0', payloadText, LATER), position: 'snapshot:["repair"]' };
+}
+
+type Delivery = readonly [event: OutboxEvent, server: string | null, outcome: 'applied' | 'skipped'];
+const FIRST: Delivery = [logged('7', 'old'), 'a', 'applied'];
+const keyless = (event: OutboxEvent): OutboxEvent => ({ ...event, key: `unordered:${event.position}` });
+const withUuid = (event: OutboxEvent): OutboxEvent => ({
+  ...event,
+  id: '0198c0de-0000-7000-8000-000000000001',
+});
+
+/** All deliveries of a case have one id. Without a server, the inbox writes only the record that earlier releases wrote. */
+const CASES: Readonly<Record<string, readonly Delivery[]>> = {
+  'new rows, and redeliveries of each': [
+    FIRST,
+    [logged('8', 'new'), 'a', 'applied'],
+    [logged('9', 'old'), 'a', 'applied'],
+    [logged('7', 'old'), 'a', 'skipped'],
+    [logged('8', 'new'), 'a', 'skipped'],
+    [repaired('new'), 'a', 'skipped'],
+  ],
+  'a repair after the log': [FIRST, [repaired('old'), 'a', 'skipped'], [repaired('new'), 'a', 'applied']],
+  'a repair after json became jsonb': [
+    [logged('7', '{"zz":1,"a":[2]}'), 'a', 'applied'],
+    [repaired('{"a": [2], "zz": 1}'), 'a', 'skipped'],
+    [repaired('{"a": [1], "zz": 2}'), 'a', 'applied'],
+    [logged('8', '{"a": [2], "zz": 1}', LATER), 'a', 'applied'],
+  ],
+  'the log after a repair': [
+    [repaired('old'), 'a', 'applied'],
+    [logged('7', 'old'), 'a', 'skipped'],
+    [logged('8', 'old', LATER), 'a', 'applied'],
+  ],
+  'another server': [
+    FIRST,
+    [logged('7', 'old', LATER), 'b', 'skipped'],
+    [logged('107', 'old'), 'c', 'skipped'],
+    [logged('108', 'new'), 'd', 'applied'],
+  ],
+  'servers that cannot be told apart': [
+    [logged('7', 'old'), '', 'applied'],
+    [logged('107', 'old'), '', 'skipped'],
+  ],
+  'a changed mapping': [FIRST, [logged('7', 'mapped otherwise'), 'a', 'skipped']],
+  'a restore that reuses the transaction id': [FIRST, [logged('7', 'new', LATER), 'a', 'applied']],
+  'a row without a key': [
+    [keyless(logged('7', 'old')), 'a', 'applied'],
+    [keyless(repaired('old')), 'a', 'skipped'],
+  ],
+  'a record of an earlier release': [
+    [logged('7', 'old'), null, 'applied'],
+    [logged('7', 'old'), 'a', 'skipped'],
+    [repaired('old'), 'a', 'skipped'],
+    [logged('8', 'old', LATER), 'a', 'applied'],
+    [logged('8', 'old', LATER), 'a', 'skipped'],
+  ],
+  'a rollback to an earlier release': [FIRST, [logged('7', 'old'), null, 'skipped']],
+  'a UUID': [
+    [withUuid(logged('7', 'old')), 'a', 'applied'],
+    [withUuid(logged('8', 'new', LATER)), 'a', 'skipped'],
+  ],
+};
+
+describe.each(databaseKinds)('%s', (kind) => {
+  const truncate = `truncate table outbox${kind === 'postgres' ? ' restart identity' : ''}`;
+  const doubtsOf = async (pipeline: Pipeline, accept = false): Promise<string[]> =>
+    (await pipeline.verify({ accept })).doubts.map(({ code }) => code);
+
+  test('an inbox tells a new row with an old id from a redelivery', async () => {
+    await using database = await InboxDatabase.create(kind);
+    const { pool } = database.open(2);
+    for (const [index, [name, deliveries]] of Object.entries(CASES).entries()) {
+      const applied = new Set<OutboxEvent>();
+      const handle = database.handlerOn(pool, (_, event) => applied.add(event), {
+        name: `n${String(index)}`,
+      });
+      for (const [event, server] of deliveries) await handle(event, on(server));
+      const outcomes = deliveries.map(([event]) => (applied.has(event) ? 'applied' : 'skipped'));
+      expect(outcomes, name).toEqual(deliveries.map(([, , outcome]) => outcome));
+    }
+  });
+
+  test('a batch can hold old rows, new rows with their ids, and repeats of both', async () => {
+    await using database = await InboxDatabase.create(kind);
+    const applied: OutboxEvent[] = [];
+    const handle = database.batchHandler((_, events) => applied.push(...events));
+    const rowsOf = (transaction: string): OutboxEvent[] =>
+      Array.from({ length: 1_500 }, (_, id) => ({ ...logged(transaction, 'same'), id: String(id) }));
+    const [first, second, third] = [rowsOf('1'), rowsOf('2'), rowsOf('3')];
+    await handle([...first, ...second.slice(0, 700), ...first], on('a'));
+    await handle([...second, ...first, ...third], on('a'));
+    await handle([...third, ...second, repaired('same')], on('a'));
+    expect(applied).toEqual([...first, ...second, ...third]);
+  });
+
+  test('of two processes that get a new row with an old id, one applies it', async () => {
+    await using database = await InboxDatabase.create(kind);
+    const steps = new EventEmitter();
+    const isInside = once(steps, 'inside');
+    let calls = 0;
+    await database.handler(() => undefined)(logged('7', 'old'), on('a'));
+    const first = database.handler(() => {
+      steps.emit('inside');
+      return once(steps, 'commit');
+    })(logged('8', 'new'), on('a'));
+    await isInside;
+    const second = database.handler(() => (calls += 1))(logged('8', 'new'), on('a'));
+    await database.untilWaiting();
+    steps.emit('commit');
+    await Promise.all([first, second]);
+    expect(calls).toBe(0);
+  });
+
+  test('after TRUNCATE an inbox applies equal rows once, and verify has a doubt until it is accepted', async () => {
+    await using database = await InboxDatabase.create(kind);
+    await using stage = await HistoryStage.create(kind);
+    const applied: string[] = [];
+    const effect = database.handler((_, { id }) => applied.push(id), { name: 'effects' });
+    const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
+      await effect(event, ctx);
+      stage.record(event);
+    };
+    await stage.deliver(['a'], { handle });
+    await stage.insert('a', 'b');
+    await stage.sql(truncate);
+    await stage.insert('a', 'a', 'b', 'c');
+
+    const second = await stage.start({ handle });
+    await waitUntil('all are handled', () => stage.handled.length === 7);
+    await second.stop();
+    expect(applied.toSorted()).toEqual(['1', '1', '2', '2', '3', '3', '4']);
+    const warnings = stage.log.lines.filter(({ message }) => message.includes('after TRUNCATE'));
+    expect(warnings).toMatchObject([{ level: 'warn' }]);
+    expect(await stage.define().verify()).toMatchObject({
+      verdict: 'unknown',
+      doubts: [{ code: 'reused-ids' }],
+    });
+    expect(await doubtsOf(stage.define(), true)).toEqual([]);
+
+    // Ids that go on colliding bring the doubt back, and the remedy ends that.
+    await stage.sql(truncate);
+    await stage.deliver(['d'], { handle });
+    expect(await doubtsOf(stage.define())).toEqual(['reused-ids']);
+    await doubtsOf(stage.define(), true);
+    await stage.sql(
+      kind === 'postgres'
+        ? "select setval(pg_get_serial_sequence('outbox', 'id'), 4)"
+        : 'alter table outbox auto_increment = 5',
+    );
+    await stage.deliver(['e'], { handle });
+    expect(await stage.define().verify()).toMatchObject({ verdict: 'complete' });
+  });
+
+  test('ids that commit out of order, and events that are read again, raise no doubt', async () => {
+    await using stage = await HistoryStage.create(kind);
+    await stage.deliver(['a']);
+    const before = stage.storage.get(stage.name);
+    for (const id of ['9', '5', '7']) await stage.outbox.insert([{ id, key: id }]);
+    await stage.outbox.insert([{ id: '20', key: 'b' }]);
+    const pipeline = await stage.start();
+    await stage.untilHandled(['5', '7', '9', '20']);
+    await pipeline.stop();
+    // Postgres has released that part of the log.
+    if (kind !== 'postgres') await stage.define().offset.set({ position: before?.watermark ?? '' });
+    await stage.deliver(['c']);
+    expect(await stage.define().verify()).toMatchObject({ verdict: 'complete', doubts: [] });
+  });
+});

@@ -1,0 +1,34 @@
+import { startPostgres } from '@strandline/servers';
+import { STOCK, TestLog } from '@strandline/test-kit';
+import { definePipeline, memoryOffsets, postgres } from 'strandline';
+import { expect, test } from 'vitest';
+import { Deployment, MAPPING, row } from '../shared/postgres-deployment.js';
+
+test('Postgres 13 is refused by its version', async () => {
+  await using server = await startPostgres({ version: '13' });
+  await using pipeline = definePipeline({
+    name: 'old',
+    source: postgres({ url: server.url, outbox: MAPPING }),
+    offsets: memoryOffsets(),
+    log: new TestLog(),
+    handle: () => undefined,
+  });
+  await expect(pipeline.start()).rejects.toMatchObject({ code: 'PG_VERSION' });
+});
+
+test.each(['14', '17'])(
+  'Postgres %s: a crash and a harmless change pass, and a gap stops',
+  async (version) => {
+    await using server = await startPostgres({ version, exclusive: true, settings: STOCK });
+    await using app = await Deployment.create(server);
+    const publish = (what: string): string => `alter publication $name set (publish = '${what}')`;
+    await app.startWithRow({ visibility: 'logged' });
+    await server.stop('immediate');
+    await server.start();
+    await app.sql(publish('insert, truncate'), row(2));
+    await app.delivers(1, 2);
+    await app.sql([publish('truncate'), row(3), publish('insert'), row(4)].join(';'));
+    await app.follow(await app.failure('PG_PUBLICATION_CHANGED'), 'every row');
+    await app.delivers(1, 2, 1, 2, 3, 4);
+  },
+);
