@@ -495,7 +495,7 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'the log of a new server is read unchecked',
-    file: 'pipeline/runners/gap-handling.js',
+    file: 'recovery/runner-recovery.js',
     line: 'throw new UncheckedServer();',
     becomes: 'return;',
   },
@@ -723,7 +723,7 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'every promotion counts as a fork before the checkpoint',
-    file: 'recovery/history/generations.js',
+    file: 'delivery/checkpoint/log-relation.js',
     line: 'state.compare(position, relation.at) > 0',
     becomes: 'true',
   },

@@ -183,7 +183,7 @@ describe('an invalid option gives one message with the field, its value and the 
     expect(error.code).toBe('PIPELINE_CONFIG');
     expect(error.message).toContain(`pipeline.${field} is ${shown}`);
     expect(error.message).toMatch(rule);
-    expect(error.remedy).toBe('Correct the options of livePipeline({ … }).');
+    expect(error.remedy).toBe('Correct the options of definePipeline({ … }).');
     expect(error.message.match(/pipeline\.[a-zA-Z.]+ is /g)).toHaveLength(1);
   });
 
