@@ -9,7 +9,7 @@ import type {
   PipelineOptions,
 } from '../../../delivery/src/config/options.js';
 import { event, recordingLog } from '../../../delivery/test/helpers/fixtures.js';
-import { TableSource } from './table-source.js';
+import { TableSource } from '../../../delivery/test/helpers/table-source.js';
 
 export type Options = Partial<Omit<BatchPipelineOptions, 'handle' | 'threads'>> & {
   readonly handle?: BatchPipelineOptions['handle'] | PipelineOptions['handle'] | URL;

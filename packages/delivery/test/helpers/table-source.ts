@@ -9,8 +9,8 @@ import {
   type Position,
   type SourceStream,
 } from '@strandline/core';
-import { compare, position } from '../../../delivery/test/helpers/fixtures.js';
-import { IDENTITY, ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
+import { compare, position } from './fixtures.js';
+import { IDENTITY, ScriptedLog } from './scripted-log.js';
 
 function snapshotPosition(id: string): Position {
   return SNAPSHOT_PREFIX + JSON.stringify([id.padStart(6, '0')]);
