@@ -42,10 +42,10 @@ export { isNew } from './start-from/first-start.js';
 export { Origin } from './start-from/origin.js';
 export { asGap, refuteLog } from './verify/change-of-server.js';
 export { Comparison } from './verify/comparison.js';
-export { openContext, type VerifyContext } from './verify/context.js';
+export { openContext, withRepairLock, type VerifyContext } from './verify/context.js';
 export { CHANGED_IDS, standingDoubts } from './verify/findings.js';
 export { OnGap } from './verify/on-gap.js';
-export { planRepair, withRepairLock, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
+export { planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
 export { acceptReformatted } from './verify/reformatted.js';
 export type {
   LogGap,

@@ -706,7 +706,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a repair stores the head of an overflowed key behind its dead letters',
     file: 'recovery/verify/plan-repair.js',
-    line: 'await parked.place(at, () => comparison.scan());',
+    line: 'await parked.place(at, () => this.comparison.scan());',
     becomes: '',
   },
   {

@@ -19,15 +19,22 @@ const NO_REVISION = -1;
 
 /**
  * Loads and claims the offset for a source that opens. The source is given the position to resume at, from whichever
- * store applies.
+ * store applies. Its phases are:
+ *
+ *     new ──load──► loaded ──claim──► claimed ──opened──► open
+ *
+ * The source checks what it has loaded against its log, takes its lock, and claims. It may load and claim again before it is open.
+ *
+ * A claim must return the last positions of the former owner, who can commit until it is fenced. It therefore takes three steps:
+ * it reads both stores again, raises the epoch (`#fence`), and only then decides where to resume (`#resume`). For example, a standby
+ * loads 10, and the owner saves 20 and dies. Its slot has released the log up to 20, so the claim must return 20 and not 10.
  */
 export class OffsetClaim {
   /** The progress from the latest load or claim. */
   progress: ClaimedProgress = { saved: null, owner: null, offset: null, behind: null, server: null };
   readonly #config: PipelineConfig;
   readonly #isNewServer: boolean;
-  #isOpen = false;
-  #hasLoaded = false;
+  #phase: 'new' | 'loaded' | 'claimed' | 'open' = 'new';
 
   /** @param isNewServer the history has vouched for the log's positions, but does not have the events since the checkpoint */
   constructor(config: PipelineConfig, isNewServer = false) {
@@ -41,58 +48,28 @@ export class OffsetClaim {
   readonly load = async (): Promise<Offset | null> => {
     const config = this.#config;
     // An open stream asks only whether another process has claimed, and must not depend on the SQL store for that.
-    if (this.#isOpen) return config.offsets.load(storedAs(config));
+    if (this.#phase === 'open') return config.offsets.load(storedAs(config));
     this.progress = await this.#require();
-    this.#hasLoaded = true;
+    this.#phase = 'loaded';
     return this.progress.offset;
   };
 
+  /** @param seed the source's identity, and its position for a first start */
   readonly claim = async (seed: OffsetSeed): Promise<Offset> => {
     const config = this.#config;
-    const name = storedAs(config);
     const hasRecords =
       config.partition === undefined && (config.history ?? checkpointsOf(config)) !== undefined;
     if (!hasRecords) {
-      const expected = this.#hasLoaded && this.progress.saved === null ? NO_REVISION : undefined;
-      const saved = await config.offsets.claim(
-        name,
-        { ...seed, identity: withoutRecords(seed.identity) },
-        expected,
-      );
-      this.progress = { saved, owner: null, offset: saved, behind: null, server: null };
-      return saved;
+      const revision = this.#phase !== 'new' && this.progress.saved === null ? NO_REVISION : undefined;
+      const plain = { ...seed, identity: withoutRecords(seed.identity) };
+      const saved = await config.offsets.claim(storedAs(config), plain, revision);
+      return this.#claimed({ saved, owner: null, offset: saved, behind: null, server: null });
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
-    const before = await this.#require();
-    // The checkpoint may be of another timeline than the offset that the source has checked, even at the same position.
-    if (before.behind === 'offset store' && this.progress.saved !== null && this.progress.behind === null)
-      throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
-    const stored = before.saved ?? before.offset;
-    // The source has checked only the positions that it loaded. Others may lie beyond a fork, and it will start again for them.
-    const checked = stored === null || isSameInLog(before.offset, this.progress.offset) ? seed : stored;
-    // A claim replaces the identity and keeps the positions, so the records that describe those must stay.
-    const identity = this.#identity(checked, stored);
-    // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
-    const kept = { identity, watermark: (stored ?? seed).watermark };
-    const revision = before.saved?.revision ?? NO_REVISION;
-    let saved = await config.offsets.claim(name, kept, revision);
-    // The former owner has committed since the load, and may have named a newer checkpoint. It is fenced now.
-    // A claim that creates the offset gives it revision 0.
-    if (saved.revision !== (before.saved?.revision ?? 0)) return this.claim(seed);
-    // An offset store that has lost its epoch would be fenced by the SQL store.
-    while (saved.epoch <= (before.owner?.epoch ?? 0))
-      saved = await config.offsets.claim(name, kept, revision);
-    const { owner, behind } = before;
-    const found =
-      checkpointsOf(config) === undefined
-        ? null
-        : resumingOn(this.#isNewServer ? null : server, progressOf(saved, owner));
-    const resumed = found?.offset ?? saved;
-    // The load may have found that the saved ranges no longer hold.
-    const completed = before.offset?.completed.length === 0 ? [] : resumed.completed;
-    const offset = { ...resumed, completed, identity: this.#identity(seed, resumed) };
-    this.progress = { saved, owner, offset, behind, server };
-    return offset;
+    const current = { ...(await this.#require()), server };
+    const saved = await this.#fence(seed, current);
+    if (saved === null) return this.claim(seed);
+    return this.#claimed({ ...current, saved, offset: this.#resume(seed, current, saved) });
   };
 
   /**
@@ -116,7 +93,43 @@ export class OffsetClaim {
 
   /** To be called when the source has opened. */
   opened(): void {
-    this.#isOpen = true;
+    this.#phase = 'open';
+  }
+
+  /** Null if the former owner has committed since `current` was read, and may have named a newer checkpoint. It is fenced now. */
+  async #fence(seed: OffsetSeed, current: ClaimedProgress): Promise<Offset | null> {
+    const [{ offsets }, name, loaded] = [this.#config, storedAs(this.#config), this.progress];
+    // The checkpoint may be of another timeline than the offset that the source has checked, even at the same position.
+    if (current.behind === 'offset store' && loaded.saved !== null && loaded.behind === null)
+      throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
+    // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
+    const stored = current.saved ?? current.offset;
+    // The source has checked only the positions that it loaded. Others may lie beyond a fork, and it will start again for them.
+    const checked = stored === null || isSameInLog(current.offset, loaded.offset) ? seed : stored;
+    // A claim replaces the identity and keeps the positions, so the records that describe those must stay.
+    const kept = { identity: this.#identity(checked, stored), watermark: (stored ?? seed).watermark };
+    const revision = current.saved?.revision ?? NO_REVISION;
+    let saved = await offsets.claim(name, kept, revision);
+    // A claim that creates the offset gives it revision 0.
+    if (saved.revision !== (current.saved?.revision ?? 0)) return null;
+    // An offset store that has lost its epoch would be fenced by the SQL store.
+    while (saved.epoch <= (current.owner?.epoch ?? 0)) saved = await offsets.claim(name, kept, revision);
+    return saved;
+  }
+
+  #resume(seed: OffsetSeed, current: ClaimedProgress, saved: Offset): Offset {
+    const server = this.#isNewServer ? null : current.server;
+    const found = checkpointsOf(this.#config) && resumingOn(server, progressOf(saved, current.owner));
+    const resumed = found?.offset ?? saved;
+    // `loadProgress` may have found that the saved ranges no longer hold.
+    const completed = current.offset?.completed.length === 0 ? [] : resumed.completed;
+    return { ...resumed, completed, identity: this.#identity(seed, resumed) };
+  }
+
+  #claimed(progress: ClaimedProgress & { readonly offset: Offset }): Offset {
+    this.progress = progress;
+    if (this.#phase !== 'open') this.#phase = 'claimed';
+    return progress.offset;
   }
 
   async #require(): Promise<ClaimedProgress> {

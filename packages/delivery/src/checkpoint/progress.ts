@@ -45,7 +45,11 @@ export function checkpointsOf(config: ProgressConfig): CheckpointStore | undefin
   return isPartitioned ? undefined : config.deadLetters?.checkpoints;
 }
 
-/** Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. */
+/**
+ * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Four functions add
+ * facts that those two records lack, and each changes one part: `withReserved` the checkpoint's position, `unlessForked` the identity,
+ * and `resumingOn` and `unlessUndone` the settled ranges.
+ */
 export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const name = storedAs(config);
   // Load the offset first, so that a running owner can only make the checkpoint seem newer, never older.

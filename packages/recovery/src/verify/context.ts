@@ -87,6 +87,33 @@ export async function openContext(
   };
 }
 
+export interface LockedContext extends VerifyContext {
+  /** Throws a transient error if another process may be repairing by now. */
+  readonly confirmLock: () => Promise<void>;
+}
+
+/** One process at a time plans a repair, or they would replace each other's slot. */
+export async function withRepairLock<T>(
+  context: VerifyContext,
+  work: (locked: LockedContext) => Promise<T>,
+): Promise<T> {
+  const lock = await context.recovery.lock?.();
+  const confirmLock = async (): Promise<void> => {
+    if ((await lock?.isHeld()) === false)
+      throw new PipelineError(
+        'VERIFY_UNAVAILABLE',
+        'The connection that held the lock of the repair was closed. Nothing was delivered.',
+        'Repair again.',
+        { transient: true },
+      );
+  };
+  try {
+    return await work({ ...context, confirmLock });
+  } finally {
+    await lock?.release();
+  }
+}
+
 /** Where a start would resume, with the offset store's own copy. */
 export type CheckedOffset = Offset &
   Pick<SavedProgress, 'saved' | 'behind'> & { readonly progress: Progress };

@@ -11,14 +11,14 @@ import {
 import { listsOf } from '../history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
 import { asGap, isUnproven, refuteLog } from './change-of-server.js';
-import { openContext, type VerifyContext } from './context.js';
+import { openContext, withRepairLock, type LockedContext, type VerifyContext } from './context.js';
 import {
   describeLostEvents,
   reportUnnoticedLoss,
   type LostEventsRequest,
   type ReadEvents,
 } from './lost-events.js';
-import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
+import { planRepair } from './plan-repair.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
 
 /** Consecutive attempts at a gap that changes while it is repaired. */

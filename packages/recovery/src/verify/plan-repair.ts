@@ -1,28 +1,24 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { LogRelation, OffsetChange, Position } from '@strandline/core';
+import type { OffsetChange, Position } from '@strandline/core';
 import {
-  inLog,
   isRetryable,
-  isSameLog,
-  moveEarlierDeadLetters,
   PipelineError,
-  relationTo,
   repairOf,
   repairPosition,
   replacing,
   type RepairPosition,
 } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
-import { claimHistory } from '../history/open-history.js';
 import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { IdJoin } from '../support/id-join.js';
 import { distinct } from '../coverage/gaps.js';
+import { changeLog, restartIfLost } from './change-log.js';
 import { CheckProgress } from './check-progress.js';
 import { Comparison, missingRowOf, type Compared, type Restarted } from './comparison.js';
-import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
+import type { CheckedOffset, LockedContext, VerifyContext } from './context.js';
 import { ParkedKeys } from './parked-keys.js';
 import { recordedRanges } from './recorded-ranges.js';
-import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
+import { readAfter, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
@@ -47,86 +43,124 @@ export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'>
   readonly planned?: (rows: number, after: Position) => Promise<void>;
 }
 
-export interface LockedContext extends VerifyContext {
-  /** Throws a transient error if another process may be repairing by now. */
-  readonly confirmLock: () => Promise<void>;
-}
-
-/** One process at a time plans a repair, or they would replace each other's slot. */
-export async function withRepairLock<T>(
-  context: VerifyContext,
-  work: (locked: LockedContext) => Promise<T>,
-): Promise<T> {
-  const lock = await context.recovery.lock?.();
-  const confirmLock = async (): Promise<void> => {
-    if ((await lock?.isHeld()) === false)
-      throw new PipelineError(
-        'VERIFY_UNAVAILABLE',
-        'The connection that held the lock of the repair was closed. Nothing was delivered.',
-        'Repair again.',
-        { transient: true },
-      );
-  };
+/**
+ * Stores the list of missing rows and moves the offset to its start, or finds an unfinished repair.
+ *
+ * It writes to the source, the SQL store and the offset store, which share no transaction. The invariant is that the offset changes
+ * last, in one write, and only when everything that it depends on is stored. After a crash before that, the gap is found again.
+ *
+ * | Phase         | Writes                                                    | A crash in it leaves                                |
+ * | ------------- | --------------------------------------------------------- | --------------------------------------------------- |
+ * | `compare`     | the plan's empty note; the new log, if it may start first | a note that the next repair removes                 |
+ * | `approve`     | nothing; a refusal gives that new log up again            | the same                                            |
+ * | `continueLog` | the new log; dead letters and spans, moved before it      | a log that does not continue the offset: still a gap |
+ * | `list`        | the plan's pages                                          | a plan without a size, which no start uses          |
+ * | `note`        | the gap's note, the order of parked keys, the plan's size | a gap that is `planned`, and so is looked into again |
+ * | `commit`      | the offset                                                | a repair that any process can deliver               |
+ *
+ * For example, the offset is at row 2, the slot is lost, and the table has 3 and 4. While they are compared, 5 commits. The new slot
+ * begins after it, so `continueLog` compares again, and the plan is 3, 4, 5. The offset moves to row 0 of that plan, with the slot's start.
+ */
+export async function planRepair(context: LockedContext, request: PlanRequest): Promise<PlannedRepair> {
+  const planner = new Planner(context, request);
+  let isInterrupted = false;
   try {
-    return await work({ ...context, confirmLock });
+    const first = await planner.compare();
+    const { report: found, log } = first;
+    const unfinished = log.gap === null ? repairOf(log.offset.watermark) : null;
+    if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
+    if (request.accept === true && found.unknown > 0) await planner.comparison.acceptUnknown();
+    if (log.gap === null && found.missing === found.undeliverable) {
+      await noteGaps(context, first, null);
+      return { found, at: null, rows: 0, continued: false };
+    }
+    await planner.approve(first);
+    const { compared, resume } = await planner.continueLog(first);
+    const listed = await planner.list(resume);
+    await planner.note(log.offset, compared, listed);
+    await planner.commit(log.offset, listed);
+    return { found, at: listed.at, rows: listed.rows, continued: false };
+  } catch (error) {
+    isInterrupted = context.signal.aborted || isRetryable(error);
+    throw error;
   } finally {
-    await lock?.release();
+    await planner.close(isInterrupted);
   }
 }
 
-/**
- * Stores the list of missing rows and moves the offset to its start, or finds an unfinished repair. The offset changes last,
- * atomically: after a crash before that, the gap is found again.
- */
-export async function planRepair(
-  context: LockedContext,
-  { onMissing, accept, approve, planned, mayRestartFirst }: PlanRequest,
-): Promise<PlannedRepair> {
-  const plan = new RepairPlan(context.lists, context.pipeline);
-  const progress = new CheckProgress(context);
-  let comparison = new Comparison(context, { progress });
-  // Each row that a comparison has found missing must be in the plan, unless it was deleted meanwhile.
-  const expected = new IdJoin();
-  let [mayBeUsed, isInterrupted] = [false, false];
-  try {
-    await plan.begin();
-    const restarted = mayRestartFirst && (await restartIfLost(context, mayRestartFirst));
-    let compared = await comparison.run(async (rows) => {
-      await expected.addRows(deliverableIds(rows));
+interface Listed {
+  readonly at: RepairPosition;
+  readonly rows: number;
+  /** The offset at which the repair begins. */
+  readonly offset: OffsetChange;
+  readonly parked: ParkedKeys;
+  /** Some missing rows were deleted before they could be listed. */
+  readonly lacksRows: boolean;
+}
+
+/** The phases of `planRepair`. */
+class Planner {
+  comparison: Comparison;
+  readonly #context: LockedContext;
+  readonly #request: PlanRequest;
+  readonly #plan: RepairPlan;
+  readonly #progress: CheckProgress;
+  /** Each row that a comparison has found missing must be in the plan, unless it was deleted meanwhile. */
+  readonly #expected = new IdJoin();
+  #restarted: Restarted | undefined;
+  #mayBeUsed = false;
+
+  constructor(context: LockedContext, request: PlanRequest) {
+    this.#context = context;
+    this.#request = request;
+    this.#plan = new RepairPlan(context.lists, context.pipeline);
+    this.#progress = new CheckProgress(context);
+    this.comparison = new Comparison(context, { progress: this.#progress });
+  }
+
+  async compare(): Promise<Compared> {
+    const { mayRestartFirst, onMissing } = this.#request;
+    await this.#plan.begin();
+    this.#restarted = mayRestartFirst && (await restartIfLost(this.#context, mayRestartFirst));
+    return this.comparison.run(async (rows) => {
+      await this.#expected.addRows(deliverableIds(rows));
       await onMissing?.(rows);
-    }, restarted);
-    const { report: found, log } = compared;
-    const unfinished = log.gap === null ? repairOf(log.offset.watermark) : null;
-    if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
-    if (accept === true && found.unknown > 0) await comparison.acceptUnknown();
-    if (log.gap === null && found.missing === found.undeliverable) {
-      await noteRepaired(context, compared, null);
-      return { found, at: null, rows: 0, continued: false };
-    }
-    await approve(compared, false).catch(async (error: unknown) => {
-      if (restarted !== undefined) await context.confirmLock().then(() => context.recovery.undoRestart?.());
+    }, this.#restarted);
+  }
+
+  async approve(compared: Compared): Promise<void> {
+    const { confirmLock, recovery } = this.#context;
+    await this.#request.approve(compared, false).catch(async (error: unknown) => {
+      if (this.#restarted !== undefined) await confirmLock().then(() => recovery.undoRestart?.());
       throw error;
     });
-    await context.confirmLock();
+    await confirmLock();
+  }
 
-    let { resume } = log;
-    if (log.kept !== undefined) await changeLog(context, log.offset, log.kept.resume);
-    if (resume === null) {
-      resume = await changeLog(context, log.offset, null);
-      // Rows that committed since the first comparison are not in the new log either.
-      await comparison.close();
-      comparison = new Comparison(context, { progress });
-      const again = await comparison.run((rows) => expected.addRows(deliverableIds(rows)), {
-        ...log,
-        resume,
-      });
-      compared = { ...again, gapDoubts: distinct([...compared.gapDoubts, ...again.gapDoubts]) };
-      await approve(compared, true);
-    }
-    const at = { plan: plan.id, row: 0, log: resume.watermark };
+  /** Finds where the log continues: at the offset, at the oldest position that is left, or on a new slot. */
+  async continueLog(first: Compared): Promise<{ compared: Compared; resume: OffsetChange }> {
+    const { log } = first;
+    if (log.kept !== undefined) await changeLog(this.#context, log.offset, log.kept.resume);
+    if (log.resume !== null) return { compared: first, resume: log.resume };
+    const resume = await changeLog(this.#context, log.offset, null);
+    // Rows that committed since the first comparison are not in the new log either.
+    await this.comparison.close();
+    this.comparison = new Comparison(this.#context, { progress: this.#progress });
+    const again = await this.comparison.run((rows) => this.#expected.addRows(deliverableIds(rows)), {
+      ...log,
+      resume,
+    });
+    const compared = { ...again, gapDoubts: distinct([...first.gapDoubts, ...again.gapDoubts]) };
+    await this.#request.approve(compared, true);
+    return { compared, resume };
+  }
+
+  async list(resume: OffsetChange): Promise<Listed> {
+    const [context, expected] = [this.#context, this.#expected];
+    const at = { plan: this.#plan.id, row: 0, log: resume.watermark };
     const parked = await ParkedKeys.read(context, at.log);
     // Even an empty plan runs: the session that it needs records the new start in the history.
-    const rows = await plan.write(plannedRows(context, comparison, expected, parked));
+    const rows = await this.#plan.write(plannedRows(context, this.comparison, expected, parked));
     // A row that has taken the id of a missing one since the comparison would have given the plan its own mark.
     if (rows > 0)
       await readAfter(context, resume, await context.outbox.logEnd(), (ids) =>
@@ -135,40 +169,39 @@ export async function planRepair(
     const { pending, delivered: reused } = await expected.join(context.signal);
     if (reused > 0) throw idsReused();
     const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);
-    const completed = [...parked.settled(at), ...ofLog];
-    await context.confirmLock();
-    await confirmOffset(context, log.offset);
-    await noteRepaired(context, compared, plan.id);
-    if (pending < expected.rows) await plan.noteDeletedRows(false);
-    await parked.place(at, () => comparison.scan());
-    await plan.finish(rows);
-    mayBeUsed = true;
-    await planned?.(rows, log.offset.watermark);
-    await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at), completed });
-    await plan.removeOthers();
-    return { found, at, rows, continued: false };
-  } catch (error) {
-    isInterrupted = context.signal.aborted || isRetryable(error);
-    throw error;
-  } finally {
-    if (!isInterrupted) await progress.remove();
-    await comparison.close();
-    await expected.close();
-    // The next repair removes it otherwise.
-    if (!mayBeUsed) await plan.remove().catch(() => undefined);
+    const offset = { ...resume, watermark: repairPosition(at), completed: [...parked.settled(at), ...ofLog] };
+    return { at, rows, offset, parked, lacksRows: pending < expected.rows };
   }
-}
 
-async function restartIfLost(
-  context: LockedContext,
-  mayRestart: (lost: RemainingLog) => Promise<boolean>,
-): Promise<Restarted | undefined> {
-  await loadOffset(context);
-  await loadBaseline(context);
-  const log = await readRemainingLog(context, null, () => Promise.resolve());
-  if (log.gap?.kind !== 'lost' || log.resume !== null || !(await mayRestart(log))) return undefined;
-  await context.confirmLock();
-  return { ...log, resume: await changeLog(context, log.offset, null) };
+  async note(
+    before: CheckedOffset,
+    compared: Compared,
+    { at, rows, parked, lacksRows }: Listed,
+  ): Promise<void> {
+    await this.#context.confirmLock();
+    await confirmOffset(this.#context, before);
+    await noteGaps(this.#context, compared, at.plan);
+    if (lacksRows) await this.#plan.noteDeletedRows(false);
+    await parked.place(at, () => this.comparison.scan());
+    await this.#plan.finish(rows);
+  }
+
+  async commit(before: CheckedOffset, { rows, offset }: Listed): Promise<void> {
+    // Before the write, whose outcome may stay unknown.
+    this.#mayBeUsed = true;
+    await this.#request.planned?.(rows, before.watermark);
+    await replaceOffset(this.#context, before, offset);
+    await this.#plan.removeOthers();
+  }
+
+  /** @param isInterrupted the next attempt continues the comparison */
+  async close(isInterrupted: boolean): Promise<void> {
+    if (!isInterrupted) await this.#progress.remove();
+    await this.comparison.close();
+    await this.#expected.close();
+    // The next repair removes it otherwise.
+    if (!this.#mayBeUsed) await this.#plan.remove().catch(() => undefined);
+  }
 }
 
 function deliverableIds(rows: readonly MissingRow[]): string[] {
@@ -200,42 +233,8 @@ function idsReused(): Error {
   );
 }
 
-/**
- * Moves the SQL store to a log that was kept, or else begins a new one. The old log is related to it first, because the
- * old slot is the evidence of a restore.
- */
-async function changeLog(
-  context: VerifyContext,
-  offset: CheckedOffset,
-  kept: OffsetChange | null,
-): Promise<OffsetChange> {
-  const { config, source, recovery, deadLetters, pipeline, signal, log } = context;
-  const opening = { pipeline, signal, log };
-  const relation = await relationTo(source, opening, offset, offset.identity);
-  const resume = kept ?? { ...(await recovery.restart()), completed: [] };
-  if (context.refuted) await (await HistoryNotes.read(context.lists, pipeline)).setRefuted(resume);
-  if (relation.kind === 'same') return resume;
-  const state = await source.inspect(opening);
-  const compare = state.compare.bind(state);
-  await moveEarlierDeadLetters(deadLetters, { pipeline, relation, compare, signal });
-  const recorded = await config.history.store.state(pipeline);
-  await claimHistory(
-    config.history,
-    { pipeline, epoch: recorded?.epoch ?? 0 },
-    {
-      identity: resume.identity,
-      compare,
-      marks: [inLog(offset)],
-      // A store that has gone back may still be on the log before the offset's.
-      relationTo: ({ identity }): Promise<LogRelation> =>
-        Promise.resolve(isSameLog(identity, offset.identity, 'any') ? relation : { kind: 'unrelated' }),
-    },
-  );
-  return resume;
-}
-
 /** A gap counts as repaired only once the rows of this plan are in the history. */
-async function noteRepaired(
+async function noteGaps(
   { lists, pipeline }: VerifyContext,
   { log, gaps, gapDoubts: doubts }: Compared,
   plan: string | null,
