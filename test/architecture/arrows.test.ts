@@ -71,6 +71,15 @@ describe.each(packages)('%s', (name) => {
   });
 });
 
+test.each(['packages/delivery/test', 'test/simulation/src/world'])('%s runs without recovery', (folder) => {
+  const imports = sourceFiles(path.join(root, folder)).flatMap(importsOf);
+  expect(
+    imports.filter((name) =>
+      /^strandline|[./]\/(?:pipeline|recovery)\/|^@strandline\/(?:pipeline|recovery)/.test(name),
+    ),
+  ).toEqual([]);
+});
+
 /** The folders of the console page, and the other folders that each may import. */
 const PAGE: Readonly<Record<string, readonly string[]>> = {
   '': ['browser', 'keyboard', 'components', 'routing', 'state', 'views'],

@@ -7,7 +7,6 @@ import type { PipelineOptions } from '../../src/config/options.js';
 import { CHANNELS, listen } from '../../src/telemetry/channels.js';
 import { FaultyDeadLetters } from '../helpers/faulty-dead-letters.js';
 import { event, FakeStore, gate, recordingLog, offsetAt, STEADY, until } from '../helpers/fixtures.js';
-import { ReplayHarness } from '../../../pipeline/test/replay/replay-harness.js';
 import { ScriptedStream, sourceOf } from '../helpers/scripted-stream.js';
 import { recordChannels } from './record-channels.js';
 
@@ -290,22 +289,6 @@ describe('the other channels', () => {
       lettersHandled: 2,
     });
     await pipeline.stop();
-  });
-
-  it('mark the calls of a replay, which are not in the totals of its pipeline', async () => {
-    published = recordChannels('shop');
-    const harness = new ReplayHarness();
-    await using pipeline = harness.define();
-    await (
-      await pipeline.replay({ from: 'earliest' })
-    ).finished;
-    const calls = published.of('strandline:turn:end');
-    expect(calls).toHaveLength(9);
-    expect(new Set(calls.map(({ kind, replay }) => `${kind} ${String(replay)}`))).toEqual(
-      new Set(['replay shop-replay']),
-    );
-    expect(published.of('strandline:turn:timed').every(({ sinceCommit }) => sinceCommit === null)).toBe(true);
-    expect(pipeline.totals()).toMatchObject({ admitted: 0, settled: 0 });
   });
 
   it('have no subscribers after all listeners have ended', async () => {

@@ -1,10 +1,10 @@
 import type { BatchContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import type { BatchPipelineOptions, PipelineOptions } from '../../src/config/options.js';
-import { OutageHarness, pass } from '../helpers/outage-harness.js';
-import { ReplayHarness } from '../../../pipeline/test/replay/replay-harness.js';
-import { keysOf } from '../helpers/fixtures.js';
-import { sleep } from '../helpers/manual-clock.js';
+import type { BatchPipelineOptions, PipelineOptions } from '../../../delivery/src/config/options.js';
+import { OutageHarness, pass } from '../../../delivery/test/helpers/outage-harness.js';
+import { ReplayHarness } from './replay-harness.js';
+import { keysOf } from '../../../delivery/test/helpers/fixtures.js';
+import { sleep } from '../../../delivery/test/helpers/manual-clock.js';
 
 /** The harnesses are typed for handlers of single events. */
 function batched(options: Partial<BatchPipelineOptions>): Partial<PipelineOptions> {
