@@ -6,7 +6,7 @@ import { queryBytes, queryRows, withSession, type Connector } from './connection
 const SENDING = new Set(['Sending to client', 'Writing to net']);
 /** Consecutive checks that must find the query finished. One is not enough, because the result may be in transit. */
 const IDLE_CHECKS = 2;
-const PAGE_ROWS = 5_000;
+const PAGE_ROWS = 1_000;
 
 /**
  * Runs queries without a timeout, since they may have to sort a table, and still detects a connection that dies

@@ -40,7 +40,7 @@ type Read<Row> = (column: MappedColumn, row: Row) => string | null;
 export type LogRow = Readonly<Record<number, unknown>>;
 
 /** A row of a query: the cells of the columns that are mapped. */
-type QueryRow = ReadonlyMap<number, Buffer | null>;
+type QueryRow = Pick<ReadonlyMap<number, Buffer | null>, 'get'>;
 
 /** A mapped column is missing or has a type that cannot be read. The problem lacks its subject: a table or a row. */
 type ColumnFault = EventFault<'MYSQL_COLUMN_MISSING' | 'MYSQL_DECODE'>;

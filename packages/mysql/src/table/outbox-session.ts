@@ -129,7 +129,7 @@ export class MysqlOutboxSession implements OutboxSession {
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;
     for await (const page of this.#connected.queries.pages(select))
-      yield page.flatMap((cells) => this.#idOf(cells) ?? []);
+      yield page.map((cells) => this.#idOf(cells)).filter((id) => id !== null);
   }
 
   /** Throws what reading and scanning would throw. It reads no rows. */
@@ -239,7 +239,7 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   #event(cells: Cells, reference: RowReference): OutboxEvent {
-    const row = new Map(this.#mapper.needed.map((column, index) => [column, cells[index + 1] ?? null]));
+    const row = { get: (column: number) => cells[this.#mapper.needed.indexOf(column) + 1] };
     return this.#mapper.fromQuery(row, contextOf(reference), reference.transaction.ordinal);
   }
 }

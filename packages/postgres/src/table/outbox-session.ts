@@ -37,7 +37,7 @@ import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRo
 import type { SessionRequest } from '../continuity/session-request.js';
 
 /** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
-const ID_PAGE = 10_000;
+const ID_PAGE = 5_000;
 const DOCUMENT_PAGE = 500;
 /**
  * The id's type has no equality, no array type or no input as a parameter. Or an id is not a value of that type (class
@@ -134,7 +134,7 @@ export class PostgresOutboxSession implements OutboxSession {
     const select = `select ${id} from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}${order}`;
     const size = hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE;
     for await (const page of this.#pages(select, size))
-      yield page.flatMap(([cell]) => this.#idOf(cell) ?? []);
+      yield page.map((cells) => this.#idOf(cells[0])).filter((text) => text !== null);
   }
 
   async *#pages(select: string, size: number): AsyncGenerator<(string | null)[][]> {
@@ -142,10 +142,13 @@ export class PostgresOutboxSession implements OutboxSession {
     await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
-    for (;;) {
-      const page = await textRows(this.#sql, withoutTimeout(`fetch ${String(size)} from strandline_scan`));
-      if (page.length === 0) break;
+    const fetch = withoutTimeout(`fetch ${String(size)} from strandline_scan`);
+    for (let page = await textRows(this.#sql, fetch); page.length > 0;) {
+      // The server reads the next page while the caller works on this one. A caller that stops early never sees its error.
+      const next = textRows(this.#sql, fetch);
+      next.catch(() => undefined);
       yield page;
+      page = await next;
     }
     await this.#sql.query('commit');
   }

@@ -1,7 +1,7 @@
 import { withDeadline, within } from '@strandline/core/timing';
 import type { Connection, ConnectionOptions, QueryOptions, QueryResult } from 'mysql2';
 import type { Socket } from 'node:net';
-import type { Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import type { MysqlEndpoint } from './mysql-endpoint.js';
 
 export interface MysqlClientSettings {
@@ -139,9 +139,9 @@ export class MysqlClient {
    * is no timeout, and a caller that stops early must destroy the client.
    */
   async *pages(sql: string, size: number): AsyncGenerator<(Buffer | null)[][]> {
-    const rows: Readable = this.#connection
-      .query({ sql, typeCast: false, rowsAsArray: true })
-      .stream({ highWaterMark: size });
+    let page: (Buffer | null)[][] = [];
+    // A stream of single rows, as mysql2 offers it, costs more than parsing them.
+    const rows = new Readable({ objectMode: true, highWaterMark: 1, read: () => this.#connection.resume() });
     const fail = (error: Error): void => {
       rows.destroy(error);
     };
@@ -151,12 +151,16 @@ export class MysqlClient {
     const query = { sql };
     this.#sent.add(query);
     try {
-      let page: (Buffer | null)[][] = [];
-      for await (const row of rows) {
-        if (page.push(row as (Buffer | null)[]) < size) continue;
-        yield page;
-        page = [];
-      }
+      this.#connection
+        .query({ sql, typeCast: false, rowsAsArray: true })
+        .on('error', fail)
+        .on('end', () => rows.push(null))
+        .on('result', (row) => {
+          if (page.push(row as unknown as (Buffer | null)[]) < size) return;
+          if (!rows.push(page)) this.#connection.pause();
+          page = [];
+        });
+      yield* rows;
       if (page.length > 0) yield page;
     } finally {
       this.#connection.off('error', fail);

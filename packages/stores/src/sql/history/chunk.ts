@@ -114,6 +114,8 @@ export class ChunkReader implements StoredEntry {
   readonly #input: ByteReader;
   readonly #columns: Columns;
   #timeText: string | null = null;
+  /** The entries of a transaction share their commit time. */
+  #formatted = { elapsed: NaN, text: '' };
 
   constructor(data: Buffer, base: Base) {
     this.#base = base;
@@ -153,6 +155,8 @@ export class ChunkReader implements StoredEntry {
 
   entry(content: EventContent | null): HistoryEntry {
     const [input, { position, transaction, table, ordinal, time }] = [this.#input, this.#columns];
+    if (this.#timeText === null && this.#formatted.elapsed !== time.value)
+      this.#formatted = { elapsed: time.value, text: timeOf(this.#base.time + time.value) };
     const entry = {
       id: this.id,
       key: this.key,
@@ -161,7 +165,7 @@ export class ChunkReader implements StoredEntry {
       transaction: {
         id: transaction.text(input),
         ordinal: Math.floor(ordinal.value / 4),
-        commitTime: this.#timeText ?? timeOf(this.#base.time + time.value),
+        commitTime: this.#timeText ?? this.#formatted.text,
       },
       checksum: this.checksum,
       content,

@@ -80,7 +80,10 @@ export function rowsOf(scope: Scope, segment: Segment, content: boolean): Promis
 }
 
 export async function entriesIn(scope: Scope, segment: Segment, content: boolean): Promise<HistoryEntry[]> {
-  return (await rowsOf(scope, segment, content)).flatMap((row) => row.entries());
+  // `flatMap` would take as long as decoding them.
+  return ([] as HistoryEntry[]).concat(
+    ...(await rowsOf(scope, segment, content)).map((row) => row.entries()),
+  );
 }
 
 /** The ids of a segment's entries with their checksums, which is cheaper than whole entries. */

@@ -121,7 +121,7 @@ export class SqlHistory implements HistoryStore {
     const scope = await this.#scope(pipeline);
     if (scope === null) return;
     const pending = new Set(await this.pendingIds(pipeline));
-    const isSettled = (id: string): boolean => !pending.has(id);
+    const isSettled = (id: string): boolean => pending.size === 0 || !pending.has(id);
     for (const { id: span } of (await readState(scope)).spans) {
       let segment = await nextSegment(scope, span, 0);
       for (; segment !== undefined; segment = await nextSegment(scope, span, segment.id))
