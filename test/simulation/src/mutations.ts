@@ -489,7 +489,7 @@ const overflow: readonly Mutation[] = [
 const recovery: readonly Mutation[] = [
   {
     name: 'a comparison leaves out the row with the oldest id or time',
-    file: 'recovery/verify/comparison.js',
+    file: 'recovery/support/search-rows.js',
     line: 'await join.addRows(ids);',
     becomes: 'await join.addRows(ids.slice(Number(join.rows === 0)));',
   },

@@ -10,8 +10,9 @@ import { ROWS_PER_QUERY } from '../history/restore.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
+import { searchRows } from '../support/search-rows.js';
 import { readUnreadIds } from '../repair/unread-ids.js';
-import { RECENT, RowOrder } from './row-order.js';
+import { RecentEntries, RowOrder } from './row-order.js';
 import { stretchesOf } from './divide.js';
 import { excludedIds } from './first-rows.js';
 
@@ -86,36 +87,43 @@ export async function orderProblems(
   return problems;
 }
 
-/** Reads in the order that makes `verify` exact. Returns the newest entries of the log, in commit order. */
+/** Returns the newest entries of the log, in commit order. */
 async function joinRows(
   { request, state, compare }: Timeline,
   { outbox, after, isStrict }: RowSearch,
   join: IdJoin,
 ): Promise<readonly HistoryEntry[]> {
   const { opening } = request;
-  for await (const ids of outbox.scan('insertion')) await join.addRows(ids);
-  const end = await outbox.logEnd();
   // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
   const precedesRange = (position: Position): boolean =>
     isLogPosition(after) && compare(position, after) <= 0;
-  await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), {
-    skips: precedesRange,
+  const { found } = await searchRows({ outbox, signal: opening.signal }, join, {
+    rows: outbox.scan('insertion'),
+    log: async (logEnd) => {
+      const end = await logEnd();
+      await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), {
+        skips: precedesRange,
+      });
+      return end;
+    },
+    stored: async (until) => {
+      const timeline = await Timeline.read(request, state);
+      const recent = new RecentEntries();
+      for (const stretch of stretchesOf(timeline, { after, until })) {
+        for await (const entries of entriesOf(timeline, stretch, { content: false })) {
+          await join.addKnown(
+            'delivered',
+            entries.map(({ id }) => id),
+          );
+          if (stretch.step?.isTable === false) recent.add(entries);
+        }
+      }
+      if (isStrict)
+        for await (const ids of excludedIds(timeline, outbox)) await join.addKnown('preexisting', ids);
+      return recent.entries;
+    },
   });
-  const timeline = await Timeline.read(request, state);
-  let recent: readonly HistoryEntry[] = [];
-  for (const stretch of stretchesOf(timeline, { after, until: end })) {
-    for await (const entries of entriesOf(timeline, stretch, { content: false })) {
-      const ids = entries.map(({ id }) => id);
-      await join.addKnown('delivered', ids);
-      if (stretch.step?.isTable === false) recent = [...recent, ...entries].slice(-RECENT);
-    }
-  }
-  if (isStrict)
-    for await (const ids of excludedIds(timeline, outbox)) await join.addKnown('preexisting', ids);
-  await join.join(opening.signal);
-  // A new generation of the log can have recorded a row again.
-  const seen = new Set<string>();
-  return recent.filter(({ id }) => !seen.has(id) && seen.add(id));
+  return found;
 }
 
 async function readRows(

@@ -5,7 +5,24 @@ import { UNKNOWN_KEY } from '@strandline/delivery';
 const MAX_KEYS = 1_000_000;
 
 /** The newest entries of the log that serve as evidence. */
-export const RECENT = 5_000;
+const RECENT = 5_000;
+
+/** The newest entries of the log, in commit order and without their content. */
+export class RecentEntries {
+  #entries: HistoryEntry[] = [];
+
+  add(entries: readonly HistoryEntry[]): void {
+    for (const entry of entries)
+      this.#entries.push(entry.content === null ? entry : { ...entry, content: null });
+    if (this.#entries.length > 2 * RECENT) this.#entries = this.#entries.slice(-RECENT);
+  }
+
+  get entries(): readonly HistoryEntry[] {
+    // A new generation of the log can have recorded a row again.
+    const ids = new Set<string>();
+    return this.#entries.slice(-RECENT).filter(({ id }) => !ids.has(id) && ids.add(id));
+  }
+}
 
 interface OrderContext {
   readonly outbox: OutboxReader;

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { HistoryStore, IdListStore, Logger, Offset, OutboxReader } from '@strandline/core';
+import type { HistoryStore, IdListStore, Logger, Offset, OutboxReader, Position } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import {
   decodeProgress,
@@ -13,6 +13,7 @@ import {
 import { checksumOf, hasChecksum, withAccepted } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { IdJoin } from '../support/id-join.js';
+import { searchRows } from '../support/search-rows.js';
 import { StartPlan } from './start-plan.js';
 import { readUnreadIds } from './unread-ids.js';
 
@@ -196,31 +197,29 @@ export class Baseline {
     const join = new IdJoin();
     try {
       let first: readonly string[] = [];
-      for await (const ids of outbox?.scan(scope) ?? []) {
-        if (join.rows === 0) first = ids.slice(0, SAMPLE);
-        await join.addRows(ids);
-      }
-      const sample = outbox && first.length > 0 ? await fingerprints(outbox, first) : undefined;
-      const isExact =
-        !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox, signal));
-      if (!join.isBalanced) {
-        await join.join(signal);
-        await writePages(lists, pipeline, list, join.unmatched(PAGE));
-      }
-      await lists.setNote(
-        pipeline,
-        list,
-        JSON.stringify({ scope, takenAt, sample, ...(!isExact && { mayHaveUnread: true }) }),
-      );
+      const note: { sample?: Record<string, number>; mayHaveUnread?: true } = {};
+      if (outbox)
+        await searchRows({ outbox, signal }, join, {
+          rows: outbox.scan(scope),
+          onRows: (ids) => (first = join.rows === 0 ? ids.slice(0, SAMPLE) : first),
+          log: async (logEnd) => {
+            if (first.length > 0) note.sample = await fingerprints(outbox, first);
+            if (scope !== 'all' || join.rows === 0) return;
+            if (!(await this.#leaveOutUnread(join, await logEnd(), signal))) note.mayHaveUnread = true;
+          },
+          // A row that is recorded too counts as delivered, so the list need not leave it out.
+          stored: () => Promise.resolve(),
+        });
+      await writePages(lists, pipeline, list, join.unmatched(PAGE));
+      await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt, ...note }));
     } finally {
       await Promise.all([outbox?.close(), join.close()]);
     }
   }
 
   /** False if the log cannot be read. Waiting for it would leave `verify` unavailable just when it is needed. */
-  async #leaveOutUnread(join: IdJoin, outbox: OutboxReader, signal: AbortSignal): Promise<boolean> {
+  async #leaveOutUnread(join: IdJoin, end: Position, signal: AbortSignal): Promise<boolean> {
     const { config, pipeline, log } = this.#request;
-    const end = await outbox.logEnd();
     const add = (ids: readonly string[]): Promise<void> => join.addKnown('pending', ids);
     for await (const page of this.#start?.ids() ?? []) await add(page);
     try {

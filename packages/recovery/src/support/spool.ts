@@ -3,10 +3,10 @@ import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { PipelineError } from '@strandline/delivery';
+import { Records } from './id-record.js';
 
 /** Extents that are read at once. */
-const READ_AHEAD = 8;
-const LINE_FEED = 10;
+const READ_AHEAD = 4;
 
 /** A range of bytes in the file. */
 type Extent = readonly [position: number, length: number];
@@ -20,19 +20,18 @@ export class SpoolFile {
   length = 0;
   #handle: Promise<FileHandle> | null = null;
 
-  async append(bytes: Buffer): Promise<Extent> {
-    const position = this.length;
-    this.length += bytes.length;
+  async append(words: Int32Array): Promise<Extent> {
+    const [position, length] = [this.length, words.byteLength];
+    this.length += length;
     const handle = await this.#opened();
     // A disk that is nearly full takes a part, and only the next write fails.
-    for (let done = 0; done < bytes.length;)
-      done += (await handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
-    return [position, bytes.length];
+    for (let done = 0; done < length;)
+      done += (await handle.write(words, done, length - done, position + done)).bytesWritten;
+    return [position, length];
   }
 
-  async read([position, length]: Extent): Promise<string> {
-    const { buffer } = await (await this.#opened()).read(Buffer.alloc(length), 0, length, position);
-    return buffer.toString();
+  async read([position, length]: Extent): Promise<Int32Array> {
+    return (await (await this.#opened()).read(new Int32Array(length / 4), 0, length, position)).buffer;
   }
 
   async close(): Promise<void> {
@@ -54,41 +53,35 @@ async function openUnlinked(): Promise<FileHandle> {
   return handle;
 }
 
-/** A sequence of lines that moves from memory to a file as it grows. Many spools share the file. */
-export class Spool {
-  count = 0;
+/** A sequence of id records that moves from memory to a file as it grows. Many spools share the file. */
+export class Spool extends Records {
+  #spilled = 0;
   readonly #file: SpoolFile;
   readonly #limit: number;
-  /** Each has whole lines. */
+  /** Each has whole records. */
   readonly #extents: Extent[] = [];
-  /** The latest lines, each with a line feed. As strings they would wait long enough to reach V8's old generation. */
-  #buffer = Buffer.alloc(0);
-  #length = 0;
 
-  /** @param limit bytes that `spill` leaves in memory */
+  /** @param limit the words in memory above which it is full */
   constructor(file: SpoolFile, limit: number) {
+    super();
     this.#file = file;
     this.#limit = limit;
   }
 
-  push(line: string): void {
-    const most = this.#length + 3 * line.length + 1;
-    if (most > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * most);
-    this.#length += this.#buffer.write(line, this.#length);
-    this.#buffer[this.#length++] = LINE_FEED;
-    this.count += 1;
+  /** The words of all records. */
+  get size(): number {
+    return this.#spilled + this.length;
   }
 
   get isFull(): boolean {
-    return this.#length > this.#limit;
+    return this.length > this.#limit;
   }
 
   async spill(): Promise<void> {
-    if (!this.isFull) return;
-    const lines = Buffer.from(this.#buffer.subarray(0, this.#length - 1));
-    this.#length = 0;
+    const words = this.buffer.slice(0, this.length);
+    [this.#spilled, this.length] = [this.size, 0];
     try {
-      this.#extents.push(await this.#file.append(lines));
+      this.#extents.push(await this.#file.append(words));
     } catch (cause) {
       throw new PipelineError(
         'VERIFY_TEMPORARY_FILES',
@@ -99,13 +92,12 @@ export class Spool {
     }
   }
 
-  /** The lines in their order, in pages. */
-  async *read(): AsyncGenerator<readonly string[]> {
-    for (let from = 0; from < this.#extents.length; from += READ_AHEAD) {
-      const extents = this.#extents.slice(from, from + READ_AHEAD);
-      for (const text of await Promise.all(extents.map((extent) => this.#file.read(extent))))
-        yield text.split('\n');
-    }
-    if (this.#length > 0) yield this.#buffer.toString('utf8', 0, this.#length - 1).split('\n');
+  /** The records in their order, in pages. */
+  async *read(): AsyncGenerator<Int32Array> {
+    for (let from = 0; from < this.#extents.length; from += READ_AHEAD)
+      yield* await Promise.all(
+        this.#extents.slice(from, from + READ_AHEAD).map((one) => this.#file.read(one)),
+      );
+    if (this.length > 0) yield this.buffer.subarray(0, this.length);
   }
 }

@@ -9,6 +9,7 @@ import { RepairPlan } from '../repair/plan.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
+import { searchRows } from '../support/search-rows.js';
 import { distinct, notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
 import { RowOrder } from '../coverage/row-order.js';
@@ -61,14 +62,7 @@ type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & 
   readonly reused: string | null;
 };
 
-/**
- * One comparison of the outbox with everything that accounts for a row. The order of reading makes it exact beside a
- * running pipeline: the table, the end of the log, the log after the saved offset, and then the history. A row of the table
- * lies before that end. If it lies before the offset too, the history had settled it before the offset was saved.
- *
- * It reads every row. No value shows that a row is old enough to be left out, because applications write ids and times themselves,
- * also into columns that have a default: a row that commits now can have an id from a block that was taken yesterday.
- */
+/** One comparison of the outbox with everything that accounts for a row. `searchRows` says why it is exact. */
 export class Comparison {
   readonly #context: VerifyContext;
   readonly #options: ComparisonOptions;
@@ -123,21 +117,32 @@ export class Comparison {
 
   async #read(restarted: Restarted | undefined): Promise<Read> {
     const context = this.#context;
-    const { outbox, signal } = context;
-    const join = this.#join;
     const rowTypes = new IdTypes();
+    const onIds: OnIds = (ids, state) => this.#join.addKnown(state, ids);
     // Both are checked again below; this only saves a scan that would be useless.
     await loadOffset(context);
     const earlier = await loadBaseline(context);
-    for await (const ids of this.scan()) {
-      this.#count(ids.length, 'table');
-      rowTypes.add(ids);
-      await join.addRows(ids);
-    }
-    const end = await outbox.logEnd();
-    const onIds: OnIds = (ids, state) => join.addKnown(state, ids);
-    if (restarted !== undefined) await readAfter(context, restarted.resume, end, onIds);
-    const log = restarted ?? (await readRemainingLog(context, end, onIds));
+    const { found, counts } = await searchRows(context, this.#join, {
+      rows: this.scan(),
+      onRows: (ids) => {
+        this.#count(ids.length, 'table');
+        rowTypes.add(ids);
+      },
+      log: async (logEnd) => {
+        const end = await logEnd();
+        if (restarted !== undefined) await readAfter(context, restarted.resume, end, onIds);
+        return restarted ?? readRemainingLog(context, end, onIds);
+      },
+      stored: (log) => this.#addStored(log, earlier),
+    });
+    return { ...found, counts, isRetyped: rowTypes.replaces(this.#knownTypes) };
+  }
+
+  async #addStored(
+    log: RemainingLog,
+    earlier: readonly BaselineList[],
+  ): Promise<Omit<Read, 'counts' | 'isRetyped'>> {
+    const context = this.#context;
     const { gap } = log;
     await this.#addUnfinishedRepair(log);
     const timeline = await this.#timeline(gap !== null);
@@ -161,9 +166,8 @@ export class Comparison {
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();
-    const isRetyped = rowTypes.replaces(this.#knownTypes);
     const late = new LateRows(context, gaps, gap !== null, passedBy(timeline, log.offset.watermark));
-    return { log, gaps, hasGap, baseline, isRetyped, late, counts: await join.join(signal) };
+    return { log, gaps, hasGap, baseline, late };
   }
 
   async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
@@ -176,6 +180,7 @@ export class Comparison {
   }
 
   #count(records: number, reading: 'table' | 'history'): void {
+    this.#context.signal.throwIfAborted();
     this.#records += records;
     this.#context.onRead?.(this.#records);
     if (performance.now() - this.#loggedAt < PROGRESS_INTERVAL) return;
@@ -295,7 +300,6 @@ export class Comparison {
     const { history, deadLetters, pipeline, signal } = this.#context;
     const check = this.#check;
     const onRecorded = (ids: readonly string[]): void => {
-      signal.throwIfAborted();
       this.#knownTypes.add(ids);
       this.#count(ids.length, 'history');
     };

@@ -2,19 +2,21 @@
 const MAX_PREFIXES = 10_000;
 
 const INTEGER = /^-?\d+$/;
-const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
 /** The forms of id that occur in each table, as bits. */
 export class IdTypes {
   readonly #byTable = new Map<string, number>();
 
   add(ids: readonly string[]): void {
+    let [table, form] = ['', 0];
     for (const id of ids) {
-      const start = id.lastIndexOf(':') + 1;
-      const [table, own] = start === 0 ? ['', id] : [id.slice(0, start), id.slice(start)];
+      const prefix = id.includes(':') ? id.slice(0, id.lastIndexOf(':') + 1) : '';
+      const own = formOf(prefix === '' ? id : id.slice(prefix.length));
+      if (own === form && prefix === table) continue;
+      [table, form] = [prefix, own];
       const known = this.#byTable.get(table);
-      if (known === undefined && this.#byTable.size >= MAX_PREFIXES) continue;
-      this.#byTable.set(table, (known ?? 0) | (INTEGER.test(own) ? 1 : UUID.test(own) ? 2 : 4));
+      if (known !== undefined || this.#byTable.size < MAX_PREFIXES)
+        this.#byTable.set(table, (known ?? 0) | form);
     }
   }
 
@@ -22,4 +24,10 @@ export class IdTypes {
   replaces(earlier: IdTypes): boolean {
     return [...this.#byTable].some(([table, forms]) => ((earlier.#byTable.get(table) ?? 0) & ~forms) !== 0);
   }
+}
+
+/** A UUID is recognized by its hyphens, because testing its digits would take as long as joining it. */
+function formOf(id: string): number {
+  if (id.length === 36 && id[8] === '-' && id[13] === '-' && id[18] === '-' && id[23] === '-') return 2;
+  return INTEGER.test(id) ? 1 : 4;
 }

@@ -7,13 +7,13 @@ import {
   type RecordedId,
 } from '@strandline/core';
 import { AlreadySettled, inLog, isSameLog, rowsWithIds, UNKNOWN_KEY } from '@strandline/delivery';
-import { hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
+import { checksumOf, hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
 import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
-import { RECENT } from '../coverage/row-order.js';
+import { RecentEntries } from '../coverage/row-order.js';
 import type { CheckProgress, RowCounts } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 
@@ -34,7 +34,7 @@ export class RowCheck {
   counts: RowCounts = { entries: 0, kept: 0, keptBeforeGaps: 0, gone: 0, deleted: 0, hasUnchecked: false };
   /** The entries that were passed, whether this process or an earlier one has read their rows. */
   #passed = 0;
-  #recent: HistoryEntry[] = [];
+  readonly #recent = new RecentEntries();
   readonly #firstGap: number;
   readonly #contentsChangedAt: string;
   readonly #context: VerifyContext;
@@ -60,9 +60,7 @@ export class RowCheck {
 
   /** After `settledIds`: the newest entries of the log whose rows are still there, in commit order. */
   get recent(): readonly HistoryEntry[] {
-    // A new generation of the log can have recorded a row again.
-    const ids = new Set<string>();
-    return this.#recent.slice(-RECENT).filter(({ id }) => !ids.has(id) && ids.add(id));
+    return this.#recent.entries;
   }
 
   /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
@@ -110,13 +108,13 @@ export class RowCheck {
       records.map(({ id }) => id).filter((id) => !this.#unsettled.has(id));
     for (const stretch of stretches) {
       const { step } = stretch;
-      const isOwed = this.#owedIn(step);
+      const owedAmong = this.#owedIn(step);
       for await (const page of entriesOf(timeline, stretch, { content: true })) {
         onRecorded(page.map(({ id }) => id));
         for (const entries of chunksOf(page.filter(hasId))) {
-          const owed = new Set(entries.filter(isOwed));
+          const owed = new Set(owedAmong(entries));
           const found = await kept(entries, step.span.id, () => this.#matching(entries, owed));
-          if (!step.isTable) this.#remember(found);
+          if (!step.isTable) this.#recent.add(found);
           yield settled(found.filter((entry) => !owed.has(entry)));
         }
       }
@@ -166,15 +164,15 @@ export class RowCheck {
 
   /**
    * Tells the events of a step that a repair of the lost log must deliver although the history has them as settled, because their
-   * key would otherwise end on an older event. To be asked for each entry, in order.
+   * key would otherwise end on an older event. To be asked for all entries, in order.
    *
    * - The log would have repeated it, because the offset has gone back. That includes a checkpoint in place of a lost offset,
    *   which does not show whether an operator had moved it back.
    * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a dead letter
    *   behind that event.
    */
-  #owedIn({ span, generation, isTable }: Step): (entry: HistoryEntry) => boolean {
-    if (this.#lost === null) return () => false;
+  #owedIn({ span, generation, isTable }: Step): (entries: readonly HistoryEntry[]) => HistoryEntry[] {
+    if (this.#lost === null) return () => [];
     const { steps, compare } = this.#timeline;
     const { offset, waiting } = this.#lost;
     const isOfOffset =
@@ -183,18 +181,17 @@ export class RowCheck {
       // An operator may have set it in a newer generation, which has no span yet.
       (generation === 0 || offset.progress.isCommitted);
     const settled = isOfOffset && !isTable ? new AlreadySettled(inLog(offset), compare) : null;
-    return ({ id, key, position }) => {
-      const isRepeated = settled?.lookUp(position) === 'new';
-      if (key !== UNKNOWN_KEY && (isRepeated || (this.#unsettled.has(id) && waiting.has(id))))
-        this.#repairedKeys.add(key);
-      return isRepeated || ((isTable || waiting.has(id)) && this.#repairedKeys.has(key));
+    const { watermark } = inLog(offset);
+    return (entries) => {
+      // Comparing parses both positions, and nearly all entries precede the offset.
+      const isPassed = settled === null || compare(entries.at(-1)?.position ?? watermark, watermark) <= 0;
+      return entries.filter(({ id, key, position }) => {
+        const isRepeated = !isPassed && settled.lookUp(position) === 'new';
+        if (key !== UNKNOWN_KEY && (isRepeated || (this.#unsettled.has(id) && waiting.has(id))))
+          this.#repairedKeys.add(key);
+        return isRepeated || ((isTable || waiting.has(id)) && this.#repairedKeys.has(key));
+      });
     };
-  }
-
-  #remember(entries: readonly HistoryEntry[]): void {
-    for (const entry of entries)
-      this.#recent.push(entry.content === null ? entry : { ...entry, content: null });
-    if (this.#recent.length > 2 * RECENT) this.#recent = this.#recent.slice(-RECENT);
   }
 
   async #matching(
@@ -211,10 +208,16 @@ export class RowCheck {
         rows[index] === null && (owed.has(entry) || Date.parse(entry.transaction.commitTime) > prunedBefore),
     ).length;
     const { keysChangedAt } = this.#timeline.notes;
-    const checked = await withAccepted(history, pipeline, entries, rows);
+    // Null for a row that is exactly as it was recorded, so that its checksum is computed only once.
+    const changed = rows.map((row, index) => (row !== null && isExactly(entries[index], row) ? null : row));
+    const checked = await withAccepted(history, pipeline, entries, changed);
     return entries.filter((entry, index) =>
-      this.#judge(entry, rows[index] ?? null, (row) =>
-        isRowOf(checked[index] ?? entry, row, keysChangedAt, this.#contentsChangedAt),
+      this.#judge(
+        entry,
+        rows[index] ?? null,
+        (row) =>
+          changed[index] === null ||
+          isRowOf(checked[index] ?? entry, row, keysChangedAt, this.#contentsChangedAt),
       ),
     );
   }
@@ -234,6 +237,10 @@ export class RowCheck {
     this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
     return isSame;
   }
+}
+
+function isExactly(entry: HistoryEntry | undefined, row: OutboxEvent): boolean {
+  return row.key === entry?.key && checksumOf(row) === entry.checksum && !wasUndeliverable(entry);
 }
 
 /** The position stands in for the id of an undeliverable row that has none. Failing to find that row shows nothing. */

@@ -1,0 +1,98 @@
+/* An id as 32-bit words: its hash, a tag, twice its length in bytes plus 1 for UTF-16, and the bytes, padded with zeros. */
+export const [HASH, TAG] = [0, 1];
+const SIZE = 2;
+const HEAD_BYTES = 12;
+
+/** Every id is encoded here, so that none allocates memory. */
+let record = new Int32Array(256);
+let bytes = Buffer.from(record.buffer);
+
+/** The result is valid until the next call. */
+export function recordOf(id: string, tag: number): Int32Array {
+  if (HEAD_BYTES + 2 * id.length + 4 > bytes.length)
+    bytes = Buffer.from((record = new Int32Array(id.length)).buffer);
+  const [words, out] = [record, bytes];
+  let [length, bits] = [id.length, 0];
+  words[SIZE + 1 + (length >> 2)] = 0;
+  for (let index = 0; index < length; index += 1) bits |= out[HEAD_BYTES + index] = id.charCodeAt(index);
+  if (bits > 255) length = out.write(`${id}\0`, HEAD_BYTES, 'utf16le') - 2;
+  words[TAG] = tag;
+  words[SIZE] = 2 * length + Number(bits > 255);
+  // Each word is mixed as MurmurHash3 ends. With less, the hashes of consecutive ids would have equal sums.
+  let hash = 0;
+  for (let at = SIZE, end = endOf(words, 0); at < end; at += 1) {
+    hash ^= words[at] ?? 0;
+    hash = Math.imul(hash ^ (hash >>> 16), 0x85_eb_ca_6b);
+    hash = Math.imul(hash ^ (hash >>> 13), 0xc2_b2_ae_35);
+  }
+  words[HASH] = hash ^ (hash >>> 16);
+  return words;
+}
+
+/** Where the next record begins. */
+export function endOf(words: Int32Array, at: number): number {
+  return at + SIZE + 1 + (((words[at + SIZE] ?? 0) + 6) >> 3);
+}
+
+export function idAt(words: Int32Array, at: number): string {
+  const size = words[at + SIZE] ?? 0;
+  const text = Buffer.from(words.buffer, words.byteOffset + 4 * at + HEAD_BYTES, size >> 1);
+  return text.toString(size % 2 === 1 ? 'utf16le' : 'latin1');
+}
+
+/** Records in memory. */
+export class Records {
+  /** Its first `length` words are in use. */
+  buffer = new Int32Array(0);
+  length = 0;
+
+  /** Appends a copy of a record, and returns where it begins. */
+  push(words: Int32Array, at: number): number {
+    const [start, length] = [this.length, endOf(words, at) - at];
+    if ((this.length += length) > this.buffer.length) {
+      const larger = new Int32Array(2 * this.length);
+      larger.set(this.buffer);
+      this.buffer = larger;
+    }
+    // For a few words, `set` with a subarray costs several times as much.
+    for (let word = 0, { buffer } = this; word < length; word += 1)
+      buffer[start + word] = words[at + word] ?? 0;
+    return start;
+  }
+}
+
+/** A hash table with the lowest tag of each id. In its records, the hash is replaced by a link to the slot's next record. */
+export class IdTable extends Records {
+  readonly #heads: Int32Array;
+  /** A slot is the high bits of a hash, because the records of a partition share the low ones. */
+  readonly #shift: number;
+
+  constructor(expectedWords: number) {
+    super();
+    this.#shift = Math.clz32((expectedWords >> 2) + 1);
+    this.#heads = new Int32Array(2 ** (32 - this.#shift)).fill(-1);
+  }
+
+  add(words: Int32Array): void {
+    for (let at = 0; at < words.length; at = endOf(words, at)) {
+      const known = this.tagOf(words, at);
+      if (known >= 0 && known <= (words[at + TAG] ?? 0)) continue;
+      // It comes first in its slot, and so hides a record with a higher tag.
+      const [copy, slot] = [this.push(words, at), (words[at + HASH] ?? 0) >>> this.#shift];
+      this.buffer[copy + HASH] = this.#heads[slot] ?? -1;
+      this.#heads[slot] = copy;
+    }
+  }
+
+  /** -1 if the id is not there. */
+  tagOf(words: Int32Array, at: number): number {
+    const [{ buffer }, length] = [this, endOf(words, at) - at];
+    let own = this.#heads[(words[at + HASH] ?? 0) >>> this.#shift] ?? -1;
+    for (; own >= 0; own = buffer[own + HASH] ?? -1) {
+      let word = SIZE;
+      while (word < length && words[at + word] === buffer[own + word]) word += 1;
+      if (word === length) return buffer[own + TAG] ?? -1;
+    }
+    return -1;
+  }
+}
