@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { BENCHMARK_NAMES, type BenchmarkName } from './benchmarks/benchmarks.js';
-import { DATABASES, type DatabaseName } from './databases/names.js';
+import { DATABASES, ID_TYPES, type DatabaseName, type IdType } from './databases/names.js';
 import { OFFSETS, type OffsetsKind } from './readers/pipeline-parts.js';
 import { UsageError } from './usage.js';
 
@@ -14,6 +14,8 @@ export interface BenchArguments {
   /** By default each part has its own number. */
   readonly rounds: number | undefined;
   readonly only: readonly BenchmarkName[];
+  /** The types of id in the part `repair`. */
+  readonly ids: readonly IdType[];
   readonly offsets: OffsetsKind;
   readonly format: OutputFormat;
   /** Replace the results in this workspace's README. */
@@ -34,6 +36,7 @@ export function parseArguments(args: readonly string[]): BenchArguments {
     rounds: values.rounds === undefined ? undefined : integer('rounds', values.rounds, 1, 99),
     // In the order in which they run, and each once.
     only: BENCHMARK_NAMES.filter((name) => only.includes(name)),
+    ids: [...new Set(values.ids.map((name) => oneOf('ids', name, ID_TYPES)))],
     offsets: oneOf('offsets', values.offsets, OFFSETS),
     format: values.json ? 'json' : values.markdown ? 'markdown' : 'tables',
     write: values.write,
@@ -64,6 +67,7 @@ function parse(args: readonly string[]) {
         rows: { type: 'string', default: '200000' },
         rounds: { type: 'string' },
         only: { type: 'string', multiple: true },
+        ids: { type: 'string', multiple: true, default: [...ID_TYPES] },
         offsets: { type: 'string', default: 'redis' },
         json: { type: 'boolean', default: false },
         markdown: { type: 'boolean', default: false },

@@ -36,10 +36,10 @@ export const GOALS = {
   recovery: { rule: '<=', bound: 1_500 },
   /** Duplicates after SIGKILL in a backlog, of the events in flight or settled in the last 100 ms. */
   duplicates: { rule: '<=', bound: 1 },
-  /** The time until delivery resumes after a lost log, times that with a hundredth of the delivered rows. */
-  repairGrowth: { rule: '<=', bound: 2 },
-  /** Milliseconds that the check after a change of server adds to a start. */
-  serverCheck: { rule: '<=', bound: 2_000 },
+  /** `strandline verify` of 1 and of 10 million rows, times a loop that only reads their ids. */
+  verifyOfLoop: { rule: '<=', bound: 4 },
+  /** The time until delivery resumes after a lost log at 10 million rows, times that loop. */
+  repairOfLoop: { rule: '<=', bound: 5 },
   /** Milliseconds to the standby's first event: after SIGKILL, a graceful stop and a network partition. */
   takeover: { rule: '<', bound: 2_000 },
   handover: { rule: '<', bound: 1_000 },

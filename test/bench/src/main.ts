@@ -30,12 +30,13 @@ async function run(options: BenchArguments): Promise<number> {
   const { only, format } = options;
   const findings: Findings[] = [];
   const report: Report = { machine: describeMachine(), options, findings };
+  const page = options.write ? await readFile(PAGE, 'utf8') : null;
   for (const benchmark of only) {
     const found = await onEachDatabase(benchmark, options);
     findings.push(...found);
     if (format === 'tables') print(found.map((each) => `\n${toTable(each)}\n`).join(''));
     // After each part, so that an interrupted run keeps what it has measured.
-    if (options.write) await writeFile(PAGE, withResults(await readFile(PAGE, 'utf8'), toMarkdown(report)));
+    if (page !== null) await writeFile(PAGE, withResults(page, toMarkdown(report)));
   }
   if (format === 'tables') print(`${machineText(report)}\n`);
   if (format === 'markdown') print(toMarkdown(report));
@@ -45,11 +46,11 @@ async function run(options: BenchArguments): Promise<number> {
 
 async function onEachDatabase(benchmark: BenchmarkName, options: BenchArguments): Promise<Findings[]> {
   const { about, isUntimed } = BENCHMARKS[benchmark];
-  const { databases, rows, rounds, offsets } = options;
+  const { databases, rows, rounds, ids, offsets } = options;
   const runOn = (database: DatabaseName): Promise<Findings> =>
     runPart(
       { benchmark, about, database },
-      () => startJob('part', { benchmark, database, rows, rounds, offsets }).result,
+      () => startJob('part', { benchmark, database, rows, rounds, ids, offsets }).result,
     );
   if (isUntimed === true) return Promise.all(databases.map(runOn));
   const findings: Findings[] = [];

@@ -1,5 +1,5 @@
 import { BENCHMARK_NAMES, BENCHMARKS } from './benchmarks/benchmarks.js';
-import { DATABASES } from './databases/names.js';
+import { DATABASES, ID_TYPES } from './databases/names.js';
 import { OFFSETS } from './readers/pipeline-parts.js';
 
 /** Thrown for invalid arguments. It is printed without a stack. */
@@ -13,10 +13,11 @@ export const USAGE = `npm run bench -- [options]
   --only PART      a part of the list below; may be given several times (default: all)
   --rows N         rows of a backlog, 1,000 to 10,000,000 (default 200,000); the other amounts follow from it
   --rounds N       rounds, of which the median counts, 1 to 99 (default: 1 to 3, by part)
+  --ids TYPE       the ids of the part repair: ${ID_TYPES.join(', ')}; may be given several times (default: both)
   --offsets KIND   where Strandline keeps its offset: ${OFFSETS.join(', ')} (default redis)
   --json           print one line of JSON on stdout, at the end, and nothing else
   --markdown       print Markdown on stdout, at the end, and nothing else
-  --write          replace the results in test/bench/README.md with that Markdown, after each part
+  --write          replace the results of the parts that ran in test/bench/README.md, after each part
   --help           print this
 
 Parts:

@@ -28,6 +28,7 @@ test.each([
   [['--rounds', '1.5'], /--rounds is 1\.5/],
   [['--only', 'inboxes'], /--only is inboxes.*webhook, inbox/],
   [['--database', 'oracle'], /--database is oracle.*postgres, mysql, mariadb/],
+  [['--ids', 'ulid'], /--ids is ulid.*serial, uuid/],
   [['--json', '--markdown'], /--json and --markdown/],
   [['--wat'], /--wat/],
   [['inbox'], /inbox/],

@@ -76,7 +76,14 @@ test('Markdown has a column for each database, marks missed goals and omits deta
 
 test('new results replace the old ones and keep the text above them', () => {
   const page = '# Page\n\nMethod.\n\n## Results\n\nOld.\n\n### `inbox`\n';
-  expect(withResults(page, 'New.\n')).toBe('# Page\n\nMethod.\n\n## Results\n\nNew.\n');
+  expect(withResults(page, 'New.\n\n### `inbox`\n')).toBe(
+    '# Page\n\nMethod.\n\n## Results\n\nNew.\n\n### `inbox`\n',
+  );
+});
+
+test('the parts that did not run keep their results and their machine', () => {
+  const page = '# Page\n\n## Results\n\nOld machine.\n\n### `a`\n\n1\n\n### `b`\n\n2\n';
+  expect(withResults(page, 'New machine.\n\n### `a`\n\n3\n')).toBe(page.replace('1', 'New machine.\n\n3'));
 });
 
 test('a part that fails on one database is reported beside its figures on the other', async () => {

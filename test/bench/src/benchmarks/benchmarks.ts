@@ -136,7 +136,7 @@ const PARTS = {
     run: recovery,
   },
   repair: {
-    about: 'the time until delivery resumes after a lost log, at a hundred times the rows',
+    about: 'verify, and the time until delivery resumes after a lost log, at fifty times the rows',
     commits: 'fast',
     rounds: 3,
     seconds: 3_600,

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DatabaseName } from '../databases/names.js';
+import type { DatabaseName, IdType } from '../databases/names.js';
 import { startDatabase } from '../databases/start.js';
 import { progress } from '../progress.js';
 import type { OffsetsKind } from '../readers/pipeline-parts.js';
@@ -15,6 +15,7 @@ export interface PartSettings {
   readonly database: DatabaseName;
   readonly rows: number;
   readonly rounds: number | undefined;
+  readonly ids: readonly IdType[];
   readonly offsets: OffsetsKind;
 }
 
@@ -30,10 +31,10 @@ export function measurePart(settings: PartSettings): Promise<Measurement> {
 
 async function measure(settings: PartSettings): Promise<Measurement> {
   const part = BENCHMARKS[settings.benchmark];
-  const { rows } = settings;
+  const { rows, ids } = settings;
   const rounds = part.rounds === undefined ? 1 : (settings.rounds ?? part.rounds);
   await using offsets = await openOffsetsPlace(settings.offsets);
   await using database = await startDatabase(settings.database, part.commits);
-  const figures = await part.run({ database, offsets: offsets.settings, rows, rounds, progress });
+  const figures = await part.run({ database, offsets: offsets.settings, rows, rounds, ids, progress });
   return { figures, versions: { ...database.versions, ...offsets.versions } };
 }

@@ -1,6 +1,7 @@
 import type { Backlog, BacklogOptions, BenchDatabase } from '../databases/bench-database.js';
 import type { OffsetsSettings } from '../readers/pipeline-parts.js';
 import type { ReaderSettings } from '../readers/reading.js';
+import type { IdType } from '../databases/names.js';
 
 /** What a part is given: a new database server, and the settings of the run. */
 export interface Stage {
@@ -9,6 +10,7 @@ export interface Stage {
   /** Rows of a backlog. */
   readonly rows: number;
   readonly rounds: number;
+  readonly ids: readonly IdType[];
   /** What is being done, for a person who waits. */
   progress(text: string): void;
 }

@@ -6,3 +6,6 @@ export const PRODUCTS: Readonly<Record<DatabaseName, string>> = {
   mysql: 'MySQL',
   mariadb: 'MariaDB',
 };
+
+export const ID_TYPES = ['serial', 'uuid'] as const;
+export type IdType = (typeof ID_TYPES)[number];

@@ -7,10 +7,25 @@ import { median } from './statistics.js';
 
 const RESULTS = '\n## Results\n';
 
-/** Replaces everything below the heading "Results", which is the page's last section. */
+/**
+ * Replaces the results below the heading "Results", which is the page's last section. The parts that did not run keep theirs,
+ * and the introduction stays with them, so each new part then gets the introduction of its own run.
+ */
 export function withResults(page: string, markdown: string): string {
-  const [before = ''] = page.split(RESULTS, 1);
-  return `${before}${RESULTS}\n${markdown}`;
+  const [before = '', results = ''] = page.split(RESULTS);
+  const [[oldIntroduction, old], [introduction, measured]] = [partsOf(results), partsOf(markdown)];
+  if ([...old.keys()].every((heading) => measured.has(heading))) return `${before}${RESULTS}\n${markdown}`;
+  for (const [heading, text] of measured) old.set(heading, `${introduction}\n\n${text}`);
+  return `${before}${RESULTS}\n${[oldIntroduction, ...[...old].flat()].join('\n\n')}\n`;
+}
+
+/** The text before the first part, and that of each part by its heading. */
+function partsOf(markdown: string): [string, Map<string, string>] {
+  const [introduction = '', ...rest] = markdown.split(/^(### .*)$/m).map((text) => text.trim());
+  const parts = rest.flatMap((heading, at): [string, string][] =>
+    at % 2 === 0 ? [[heading, rest[at + 1] ?? '']] : [],
+  );
+  return [introduction, new Map(parts)];
 }
 
 /** The machine, and for each part a table with a column for each database. */
