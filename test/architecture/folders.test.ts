@@ -41,7 +41,8 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/postgres/src': `* setup ${DATABASE}`,
 
-  'packages/recovery/src': '* start-from key-replay verify replay coverage repair prune history support',
+  'packages/recovery/src':
+    '* start-from key-replay verify replay coverage repair prune history ledger support',
 
   'packages/source-kit/src': 'setup diagnose stream snapshot prune table mapping options *',
 

@@ -21,6 +21,8 @@ import {
 } from '@strandline/delivery';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
+import { Ledger } from './ledger/ledger.js';
+import { LAST_REPAIR, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
 import { unpin } from './history/pin.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
@@ -28,7 +30,6 @@ import { HistoryRecorder } from './history/recorder.js';
 import { Pruning } from './prune/pruning.js';
 import { Baseline } from './repair/baseline.js';
 import { openStream } from './repair/open-stream.js';
-import { readRepairRecord, type RepairRecord } from './repair/record.js';
 import { StartPlan } from './repair/start-plan.js';
 import { planFirstStart, warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
@@ -134,7 +135,7 @@ export class OwnerRecovery implements RunnerRecovery {
     const [{ config, log }, lists] = [this.#runner, this.#lists];
     this.#isNewServer = false;
     // Another process may have planned the latest repair.
-    if (lists !== undefined) this.#lastRepair = await readRepairRecord(lists, config.name);
+    if (lists !== undefined) this.#lastRepair = (await Ledger.read(lists, config.name)).get(LAST_REPAIR);
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);
     if (lists === undefined || this.#history === null) return;

@@ -88,6 +88,8 @@ export type PipelineErrorCode =
   | 'THREAD_UNHEEDING'
   /** A write to the history was committed after it had timed out. It is retried automatically. */
   | 'HISTORY_CHANGED'
+  /** A record in `strandline_id_lists` is damaged, or is from a newer release. Run that release, or restore the record from a backup. */
+  | 'HISTORY_CORRUPT'
   /**
    * The range lacks events, or would not restore what `onReplayStart` clears. Repair the gap, choose another range, or use
    * `strandline rebuild`, as the message says.

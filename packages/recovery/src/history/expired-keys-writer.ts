@@ -1,14 +1,17 @@
 import type { HistoryEntry, HistorySegment, HistorySpan, OutboxReader } from '@strandline/core';
 import { parkable, rowsWithIds, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import { hasChecksum, withAccepted } from './entries.js';
 import {
   digestOf,
+  digestsOf,
   isCurrent,
   latestNote,
-  NOTE_PREFIX,
+  nextSeedPage,
+  NO_PAGE,
   pagesOf,
+  segmentPage,
   type ListAddress,
-  type ListNote,
 } from './expired-keys.js';
 import { gapName, HistoryNotes } from './notes.js';
 import { ROWS_PER_QUERY } from './restore.js';
@@ -28,10 +31,7 @@ interface WriterOptions extends ListAddress {
   readonly signal: AbortSignal;
 }
 
-/**
- * Keeps the list of `expired-keys.ts` for one owner. Id lists are not fenced, so a page has the number of its segment: a former
- * owner can only replace it with the keys of the same segment. Segments take the even numbers, and remembered ids the odd ones.
- */
+/** Keeps the list of `expired-keys.ts`, which explains its pages, for one owner. */
 export class ExpiredKeysWriter {
   readonly #options: WriterOptions;
   /** Digests that the pages up to `#listedThrough` have. A restore of the store can take pages back. */
@@ -61,30 +61,31 @@ export class ExpiredKeysWriter {
       const entries = await this.#entriesOf(segment);
       // A newer owner has deleted the segment.
       if (entries.at(-1)?.position !== segment.last) return;
-      await this.#load(note);
-      note = await this.#append(note, 2 * segment.id, await this.#keysOf(entries, notes));
+      await this.#load(note, notes);
+      note = await this.#append(note, segmentPage(segment.id), await this.#keysOf(entries, notes), notes);
     }
     const starts = spans.map(({ id, after }) => [id, id === segment?.span ? [after, segment.last] : [after]]);
-    await this.#save({ ...note, starts: Object.fromEntries(starts) as ListNote['starts'] }, notes);
+    await this.#save({ ...note, starts: Object.fromEntries(starts) as ExpiredKeysNote['starts'] }, notes);
   }
 
   /** Begins a list with the keys of the rows of the remembered ids. Null if those are not all of the expired events. */
-  async #seed(notes: HistoryNotes, spans: readonly HistorySpan[]): Promise<ListNote | null> {
-    const { lists, store, pipeline, epoch, compare, signal } = this.#options;
+  async #seed(notes: HistoryNotes, spans: readonly HistorySpan[]): Promise<ExpiredKeysNote | null> {
+    const { store, pipeline, epoch, compare, signal } = this.#options;
     if (!this.#maySeed || notes.origin === undefined || notes.hasDeletedRows) return null;
     // Version 0.2.0 noted no gaps, so one of its gaps leaves no trace when the spans around it expire.
     if (
       sequenceOf(spans, compare).some(({ span, followsGap }) => followsGap && !notes.gaps.has(gapName(span)))
     )
       return null;
-    const list = `expired key digests:${String(epoch)}`;
+    const list = EXPIRED_DIGESTS.name + String(epoch);
     const earlier = latestNote(notes);
-    if (earlier !== null) await lists.remove(pipeline, earlier.list);
-    let note: ListNote = { list, page: 0, keysChangedAt: notes.keysChangedAt, starts: null };
+    if (earlier !== null) await digestsOf(notes, earlier).remove();
+    let note: ExpiredKeysNote = { list, page: NO_PAGE, keysChangedAt: notes.keysChangedAt, starts: null };
     await this.#save(note, notes);
     this.#listed.clear();
     const keys: string[] = [];
-    const flush = (): Promise<ListNote> => this.#append(note, (note.page + 1) | 1, keys.splice(0));
+    const flush = (): Promise<ExpiredKeysNote> =>
+      this.#append(note, nextSeedPage(note.page), keys.splice(0), notes);
     for await (const remembered of store.rememberedChecksums(pipeline)) {
       signal.throwIfAborted();
       const found = await this.#presentKeys(remembered, notes);
@@ -146,16 +147,21 @@ export class ExpiredKeysWriter {
     return keys;
   }
 
-  async #append(note: ListNote, page: number, keys: readonly string[]): Promise<ListNote> {
-    const { lists, pipeline } = this.#options;
+  async #append(
+    note: ExpiredKeysNote,
+    page: number,
+    keys: readonly string[],
+    notes: HistoryNotes,
+  ): Promise<ExpiredKeysNote> {
     // Each event of an unordered row has a key of its own, which no replay asks for.
     const ordered = [...new Set(keys)].filter((key) => key === UNKNOWN_KEY || !key.startsWith('unordered:'));
     const digests = ordered.map(digestOf).filter((digest) => !this.#listed.has(digest));
     if (digests.length === 0) return note;
+    const list = digestsOf(notes, note);
     // The page exists if an earlier attempt has failed to delete its segment.
-    const earlier = page === note.page ? await lists.page(pipeline, note.list, page) : [String(note.page)];
+    const earlier = page === note.page ? await list.readLinked(page) : { previous: note.page, items: [] };
     if (earlier === null) return note;
-    await lists.setPage(pipeline, note.list, page, [...earlier, ...digests]);
+    await list.writeLinked(page, { ...earlier, items: [...earlier.items, ...digests] });
     if (this.#listed.size > MAX_LISTED) this.#listed.clear();
     for (const digest of digests) this.#listed.add(digest);
     const extended = { ...note, page };
@@ -163,26 +169,25 @@ export class ExpiredKeysWriter {
     return extended;
   }
 
-  async #load(note: ListNote): Promise<void> {
+  async #load(note: ExpiredKeysNote, notes: HistoryNotes): Promise<void> {
     if (this.#listedThrough === endOf(note)) return;
     this.#listed.clear();
     this.#listedThrough = '';
-    for await (const digests of pagesOf(this.#options, note)) {
+    for await (const digests of pagesOf(notes, note)) {
       for (const digest of digests ?? []) this.#listed.add(digest);
       if (this.#listed.size > MAX_LISTED / 2) break;
     }
     this.#listedThrough = endOf(note);
   }
 
-  async #save(note: ListNote, notes: HistoryNotes): Promise<void> {
-    const { lists, pipeline, epoch } = this.#options;
-    const name = NOTE_PREFIX + String(epoch);
-    await lists.setNote(pipeline, name, JSON.stringify(note));
-    for (const other of notes.all.keys())
-      if (other.startsWith(NOTE_PREFIX) && other !== name) await lists.remove(pipeline, other);
+  async #save(note: ExpiredKeysNote, { all }: HistoryNotes): Promise<void> {
+    const epoch = String(this.#options.epoch);
+    await all.set(EXPIRED_KEYS, note, epoch);
+    for (const other of all.ids(EXPIRED_KEYS))
+      if (other !== epoch) await all.list(EXPIRED_KEYS, other).remove();
   }
 }
 
-function endOf({ list, page }: ListNote): string {
+function endOf({ list, page }: ExpiredKeysNote): string {
   return `${list} ${String(page)}`;
 }

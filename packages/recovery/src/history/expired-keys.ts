@@ -1,32 +1,40 @@
 import { createHash } from 'node:crypto';
-import type { HistorySpan, HistoryStore, IdListStore, Position } from '@strandline/core';
+import type { HistorySpan, HistoryStore, IdListStore } from '@strandline/core';
 import { UNKNOWN_KEY } from '@strandline/delivery';
+import type { ListOf } from '../ledger/ledger.js';
+import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import { HistoryNotes } from './notes.js';
 import { hasExpired } from './spans.js';
 
 /*
  * The list of the keys that have had events expire from the history. A key that is not in it has all of its events in the history,
- * whichever outbox rows were deleted. `ExpiredKeysWriter` adds the keys of a segment before the segment is deleted.
+ * whichever outbox rows were deleted, so a rebuild can call it complete.
  *
- * The list has digests of 48 bits, so it reveals no key. A collision, about one in 300 million for a list of a million keys,
- * can only make a whole key look incomplete. Each page begins with the number of the page before it, and a note names the last one.
+ * Invariant: while `isCurrent` holds, the pages that the note reaches have the key of every expired event. To keep it,
+ * `ExpiredKeysWriter` stores a segment's page, then the note, and only then is the segment deleted. An extra key is harmless.
  *
- * Earlier releases expire entries without listing their keys. The note therefore says where each span began when it was
+ * Id lists are not fenced, so a former owner may still write. Pages are therefore not numbered in sequence, but by their content
+ * (`segmentPage`, `nextSeedPage`), and each links to the page before it. A late write can only replace a page with the keys of the
+ * same segment. Notes are named by epoch, and the highest one counts.
+ *
+ * Example: a list is seeded with the key of a remembered id, a. Then segment 4 expires with a and b, and segment 5 with c.
+ *
+ *     note ──► page 10: c ──► page 8: b ──► page 1: a ──► NO_PAGE
+ *
+ * Releases before 0.4.0 expire entries without listing their keys. The note therefore says where each span began when it was
  * written. Expiry moves that position, so a list that has missed an expiry no longer fits the spans, and is not used.
  */
 
-/** Followed by the writer's epoch. The highest one counts, so a former owner cannot replace the note of its successor. */
-export const NOTE_PREFIX = 'expired keys:';
+export const NO_PAGE = 0;
 
-export interface ListNote {
-  /** The id list that has the pages. */
-  readonly list: string;
-  /** The last page; 0 if there is none. */
-  readonly page: number;
-  /** `HistoryNotes.keysChangedAt` of the mapping that gave the keys. */
-  readonly keysChangedAt: string;
-  /** By span id, its `after`. The span of a segment that is about to be deleted also has the next one. Null until seeded. */
-  readonly starts: Readonly<Record<number, readonly Position[]>> | null;
+/** Segments take the even pages. Their ids begin at 1. */
+export function segmentPage(segment: number): number {
+  return 2 * segment;
+}
+
+/** The seed, which has the keys of the events that expired before the list began, takes the odd pages in turn. */
+export function nextSeedPage(last: number): number {
+  return last === NO_PAGE ? 1 : last + 2;
 }
 
 export interface ListAddress {
@@ -38,6 +46,7 @@ export interface ListAddress {
 /** The reader can come between the two writes of an expiry. */
 const ATTEMPTS = 3;
 
+/** 48 bits, which reveal no key. A collision, one in 300 million among a million keys, only makes a whole key look incomplete. */
 export function digestOf(key: string): string {
   return createHash('sha256').update(key).digest('base64url').slice(0, 8);
 }
@@ -57,7 +66,7 @@ export async function expiredAmong(
     if (!isCurrent(note, notes, spans)) continue;
     const wanted = new Set([...keys].map(digestOf));
     const [found, unknown] = [new Set<string>(), digestOf(UNKNOWN_KEY)];
-    for await (const digests of pagesOf(address, note)) {
+    for await (const digests of pagesOf(notes, note)) {
       // An event without a key may have got any key since.
       if (digests === null || digests.includes(unknown)) return null;
       for (const digest of digests) if (wanted.has(digest)) found.add(digest);
@@ -67,27 +76,32 @@ export async function expiredAmong(
   return null;
 }
 
+export function digestsOf({ all }: HistoryNotes, { list }: ExpiredKeysNote): ListOf<typeof EXPIRED_DIGESTS> {
+  return all.list(EXPIRED_DIGESTS, list.slice(EXPIRED_DIGESTS.name.length));
+}
+
 /** The digests, beginning with the last page. Ends with null if a page is missing. */
 export async function* pagesOf(
-  { lists, pipeline }: ListAddress,
-  { list, page: last }: ListNote,
+  notes: HistoryNotes,
+  note: ExpiredKeysNote,
 ): AsyncGenerator<readonly string[] | null> {
-  for (let page = last; page > 0;) {
-    const items = await lists.page(pipeline, list, page);
-    yield items?.slice(1) ?? null;
-    page = Number(items?.[0] ?? 0);
+  for (let number = note.page; number > NO_PAGE;) {
+    const page = await digestsOf(notes, note).readLinked(number);
+    yield page?.items ?? null;
+    number = page?.previous ?? NO_PAGE;
   }
 }
 
-export function latestNote({ all }: HistoryNotes): ListNote | null {
-  const epochs = [...all.keys()].flatMap((name) =>
-    name.startsWith(NOTE_PREFIX) ? Number(name.slice(NOTE_PREFIX.length)) : [],
-  );
-  return JSON.parse(all.get(NOTE_PREFIX + String(Math.max(...epochs))) ?? 'null') as ListNote | null;
+export function latestNote({ all }: HistoryNotes): ExpiredKeysNote | null {
+  return all.get(EXPIRED_KEYS, String(Math.max(...all.ids(EXPIRED_KEYS).map(Number))));
 }
 
 /** Whether the list has the keys of all that has expired. */
-export function isCurrent(note: ListNote, notes: HistoryNotes, spans: readonly HistorySpan[]): boolean {
+export function isCurrent(
+  note: ExpiredKeysNote,
+  notes: HistoryNotes,
+  spans: readonly HistorySpan[],
+): boolean {
   return note.starts !== null && note.keysChangedAt === notes.keysChangedAt && fits(note.starts, spans);
 }
 
@@ -97,7 +111,7 @@ export function isUnexpired(spans: readonly HistorySpan[]): boolean {
 }
 
 /** Spans are numbered without holes, and only an expiry deletes one. */
-function fits(starts: NonNullable<ListNote['starts']>, spans: readonly HistorySpan[]): boolean {
+function fits(starts: NonNullable<ExpiredKeysNote['starts']>, spans: readonly HistorySpan[]): boolean {
   const known = Object.keys(starts).map(Number);
   const begunSince = (spans.at(-1)?.id ?? 0) - Math.max(0, ...known);
   const isExpiring = Object.values(starts).some(({ length }) => length > 1);

@@ -15,24 +15,12 @@ import {
   type AnyHandler,
   type Rebuilt,
 } from '@strandline/delivery';
+import { type NoteOf } from '../ledger/kind.js';
+import { Ledger, PagedList } from '../ledger/ledger.js';
+import { REBUILT } from '../ledger/records.js';
 import { checksumOf } from './entries.js';
 
-const LIST = 'rebuilt:';
-/** The most marks and characters in a stored page. */
-const PAGE_MARKS = 5_000;
-const PAGE_LENGTH = 256 * 1_024;
-
-interface Note {
-  readonly pages: number;
-  /** None of the events lies after this position. */
-  readonly until: Position;
-  /** Nor was any committed after this time. A dead letter that gets its key moves to a later position, and keeps its time. */
-  readonly committedBy: string;
-  /** The run of the rebuild, if it has left keys. */
-  readonly run?: string | undefined;
-  /** Higher than that of the lists that existed before. */
-  readonly order: number;
-}
+type Note = NoteOf<typeof REBUILT>;
 
 /**
  * The mark of a key whose rebuild has ended at a failed event. An inbox may have a live record of that event or a later one, from
@@ -77,35 +65,22 @@ export class RebuiltEvents implements Rebuilt {
 
   /** Reads the lists that are new. */
   async load(): Promise<void> {
-    for (const [list, text] of await this.#store.notes(this.#pipeline)) {
-      if (!list.startsWith(LIST) || this.#lists.has(list)) continue;
-      const note = JSON.parse(text) as Note;
+    const ledger = await Ledger.read(this.#store, this.#pipeline);
+    for (const [id, note] of ledger.each(REBUILT)) {
+      if (this.#lists.has(id)) continue;
       const marks = new Map<string, Set<string>>();
-      for (let page = 0; page < note.pages; page += 1)
-        for (const line of (await this.#store.page(this.#pipeline, list, page)) ?? []) {
-          const [key, mark] = JSON.parse(line) as [string, string];
-          marks.set(key, (marks.get(key) ?? new Set<string>()).add(mark));
-        }
-      this.#lists.set(list, { ...note, marks });
+      for (const [key, mark] of await ledger.list(REBUILT, id).items(note.pages))
+        marks.set(key, (marks.get(key) ?? new Set<string>()).add(mark));
+      this.#lists.set(id, { ...note, marks });
     }
   }
 
   /** The note comes last, so that a list is whole or absent. */
   async add(marks: Marks, end: Omit<Note, 'pages' | 'order'>): Promise<void> {
-    const list = LIST + randomUUID();
-    let [page, length, pages]: [string[], number, number] = [[], 0, 0];
-    const flush = async (): Promise<void> => {
-      if (page.length > 0) await this.#store.setPage(this.#pipeline, list, pages++, page);
-      [page, length] = [[], 0];
-    };
-    for (const [key, ofKey] of marks)
-      for (const mark of ofKey) {
-        length += key.length;
-        if (page.push(JSON.stringify([key, mark])) === PAGE_MARKS || length > PAGE_LENGTH) await flush();
-      }
-    await flush();
+    const list = new PagedList(this.#store, this.#pipeline, REBUILT, randomUUID());
+    const pages = await list.write(pairsOf(marks));
     const order = 1 + Math.max(0, ...[...this.#lists.values()].map((known) => known.order));
-    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, order, ...end }));
+    if (pages > 0) await list.writeNote({ pages, order, ...end });
   }
 
   has(event: OutboxEvent): boolean {
@@ -146,15 +121,15 @@ export class RebuiltEvents implements Rebuilt {
     confirmed: Position,
     haveDeadLetters: (keys: readonly string[]) => Promise<boolean>,
   ): Promise<void> {
-    for (const [list, { until, marks }] of this.#lists) {
+    for (const [id, { until, marks }] of this.#lists) {
       if (
         !isLogPosition(confirmed) ||
         this.#isBefore(confirmed, until) ||
         (await haveDeadLetters([...marks.keys()]))
       )
         continue;
-      await this.#store.remove(this.#pipeline, list);
-      this.#lists.delete(list);
+      await new PagedList(this.#store, this.#pipeline, REBUILT, id).remove();
+      this.#lists.delete(id);
     }
   }
 
@@ -169,4 +144,8 @@ export class RebuiltEvents implements Rebuilt {
   #isBefore(a: Position, b: Position): boolean {
     return isLogPosition(a) && isLogPosition(b) && this.#compare(a, b) < 0;
   }
+}
+
+function* pairsOf(marks: Marks): Generator<(readonly [string, string])[]> {
+  for (const [key, ofKey] of marks) yield [...ofKey].map((mark) => [key, mark]);
 }

@@ -7,11 +7,10 @@ import {
   type PipelineConfig,
   type ProgressConfig,
 } from '@strandline/delivery';
+import { PagedList, type ListOf } from '../ledger/ledger.js';
+import { BACKLOG } from '../ledger/records.js';
 import type { LogTarget } from '../replay/options.js';
 import { withTakenAt } from '../replay/targets.js';
-
-/** Keys in each stored page. */
-const PAGE = 10_000;
 
 /**
  * The events that had committed at some point, and were handled only later or not yet. A bookmark's position divides the commits,
@@ -31,12 +30,6 @@ export interface Backlog {
    * backlog. They lack an event that a later one had overtaken by then, because its entry is written with the later one's.
    */
   readonly since: string | null;
-}
-
-interface BacklogNote extends Omit<Backlog, 'keys'> {
-  /** An earlier release may have deleted the bookmark, and created another one with its name. */
-  readonly createdAt: string;
-  readonly pages: number;
 }
 
 const NONE: Backlog = { offset: null, keys: [], since: null };
@@ -74,36 +67,30 @@ export async function saveBacklog(
   const keys = new Set(past.keys);
   for await (const page of deadLetterPages(config.deadLetters, config.name, signal))
     for (const { state, event } of page) if (state === 'waiting' || state === 'skipped') keys.add(event.key);
-  const [list, all, pages] = [listOf(name), [...keys], Math.ceil(keys.size / PAGE)];
-  for (let page = 0; page < pages; page += 1)
-    await lists.setPage(config.name, list, page, all.slice(page * PAGE, (page + 1) * PAGE));
+  const list = listOf(lists, config.name, name);
+  const pages = await list.write([[...keys]]);
   const offset = saved && {
     watermark: saved.watermark,
     identity: withTakenAt(withoutRecords(saved.identity), createdAt),
   };
   const since = past.since ?? (saved === null ? createdAt : null);
-  const note: BacklogNote = { createdAt, offset: past.offset ?? offset, since, pages };
-  await lists.setNote(config.name, list, JSON.stringify(note));
+  await list.writeNote({ createdAt, offset: past.offset ?? offset, since, pages });
 }
 
 export function removeBacklog(lists: IdListStore, pipeline: string, bookmark: string): Promise<void> {
-  return lists.remove(pipeline, listOf(bookmark));
+  return listOf(lists, pipeline, bookmark).remove();
 }
 
 async function load(lists: IdListStore, pipeline: string, bookmark: Bookmark): Promise<Backlog | null> {
-  const list = listOf(bookmark.name);
-  const note = JSON.parse((await lists.notes(pipeline)).get(list) ?? 'null') as BacklogNote | null;
+  const list = listOf(lists, pipeline, bookmark.name);
+  const note = await list.readNote();
   if (note?.createdAt !== bookmark.createdAt) return null;
-  const keys: string[] = [];
-  for (let index = 0; index < note.pages; index += 1) {
-    const page = await lists.page(pipeline, list, index);
-    if (page === null) return null;
-    keys.push(...page);
-  }
-  return { offset: note.offset, since: note.since, keys };
+  const pages: (readonly string[])[] = [];
+  for await (const page of list.pages(note.pages)) pages.push(page);
+  return pages.length < note.pages ? null : { offset: note.offset, since: note.since, keys: pages.flat() };
 }
 
 /** A bookmark's name can be longer than a list's, and MySQL compares those without regard to case. */
-function listOf(bookmark: string): string {
-  return `backlog:${hash('sha256', bookmark).slice(0, 40)}`;
+function listOf(lists: IdListStore, pipeline: string, bookmark: string): ListOf<typeof BACKLOG> {
+  return new PagedList(lists, pipeline, BACKLOG, hash('sha256', bookmark).slice(0, 40));
 }

@@ -1,43 +1,19 @@
 import { createHash } from 'node:crypto';
-import type { IdListStore, Position, SourceIdentity } from '@strandline/core';
+import type { IdListStore } from '@strandline/core';
+import type { ItemOf, NoteOf } from '../ledger/kind.js';
+import { PagedList, type ListOf } from '../ledger/ledger.js';
+import { KEY_FINDINGS, KEY_PLAN } from '../ledger/records.js';
 import type { IncompleteKey } from '../replay/replay.js';
 
 const PAGE = 400;
 /** The most characters of a stored page, and of the keys that are held together. */
 const MAX_GROUP_LENGTH = 256 * 1_024;
 
+type Note = NoteOf<typeof KEY_PLAN>;
 /** The facts that are fixed when a replay of several keys begins. */
-export interface PlanSettings {
-  /** The request in a canonical form. */
-  readonly asked: string;
-  /** Each key is replayed after this position. */
-  readonly start: { readonly after: Position; readonly identity: SourceIdentity };
-  /** False if events of the pipeline may precede the start, although the request is for all of them. */
-  readonly isOrigin: boolean;
-  /** Sentences that say why the list may lack keys. */
-  readonly omissions: readonly string[];
-  /** The server of the SQL store. */
-  readonly server?: string | undefined;
-}
+export type PlanSettings = Pick<Note, 'asked' | 'start' | 'isOrigin' | 'omissions' | 'server'>;
 
-interface Progress {
-  /** The number of listed keys that have been taken. */
-  readonly next: number;
-  /** Those that are not finished, and those of them whose handler has failed. */
-  readonly pending: readonly string[];
-  readonly failed: readonly string[];
-  readonly reportPages: number;
-}
-
-interface Note extends PlanSettings, Progress {
-  readonly pages: number;
-  readonly digest: string;
-}
-
-const NOT_BEGUN: Progress = { next: 0, pending: [], failed: [], reportPages: 0 };
-
-/** A line of the stored report. */
-type Finding = IncompleteKey | { readonly key: string; readonly isUnsettled: boolean };
+const NOT_BEGUN = { next: 0, pending: [], failed: [], reportPages: 0 };
 
 /** Where a plan is stored. A dry run has no store. */
 export interface PlanName {
@@ -56,10 +32,11 @@ export class KeyPlan {
   /** Keys that were taken from the list and are not finished. */
   readonly pending: Set<string>;
   readonly failed: Set<string>;
-  readonly #name: PlanName;
+  readonly #keys: ListOf<typeof KEY_PLAN>;
+  readonly #findings: ListOf<typeof KEY_FINDINGS>;
   #note: Note;
   #next: number;
-  #unsaved: Finding[] = [];
+  #unsaved: ItemOf<typeof KEY_FINDINGS>[] = [];
 
   /** Replaces an earlier plan of the replay. */
   static async create(name: PlanName, keys: readonly string[], settings: PlanSettings): Promise<KeyPlan> {
@@ -67,37 +44,30 @@ export class KeyPlan {
     const note = { ...settings, ...NOT_BEGUN, pages: pages.length, digest: digestOf(keys) };
     const plan = new KeyPlan(name, keys, note);
     await plan.remove();
-    for (const [index, page] of pages.entries())
-      await name.lists?.setPage(name.pipeline, keysList(name), index, page);
+    await plan.#keys.write(pages);
     await plan.save();
     return plan;
   }
 
   /** Null if there is none, or only a part of one. */
   static async load(name: PlanName & { readonly lists: IdListStore }): Promise<KeyPlan | null> {
-    const { lists, pipeline } = name;
-    const text = (await lists.notes(pipeline)).get(keysList(name));
-    if (text === undefined) return null;
-    const note = JSON.parse(text) as Note;
-    const read = async (list: string, count: number): Promise<string[]> => {
-      const pages: (readonly string[])[] = [];
-      while (pages.length < count) pages.push((await lists.page(pipeline, list, pages.length)) ?? []);
-      return pages.flat();
-    };
-    const keys = await read(keysList(name), note.pages);
+    const list = new PagedList(name.lists, name.pipeline, KEY_PLAN, name.replay);
+    const note = await list.readNote();
+    if (note === null) return null;
+    const keys = await list.items(note.pages);
     if (digestOf(keys) !== note.digest) return null;
     const plan = new KeyPlan(name, keys, note);
-    for (const line of await read(reportList(name), note.reportPages)) {
-      const found = JSON.parse(line) as Finding;
+    for (const found of await plan.#findings.items(note.reportPages)) {
       if ('reason' in found) plan.incomplete.set(found.key, found);
       else plan.unsettled[found.isUnsettled ? 'add' : 'delete'](found.key);
     }
     return plan;
   }
 
-  private constructor(name: PlanName, keys: readonly string[], note: Note) {
+  private constructor({ lists, pipeline, replay }: PlanName, keys: readonly string[], note: Note) {
     const { asked, start, isOrigin, omissions, server } = note;
-    this.#name = name;
+    this.#keys = new PagedList(lists ?? undefined, pipeline, KEY_PLAN, replay);
+    this.#findings = new PagedList(lists ?? undefined, pipeline, KEY_FINDINGS, replay);
     this.#note = note;
     this.#next = note.next;
     this.keys = keys;
@@ -156,21 +126,18 @@ export class KeyPlan {
 
   /** Make one call at a time. A call that fails can be repeated. */
   async save(): Promise<void> {
-    const { lists, pipeline } = this.#name;
     const progress = { next: this.#next, pending: [...this.pending], failed: [...this.failed] };
-    const lines = this.#unsaved.map((one) => JSON.stringify(one));
-    let { reportPages } = this.#note;
-    for (const page of pagesOf(lines))
-      await lists?.setPage(pipeline, reportList(this.#name), reportPages++, page);
+    const pages = [...pagesOf(this.#unsaved)];
+    const reportPages = await this.#findings.write(pages, this.#note.reportPages);
     const note = { ...this.#note, ...progress, reportPages };
-    await lists?.setNote(pipeline, keysList(this.#name), JSON.stringify(note));
+    await this.#keys.writeNote(note);
     this.#note = note;
-    this.#unsaved = this.#unsaved.slice(lines.length);
+    this.#unsaved = this.#unsaved.slice(pages.flat().length);
   }
 
   async remove(): Promise<void> {
-    const { lists, pipeline } = this.#name;
-    for (const list of [keysList(this.#name), reportList(this.#name)]) await lists?.remove(pipeline, list);
+    await this.#keys.remove();
+    await this.#findings.remove();
   }
 }
 
@@ -180,24 +147,17 @@ export function digestOf(keys: readonly string[]): string {
   return hash.digest('hex').slice(0, 32);
 }
 
-function* pagesOf(texts: readonly string[], size = PAGE): Generator<string[]> {
-  let page: string[] = [];
-  let length = 0;
-  for (const text of texts) {
+/** Also divides the keys into the groups that are held together, so a page ends before the item that would make it too long. */
+function* pagesOf<T>(items: readonly T[], size = PAGE): Generator<T[]> {
+  let [page, length] = [[] as T[], 0];
+  for (const item of items) {
+    const text = typeof item === 'string' ? item : JSON.stringify(item);
     if (page.length === size || (page.length > 0 && length + text.length > MAX_GROUP_LENGTH)) {
       yield page;
       [page, length] = [[], 0];
     }
-    page.push(text);
+    page.push(item);
     length += text.length;
   }
   if (page.length > 0) yield page;
-}
-
-function keysList({ replay }: PlanName): string {
-  return `keys:${replay}`;
-}
-
-function reportList({ replay }: PlanName): string {
-  return `incomplete:${replay}`;
 }

@@ -12,11 +12,12 @@ import {
 } from '@strandline/delivery';
 import { checksumOf, hasChecksum, withAccepted } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
+import { type NoteOf } from '../ledger/kind.js';
+import { Ledger, PagedList, type ListOf } from '../ledger/ledger.js';
+import { BASELINE } from '../ledger/records.js';
 import { IdJoin } from '../support/id-join.js';
 import { StartPlan } from './start-plan.js';
 import { readUnreadIds } from './unread-ids.js';
-
-const PREFIX = 'baseline:';
 
 /** Ids in each page of a list. */
 const PAGE = 10_000;
@@ -25,23 +26,9 @@ const SAMPLE = 16;
 const START_WAIT = 5_000;
 const RETRY_DELAY = 5_000;
 
-/** One stored list of rows that `verify` does not judge. */
-export interface BaselineList {
-  readonly list: string;
-  /**
-   * - `all`: the rows that predate the history.
-   * - `filtered-out`: those that a start snapshot leaves out.
-   * - `accepted`: those whose ids have changed their type, as an operator has confirmed.
-   */
-  readonly scope: ScannedScope | 'accepted';
-  /** When the scan began, ISO 8601. Null until it is complete. */
-  readonly takenAt: string | null;
-  /** The log could not be read then, so some of the rows may still have been waiting in it. */
-  readonly mayHaveUnread?: true;
-  /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. */
-  readonly sample?: Readonly<Record<string, number>>;
-}
-
+/** One stored list of rows that `verify` does not judge, with its id. */
+export type BaselineList = NoteOf<typeof BASELINE> & { readonly list: string };
+type StoredList = ListOf<typeof BASELINE>;
 type ScannedScope = 'all' | 'filtered-out';
 
 interface BaselineRequest {
@@ -52,22 +39,12 @@ interface BaselineRequest {
 }
 
 export async function baselineLists(lists: IdListStore, pipeline: string): Promise<BaselineList[]> {
-  return [...(await lists.notes(pipeline))]
-    .filter(([list]) => list.startsWith(PREFIX))
-    .map(([list, note]) => ({ ...(JSON.parse(note) as Omit<BaselineList, 'list'>), list }));
+  return (await Ledger.read(lists, pipeline)).each(BASELINE).map(([list, note]) => ({ ...note, list }));
 }
 
 /** The ids of one list, in pages. */
-export async function* idsOf(
-  lists: IdListStore,
-  pipeline: string,
-  list: string,
-): AsyncGenerator<readonly string[]> {
-  for (let page = 0; ; page += 1) {
-    const ids = await lists.page(pipeline, list, page);
-    if (ids === null) return;
-    yield ids;
-  }
+export function idsOf(lists: IdListStore, pipeline: string, list: string): AsyncGenerator<readonly string[]> {
+  return listOf(lists, pipeline, list).pages();
 }
 
 /** Adds rows that `verify` no longer judges. */
@@ -76,13 +53,9 @@ export async function acceptRows(
   pipeline: string,
   pages: AsyncIterable<readonly string[]>,
 ): Promise<void> {
-  const list = newList();
-  await writePages(lists, pipeline, list, pages);
-  await lists.setNote(
-    pipeline,
-    list,
-    JSON.stringify({ scope: 'accepted', takenAt: new Date().toISOString() }),
-  );
+  const list = listOf(lists, pipeline);
+  await list.write(pages);
+  await list.writeNote({ scope: 'accepted', takenAt: new Date().toISOString() });
 }
 
 /** Whether new rows have taken the ids of a list's first rows. */
@@ -101,21 +74,9 @@ async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promi
   return Object.fromEntries(rows.flatMap((row) => (row === null ? [] : [[row.id, checksumOf(row)]])));
 }
 
-function newList(): string {
-  return PREFIX + randomBytes(8).toString('hex');
-}
-
-async function writePages(
-  lists: IdListStore,
-  pipeline: string,
-  list: string,
-  pages: AsyncIterable<readonly string[]>,
-): Promise<void> {
-  let page = 0;
-  for await (const ids of pages) {
-    await lists.setPage(pipeline, list, page, ids);
-    page += 1;
-  }
+/** By default a new one. */
+function listOf(lists: IdListStore, pipeline: string, id = randomBytes(8).toString('hex')): StoredList {
+  return new PagedList(lists, pipeline, BASELINE, id);
 }
 
 /**
@@ -145,9 +106,10 @@ export class Baseline {
     const scope = scopeDue(earlier, progress, recorded && !(await this.#endsUnscannedGap(offset, earlier)));
     if (scope === null) return;
     if (progress.at.kind === 'repair') this.#start = await StartPlan.load(lists, pipeline);
-    const list = newList();
-    await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
-    for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);
+    const list = listOf(lists, pipeline);
+    await list.writeNote({ scope, takenAt: null });
+    for (const { list: other, takenAt } of earlier)
+      if (takenAt === null) await listOf(lists, pipeline, other).remove();
     const superseded = earlier.filter((other) => scope === 'all' || other.scope === scope);
     await within(
       START_WAIT,
@@ -166,7 +128,7 @@ export class Baseline {
   }
 
   async #scanWithRetries(
-    list: string,
+    list: StoredList,
     scope: ScannedScope,
     superseded: readonly BaselineList[],
     signal: AbortSignal,
@@ -175,7 +137,7 @@ export class Baseline {
     for (;;) {
       try {
         await this.#scan(list, scope, signal);
-        for (const other of superseded) await lists.remove(pipeline, other.list);
+        for (const other of superseded) await listOf(lists, pipeline, other.list).remove();
         return;
       } catch (error) {
         if (signal.aborted) return;
@@ -189,8 +151,8 @@ export class Baseline {
     }
   }
 
-  async #scan(list: string, scope: ScannedScope, signal: AbortSignal): Promise<void> {
-    const { config, lists, pipeline, log } = this.#request;
+  async #scan(list: StoredList, scope: ScannedScope, signal: AbortSignal): Promise<void> {
+    const { config, pipeline, log } = this.#request;
     const takenAt = new Date().toISOString();
     const outbox = await config.source.outbox?.({ pipeline, signal, log });
     const join = new IdJoin();
@@ -205,13 +167,9 @@ export class Baseline {
         !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox, signal));
       if (!join.isBalanced) {
         await join.join(signal);
-        await writePages(lists, pipeline, list, join.unmatched(PAGE));
+        await list.write(join.unmatched(PAGE));
       }
-      await lists.setNote(
-        pipeline,
-        list,
-        JSON.stringify({ scope, takenAt, sample, ...(!isExact && { mayHaveUnread: true }) }),
-      );
+      await list.writeNote({ scope, takenAt, sample, ...(!isExact && { mayHaveUnread: true }) });
     } finally {
       await Promise.all([outbox?.close(), join.close()]);
     }

@@ -4,13 +4,9 @@ import type { IdListStore, OutboxEvent } from '@strandline/core';
 import { PipelineError, type RepairPosition } from '@strandline/delivery';
 import { checksumOf } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
+import { inPages, Ledger, PagedList, type ListOf } from '../ledger/ledger.js';
+import { GAP, REPAIR, REPAIR_MARKS } from '../ledger/records.js';
 import { StartPlan } from './start-plan.js';
-
-const PREFIX = 'repair:';
-/** The list that has the marks of a plan's rows, page for page. Plans from before version 0.4.0 have none. */
-const marksOf = (list: string): string => `marks of ${list}`;
-/** Ids in each page but the last. Positions are mapped to pages by it, so it must not change. */
-const PAGE = 100;
 
 export interface PlannedRow {
   readonly id: string;
@@ -30,14 +26,16 @@ export class RepairPlan {
   /** Set by `size` if the plan is that of a start from another pipeline's history. */
   start: StartPlan | null = null;
   readonly #lists: IdListStore;
-  readonly #list: string;
+  readonly #ids: ListOf<typeof REPAIR>;
+  readonly #marks: ListOf<typeof REPAIR_MARKS>;
 
   /** @param id the id of a stored plan; by default a new one */
   constructor(lists: IdListStore, pipeline: string, id: string = randomBytes(8).toString('hex')) {
     this.id = id;
     this.#lists = lists;
     this.pipeline = pipeline;
-    this.#list = PREFIX + id;
+    this.#ids = new PagedList(lists, pipeline, REPAIR, id);
+    this.#marks = new PagedList(lists, pipeline, REPAIR_MARKS, id);
   }
 
   /**
@@ -45,25 +43,18 @@ export class RepairPlan {
    * repair find and remove a list that a crash left unfinished.
    */
   begin(): Promise<void> {
-    return this.#lists.setNote(this.pipeline, this.#list, '');
+    return this.#ids.writeNote(null);
   }
 
   /** Resolves with the number of ids. The plan is usable only after `finish`. */
   async write(pages: AsyncIterable<readonly PlannedRow[]>): Promise<number> {
-    let stored = 0;
-    const buffer: PlannedRow[] = [];
-    const flush = async (): Promise<void> => {
-      const rows = buffer.splice(0, PAGE);
+    let [stored, number] = [0, 0];
+    for await (const rows of inPages<PlannedRow>(pages, { size: REPAIR.page.size })) {
       const [ids, marks] = [rows.map(({ id }) => id), rows.map(({ mark }) => mark)];
-      await this.#lists.setPage(this.pipeline, this.#list, stored / PAGE, ids);
-      await this.#lists.setPage(this.pipeline, marksOf(this.#list), stored / PAGE, marks);
+      await this.#ids.write([ids], number);
+      number = await this.#marks.write([marks], number);
       stored += rows.length;
-    };
-    for await (const rows of pages) {
-      buffer.push(...rows);
-      while (buffer.length >= PAGE) await flush();
     }
-    if (buffer.length > 0) await flush();
     return stored;
   }
 
@@ -72,39 +63,36 @@ export class RepairPlan {
    * transient error if the store has gone back in time since `begin`.
    */
   async finish(size: number): Promise<void> {
-    if (!(await this.#lists.notes(this.pipeline)).has(this.#list)) throw writesLost();
-    await this.#lists.setNote(this.pipeline, this.#list, String(size));
+    if (!(await this.#ledger()).has(REPAIR, this.id)) throw writesLost();
+    await this.#ids.writeNote(size);
     // Checked last: a failover that takes the note after this takes the size with it.
-    if (!(await HistoryNotes.read(this.#lists, this.pipeline)).gaps.has(this.id)) throw writesLost();
+    if (!(await this.#ledger()).has(GAP, this.id)) throw writesLost();
   }
 
   /** The number of ids. Throws `VERIFY_PLAN_LOST`. */
   async size(at: RepairPosition): Promise<number> {
-    const notes = await this.#lists.notes(this.pipeline);
-    const start = StartPlan.among(notes, this.#lists, this.pipeline);
+    const ledger = await this.#ledger();
+    const start = StartPlan.among(ledger);
     if (start?.note.plan === this.id && !start.note.isOver) {
       this.start = start;
       return start.note.events;
     }
-    const note = notes.get(this.#list);
-    // An empty note is that of an unfinished list: a failover has taken the later writes.
-    if (note === undefined || note === '') throw planLost(at);
-    return Number(note);
+    const size = ledger.get(REPAIR, this.id);
+    // The note is missing or unfinished if a failover has taken the later writes.
+    if (size === null) throw planLost(at);
+    return size;
   }
 
   /** Some of the ids that follow a row. There must be at least one. Throws `VERIFY_PLAN_LOST`. */
   async after(at: RepairPosition): Promise<readonly string[]> {
-    const ids =
-      this.start === null
-        ? await this.#restOfPage(this.#list, at)
-        : (await this.start.after(at.row))?.map(({ id }) => id);
-    if (ids === undefined) throw planLost(at);
+    const ids = this.start === null ? await this.#ids.from(at.row) : await this.start.idsAfter(at.row);
+    if (ids === null) throw planLost(at);
     return ids;
   }
 
   /** The marks of the same rows, if the plan has any. */
-  marksAfter(at: RepairPosition): Promise<readonly string[] | undefined> {
-    return this.#restOfPage(marksOf(this.#list), at);
+  marksAfter(at: RepairPosition): Promise<readonly string[] | null> {
+    return this.#marks.from(at.row);
   }
 
   /** All ids that follow a row, in pages. Throws `VERIFY_PLAN_LOST`. */
@@ -126,23 +114,19 @@ export class RepairPlan {
     await notes.setGap(this.id, { state: 'repaired', plan: this.id, doubts, isAccepted: false });
   }
 
-  remove(): Promise<void> {
-    return this.#remove(this.#list);
+  /** The marks go first, because only the plan has a note by which it can be found. */
+  async remove(): Promise<void> {
+    await this.#marks.remove();
+    await this.#ids.remove();
   }
 
   async removeOthers(): Promise<void> {
-    for (const list of (await this.#lists.notes(this.pipeline)).keys())
-      if (list.startsWith(PREFIX) && list !== this.#list) await this.#remove(list);
+    for (const id of (await this.#ledger()).ids(REPAIR))
+      if (id !== this.id) await new RepairPlan(this.#lists, this.pipeline, id).remove();
   }
 
-  /** The marks go first, because only the plan has a note by which it can be found. */
-  async #remove(list: string): Promise<void> {
-    await this.#lists.remove(this.pipeline, marksOf(list));
-    await this.#lists.remove(this.pipeline, list);
-  }
-
-  async #restOfPage(list: string, { row }: RepairPosition): Promise<readonly string[] | undefined> {
-    return (await this.#lists.page(this.pipeline, list, Math.floor(row / PAGE)))?.slice(row % PAGE);
+  #ledger(): Promise<Ledger> {
+    return Ledger.read(this.#lists, this.pipeline);
   }
 }
 

@@ -1,46 +1,24 @@
 import { randomBytes } from 'node:crypto';
 import type { HistoryEntry, IdListStore, Position } from '@strandline/core';
 import { repairOf } from '@strandline/delivery';
-
-const NOTE = 'start from';
-const PREFIX = 'start:';
-
-/** A page is numbered by its first entry. One begins at each multiple of this, so it must not change. */
-const PAGE = 500;
-const PAGE_LENGTH = 4 * 1_024 * 1_024;
-
-/** The record of a pipeline's start from the history of another. */
-export interface StartNote {
-  /** The plan that its repair positions name. */
-  readonly plan: string;
-  /** The other pipeline. */
-  readonly pipeline: string;
-  readonly events: number;
-  /** Sentences that say which events of the range it lacks. */
-  readonly omissions: readonly string[];
-  /** The offset has left the entries, which are then deleted. */
-  readonly isOver: boolean;
-  /** ISO 8601 UTC. */
-  readonly caughtUpAt: string | null;
-}
+import { Ledger } from '../ledger/ledger.js';
+import { START, START_ENTRIES, type StartNote } from '../ledger/records.js';
 
 /**
  * A copy of the history entries that a new pipeline delivers before its log. It is delivered as a repair is, and the copy makes
  * that independent of the other pipeline's retention, repairs and removal.
  */
 export class StartPlan {
-  readonly #lists: IdListStore;
-  readonly #pipeline: string;
+  readonly #ledger: Ledger;
   #note: StartNote;
 
-  /** @param notes all notes of the pipeline */
-  static among(notes: ReadonlyMap<string, string>, lists: IdListStore, pipeline: string): StartPlan | null {
-    const note = notes.get(NOTE);
-    return note === undefined ? null : new StartPlan(lists, pipeline, JSON.parse(note) as StartNote);
+  static among(ledger: Ledger): StartPlan | null {
+    const note = ledger.get(START);
+    return note && new StartPlan(ledger, note);
   }
 
   static async load(lists: IdListStore, pipeline: string): Promise<StartPlan | null> {
-    return StartPlan.among(await lists.notes(pipeline), lists, pipeline);
+    return StartPlan.among(await Ledger.read(lists, pipeline));
   }
 
   /** Replaces any earlier plan. Null if the store has lost writes meanwhile. */
@@ -50,39 +28,18 @@ export class StartPlan {
     origin: Pick<StartNote, 'pipeline' | 'omissions'>,
     entries: AsyncIterable<readonly HistoryEntry[]>,
   ): Promise<StartPlan | null> {
-    for (const list of (await lists.notes(pipeline)).keys())
-      if (list.startsWith(PREFIX)) await lists.remove(pipeline, list);
+    const ledger = await Ledger.read(lists, pipeline);
+    for (const id of ledger.ids(START_ENTRIES)) await ledger.list(START_ENTRIES, id).remove();
     const plan = randomBytes(8).toString('hex');
-    await lists.setNote(pipeline, PREFIX + plan, '');
-    let [page, length, events] = [[] as string[], 0, 0];
-    const flush = async (): Promise<void> => {
-      await lists.setPage(pipeline, PREFIX + plan, events - page.length, page);
-      [page, length] = [[], 0];
-    };
-    for await (const some of entries) {
-      for (const text of some.map((entry) => JSON.stringify(entry))) {
-        page.push(text);
-        length += text.length;
-        events += 1;
-        if (events % PAGE === 0 || length >= PAGE_LENGTH) await flush();
-      }
-    }
-    if (page.length > 0) await flush();
-    if (!(await lists.notes(pipeline)).has(PREFIX + plan)) return null;
-    const written = new StartPlan(lists, pipeline, {
-      ...origin,
-      plan,
-      events,
-      isOver: false,
-      caughtUpAt: null,
-    });
-    await written.update({});
-    return written;
+    await ledger.set(START_ENTRIES, '', plan);
+    const events = await ledger.list(START_ENTRIES, plan).write(entries);
+    if (!(await Ledger.read(lists, pipeline)).has(START_ENTRIES, plan)) return null;
+    await ledger.set(START, { ...origin, plan, events, isOver: false, caughtUpAt: null });
+    return StartPlan.among(ledger);
   }
 
-  private constructor(lists: IdListStore, pipeline: string, note: StartNote) {
-    this.#lists = lists;
-    this.#pipeline = pipeline;
+  private constructor(ledger: Ledger, note: StartNote) {
+    this.#ledger = ledger;
     this.#note = note;
   }
 
@@ -97,33 +54,31 @@ export class StartPlan {
   }
 
   /** Some of the entries after a row, which must not be the last. Null if they are gone. */
-  async after(row: number): Promise<readonly HistoryEntry[] | null> {
-    for (let first = row - (row % PAGE); ;) {
-      const page = await this.#lists.page(this.#pipeline, PREFIX + this.#note.plan, first);
-      if (page === null) return null;
-      if (first + page.length > row)
-        return page.slice(row - first).map((text) => JSON.parse(text) as HistoryEntry);
-      first += page.length;
-    }
+  after(row: number): Promise<readonly HistoryEntry[] | null> {
+    return this.#ledger.list(START_ENTRIES, this.#note.plan).from(row);
+  }
+
+  async idsAfter(row: number): Promise<readonly string[] | null> {
+    return (await this.after(row))?.map(({ id }) => id) ?? null;
   }
 
   /** The ids of all entries. It ends early once they are deleted. */
   async *ids(): AsyncGenerator<readonly string[]> {
     for (let row = 0; row < this.#note.events;) {
-      const entries = await this.after(row);
-      if (entries === null) return;
-      yield entries.map(({ id }) => id);
-      row += entries.length;
+      const ids = await this.idsAfter(row);
+      if (ids === null) return;
+      yield ids;
+      row += ids.length;
     }
   }
 
   async update(change: Partial<StartNote>): Promise<void> {
     const note = { ...this.#note, ...change };
-    await this.#lists.setNote(this.#pipeline, NOTE, JSON.stringify(note));
+    await this.#ledger.set(START, note);
     this.#note = note;
   }
 
   removeEntries(): Promise<void> {
-    return this.#lists.remove(this.#pipeline, PREFIX + this.#note.plan);
+    return this.#ledger.list(START_ENTRIES, this.#note.plan).remove();
   }
 }

@@ -206,8 +206,7 @@ export class Comparison {
       isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
       isRetyped,
       abandonsStart:
-        gap !== null &&
-        StartPlan.among(notes.all, lists, pipeline)?.hasEntriesAfter(log.offset.watermark) === true,
+        gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId?.()) === true,
       reused,
       hidden,

@@ -14,7 +14,8 @@ import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import { RECENT } from '../coverage/row-order.js';
-import type { CheckProgress, RowCounts } from './check-progress.js';
+import type { RowCounts } from '../ledger/records.js';
+import type { CheckProgress } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 
 /** The facts about a log that does not continue the saved offset. */

@@ -1,0 +1,77 @@
+import { z } from 'zod';
+
+export interface Codec<T> {
+  encode(value: T): string;
+  /** Throws if the text is malformed. */
+  decode(text: string): T;
+}
+
+/** Where the pages of a list end. */
+export interface Paging<Item> {
+  /** The most items of a page. */
+  readonly size: number;
+  /** Whether a page ends early, given the sum of its items' `lengthOf`. By default that is the length of their JSON. */
+  readonly isLong?: (length: number) => boolean;
+  lengthOf?(item: Item): number;
+  /** A page has the index of its first item as its number, and one begins at each multiple of `size`. */
+  readonly isNumberedByItem?: true;
+}
+
+/** A kind of record. `Note` or `Item` is `never` if it has no note or no pages. */
+export interface Kind<Note, Item> {
+  readonly name: string;
+  readonly note: Codec<Note>;
+  readonly item: Codec<Item>;
+  readonly page: Paging<Item>;
+}
+
+type Frozen<T> = { readonly [Field in keyof T]: Frozen<T[Field]> };
+export type NoteOf<K extends Kind<unknown, unknown>> = ReturnType<K['note']['decode']>;
+export type ItemOf<K extends Kind<unknown, unknown>> = ReturnType<K['item']['decode']>;
+
+export function kind<Note = never, Item = never>(
+  name: string,
+  parts: Partial<Kind<Note, Item>>,
+): Kind<Note, Item> {
+  return {
+    name,
+    note: json<never>(z.never()),
+    item: json<never>(z.never()),
+    page: { size: Infinity },
+    ...parts,
+  };
+}
+
+export const TEXT: Codec<string> = { encode: (text) => text, decode: (text) => text };
+
+/** Null is the empty text. */
+export const COUNT: Codec<number | null> = {
+  encode: (count) => String(count ?? ''),
+  decode: (text) => (text === '' ? null : z.int().nonnegative().parse(Number(text))),
+};
+
+/** The schema only checks. Its output would drop unknown fields and reorder the others, which a rewritten note must keep. */
+export function json<T>(schema: z.ZodType<T> | z.ZodType<Partial<T>>): Codec<Frozen<T>> {
+  return {
+    encode: (value) => JSON.stringify(value),
+    decode(text) {
+      const value = JSON.parse(text) as Frozen<T>;
+      schema.parse(value);
+      return value;
+    },
+  };
+}
+
+/** For a record on which no judgement depends. A malformed one counts as absent, and the next write replaces it. */
+export function orNull<T>(codec: Codec<T>): Codec<T | null> {
+  return {
+    ...codec,
+    decode(text) {
+      try {
+        return codec.decode(text);
+      } catch {
+        return null;
+      }
+    },
+  };
+}

@@ -1,0 +1,185 @@
+import type { IdListStore } from '@strandline/core';
+import { PipelineError } from '@strandline/delivery';
+import { COUNT, type Codec, type Kind, type Paging } from './kind.js';
+
+type Batches<T> = AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
+
+/**
+ * The notes of a pipeline's records, as one query has read them. A note is decoded when it is asked for, so a damaged one throws
+ * `HISTORY_CORRUPT` only at the code that needs it. Without a store there are no records, and writes are dropped.
+ */
+export class Ledger {
+  readonly #store: IdListStore | undefined;
+  readonly #pipeline: string;
+  readonly #notes: Map<string, string>;
+
+  /** The table of the lists must exist. */
+  static async read(store: IdListStore | undefined, pipeline: string): Promise<Ledger> {
+    return new Ledger(store, pipeline, await store?.notes(pipeline));
+  }
+
+  private constructor(store: IdListStore | undefined, pipeline: string, notes?: ReadonlyMap<string, string>) {
+    [this.#store, this.#pipeline, this.#notes] = [store, pipeline, new Map(notes)];
+  }
+
+  has(kind: Kind<unknown, unknown>, id = ''): boolean {
+    return this.#notes.has(kind.name + id);
+  }
+
+  get<Note>(kind: Kind<Note, unknown>, id = ''): Note | null {
+    const text = this.#notes.get(kind.name + id);
+    return text === undefined ? null : decoded(kind.note, text, kind.name + id);
+  }
+
+  /** Of the records that have a note. */
+  ids({ name }: Kind<unknown, unknown>): string[] {
+    return [...this.#notes.keys()].filter((one) => one.startsWith(name)).map((one) => one.slice(name.length));
+  }
+
+  /** By id. */
+  each<Note>(kind: Kind<Note, unknown>): [string, Note][] {
+    return this.ids(kind).map((id) => [id, this.get(kind, id) as Note]);
+  }
+
+  /** Writes a note, which this ledger then has. It does not learn of other writes, not even those through `list`. */
+  async set<Note>(kind: Kind<Note, unknown>, note: NoInfer<Note>, id = ''): Promise<void> {
+    await this.list(kind, id).writeNote(note);
+    this.#notes.set(kind.name + id, kind.note.encode(note));
+  }
+
+  list<Note, Item>(kind: Kind<Note, Item>, id = ''): PagedList<Note, Item> {
+    return new PagedList(this.#store, this.#pipeline, kind, id);
+  }
+}
+
+export type ListOf<K> = K extends Kind<infer Note, infer Item> ? PagedList<Note, Item> : never;
+
+/**
+ * One record in the store: its note and its pages. Each write is a statement of its own, and a failover can lose the last ones. So a
+ * writer stores the pages first, and then the note that declares them complete.
+ */
+export class PagedList<Note, Item> {
+  readonly #store: IdListStore | undefined;
+  readonly #pipeline: string;
+  readonly #kind: Kind<Note, Item>;
+  readonly #id: string;
+  readonly name: string;
+
+  constructor(store: IdListStore | undefined, pipeline: string, kind: Kind<Note, Item>, id = '') {
+    [this.#store, this.#pipeline, this.#kind, this.#id, this.name] = [
+      store,
+      pipeline,
+      kind,
+      id,
+      kind.name + id,
+    ];
+  }
+
+  async readNote(): Promise<Note | null> {
+    return (await Ledger.read(this.#store, this.#pipeline)).get(this.#kind, this.#id);
+  }
+
+  async writeNote(note: Note): Promise<void> {
+    await this.#store?.setNote(this.#pipeline, this.name, this.#kind.note.encode(note));
+  }
+
+  /** Null if it is missing. */
+  async readPage(number: number): Promise<readonly Item[] | null> {
+    const texts = await this.#store?.page(this.#pipeline, this.name, number);
+    return texts?.map((text) => decoded(this.#kind.item, text, this.name)) ?? null;
+  }
+
+  /** Ends early at a missing page. */
+  async *pages(count = Infinity): AsyncGenerator<readonly Item[]> {
+    for (let number = 0; number < count; number += 1) {
+      const page = await this.readPage(number);
+      if (page === null) return;
+      yield page;
+    }
+  }
+
+  /** The items of those of the first pages that exist. */
+  async items(pages: number): Promise<Item[]> {
+    const items: Item[] = [];
+    for (let number = 0; number < pages; number += 1) items.push(...((await this.readPage(number)) ?? []));
+    return items;
+  }
+
+  /** The items from an index to the end of its page. Null if that is missing. */
+  async from(index: number): Promise<readonly Item[] | null> {
+    const { size, isNumberedByItem = false } = this.#kind.page;
+    for (let first = index - (index % size); ;) {
+      const page = await this.readPage(isNumberedByItem ? first : first / size);
+      if (page === null) return null;
+      if (!isNumberedByItem || first + page.length > index) return page.slice(index - first);
+      first += page.length;
+    }
+  }
+
+  /** Each batch is a page, unless the kind has a page size. Resolves with the number of the next page. */
+  async write(batches: Batches<Item>, number = 0): Promise<number> {
+    const { page: paging, item: codec } = this.#kind;
+    for await (const page of paging.size === Infinity ? batches : inPages(batches, paging)) {
+      await this.#store?.setPage(
+        this.#pipeline,
+        this.name,
+        number,
+        page.map((item) => codec.encode(item)),
+      );
+      number += paging.isNumberedByItem ? page.length : 1;
+    }
+    return number;
+  }
+
+  /** Deletes the note and the pages. */
+  async remove(): Promise<void> {
+    await this.#store?.remove(this.#pipeline, this.name);
+  }
+
+  /** In a list of linked pages, the first item of a page is the number of the page before it, or 0. */
+  async readLinked(this: PagedList<Note, string>, number: number): Promise<LinkedPage | null> {
+    const page = await this.readPage(number);
+    return page && { previous: decoded(COUNT, page[0] ?? '', this.name) ?? 0, items: page.slice(1) };
+  }
+
+  async writeLinked(this: PagedList<Note, string>, number: number, page: LinkedPage): Promise<void> {
+    await this.write([[String(page.previous), ...page.items]], number);
+  }
+}
+
+interface LinkedPage {
+  readonly previous: number;
+  readonly items: readonly string[];
+}
+
+/** Yields each page as soon as it is full. */
+export async function* inPages<T>(batches: Batches<T>, paging: Paging<T>): AsyncGenerator<readonly T[]> {
+  let [page, length, total] = [[] as T[], 0, 0];
+  for await (const items of batches)
+    for (const item of items) {
+      page.push(item);
+      total += 1;
+      if (paging.isLong) length += paging.lengthOf?.(item) ?? JSON.stringify(item).length;
+      if (
+        (paging.isNumberedByItem ? total : page.length) % paging.size !== 0 &&
+        paging.isLong?.(length) !== true
+      )
+        continue;
+      yield page;
+      [page, length] = [[], 0];
+    }
+  if (page.length > 0) yield page;
+}
+
+/** The error has no cause, because that would quote the text, which can have keys and payloads. */
+function decoded<T>(codec: Codec<T>, text: string, name: string): T {
+  try {
+    return codec.decode(text);
+  } catch {
+    throw new PipelineError(
+      'HISTORY_CORRUPT',
+      `The record "${name}" of this pipeline is damaged, or is from a newer release.`,
+      'Run the release that wrote it, or restore the rows with that list_name from a backup of the table of id lists (by default strandline_id_lists).',
+    );
+  }
+}

@@ -1,0 +1,236 @@
+import type { HistoryEntry, SourceIdentity } from '@strandline/core';
+import { z } from 'zod';
+import { COUNT, json, kind, orNull, TEXT, type NoteOf } from './kind.js';
+
+/*
+ * Every kind of record in a pipeline's id lists. A record has a note, pages of items, or both. A name that ends with a colon is
+ * followed by an id. Each comment ends with the writer, and the release that began to write the record. Times are ISO 8601.
+ *
+ * Releases share these records during a rolling upgrade. So a new field must be optional, and a page size must not change if
+ * positions are mapped to pages by it. Unknown fields and unknown records are left alone.
+ */
+
+const [text, texts, number] = [z.string(), z.array(z.string()), z.number()];
+const identity = z.custom<SourceIdentity>((value) => typeof value === 'object' && value !== null);
+const offset = z.object({ identity, watermark: text });
+/** A set of names to which a later release may add. */
+const oneOf = <Name extends string>(): z.ZodType<Name> =>
+  z.custom<Name>((value) => typeof value === 'string');
+
+// Facts that outlast the history's spans. `HistoryNotes` reads and writes them.
+
+/** The position at which the pipeline first started, if it had a history then. The owner, 0.3.0. */
+export const ORIGIN = kind('origin', { note: TEXT });
+/** When the pipeline was first seen to have read another generation of the log. The owner, 0.3.0. */
+export const MOVED = kind('moved', { note: TEXT });
+/** When the row of an expired entry was first found deleted, so that the event has left no trace. Expiry, 0.3.0. */
+export const DELETED = kind('deleted', { note: TEXT });
+/** Entries from before this time have the keys of another mapping. The owner, 0.3.0. */
+export const KEYS_CHANGED = kind('keys changed', { note: TEXT });
+/** By table, the mapping of type and payload. The owner, 0.3.0. */
+export const CONTENTS = kind('contents', { note: json(z.record(text, text)) });
+/** Entries from before this time have the checksums of other `CONTENTS`. The owner, 0.3.0. */
+export const CONTENTS_CHANGED = kind('contents changed', { note: TEXT });
+/** The latest servers whose logs the pipeline has read, oldest first. The owner, 0.4.0. */
+export const SERVERS = kind('servers', { note: json(z.array(identity)) });
+/** Where the history ended when an owner came to this server from another one. The owner, 0.5.0. */
+export const SERVER_SINCE = kind('server since', { note: json(offset.nullable()) });
+/** Up to this position, the table has shown that the log is wrong. A repair, 0.4.0. */
+export const REFUTED = kind('refuted', { note: json(offset.nullable()) });
+/** Only 0.4.0 wrote it, to compare only the newest rows. Its text is never read, nor is its companion `table mark violated`. */
+export const TABLE_MARK = kind('table mark', {});
+
+/** A reason why it is unknown whether every event was delivered. */
+export interface Doubt {
+  readonly code:
+    | 'deleted-rows'
+    | 'changed-ids'
+    | 'reused-ids'
+    | 'unrecorded'
+    | 'lost-commits'
+    | 'hidden-tables'
+    | 'missing-ids';
+  readonly problem: string;
+}
+
+const gap = z.object({
+  /** When the gap was first noted. */
+  at: text,
+  /**
+   * - `open`: the offset was moved past it.
+   * - `unrecorded`: a process without a history has delivered it.
+   * - `repaired`: the table was compared with the history, and a repair has the rows that were missing.
+   */
+  state: z.enum(['open', 'unrecorded', 'repaired']),
+  /** The plan of that repair; null if no row was missing. */
+  plan: text.nullable(),
+  /** If the note was written before its span began: where the offset was. It is void if the span begins elsewhere. */
+  endsAt: text.optional(),
+  doubts: z.array(z.object({ code: oneOf<Doubt['code']>(), problem: text })),
+  /** An operator has accepted that the gap may have lost events. */
+  isAccepted: z.boolean(),
+});
+/**
+ * By `gapName`, the gap before a span. It outlasts the span, so that `verify` still reports the possible loss after the history
+ * has expired. The owner, a repair and `verify --accept`, 0.3.0. A gap of 0.2.0 has no note.
+ */
+export const GAP = kind('gap:', { note: json(gap) });
+export type GapNote = NoteOf<typeof GAP>;
+
+const expiredKeys = z.object({
+  /** The name of the `EXPIRED_DIGESTS`, and their last page; 0 if there is none. */
+  list: text.startsWith('expired key digests:'),
+  page: number,
+  /** `KEYS_CHANGED` of the mapping that gave the keys, or empty. */
+  keysChangedAt: text,
+  /** By span id, its `after`. The span of a segment that is about to be deleted also has the next one. Null until seeded. */
+  starts: z.record(text, texts).nullable(),
+});
+/** By the writer's epoch, the state of the list in `history/expired-keys.ts`. Expiry, 0.4.0. */
+export const EXPIRED_KEYS = kind('expired keys:', { note: json(expiredKeys.nullable()) });
+/** By the epoch that began it, linked pages with digests of the keys that have had events expire. Expiry, 0.4.0. */
+export const EXPIRED_DIGESTS = kind('expired key digests:', { item: TEXT });
+export type ExpiredKeysNote = NonNullable<NoteOf<typeof EXPIRED_KEYS>>;
+
+// Comparisons and repairs.
+
+const baseline = z.object({
+  /**
+   * - `all`: the rows that predate the history.
+   * - `filtered-out`: those that a start snapshot leaves out.
+   * - `accepted`: those whose ids have changed their type, as an operator has confirmed. Since 0.3.0.
+   */
+  scope: oneOf<'all' | 'filtered-out' | 'accepted'>(),
+  /** When the scan began. Null until it is complete. */
+  takenAt: text.nullable(),
+  /** The log could not be read then, so some of the rows may still have been waiting in it. Since 0.3.0. */
+  mayHaveUnread: z.literal(true).optional(),
+  /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. Since 0.3.0. */
+  sample: z.record(text, number).optional(),
+});
+/** By a random id, the ids of rows that `verify` does not judge. The owner's scan and `verify --accept`, 0.2.0. */
+export const BASELINE = kind('baseline:', { note: json(baseline), item: TEXT });
+
+/** By plan, the ids that a repair delivers. The note is their number, and empty until all are stored. A repair, 0.2.0. */
+export const REPAIR = kind('repair:', { note: COUNT, item: TEXT, page: { size: 100 } });
+/** The `markOf` of the same rows, page for page. A repair, 0.4.0. Older plans have none. */
+export const REPAIR_MARKS = kind('marks of repair:', { item: TEXT, page: REPAIR.page });
+
+const lastRepair = z.object({
+  /** Counts the automatic repairs of all processes, from 1. */
+  number,
+  at: text,
+  /** The code of the error that triggered it, the rows that it delivers, and the watermark at which the gap began. */
+  code: text,
+  rows: number,
+  after: text,
+});
+/** The latest automatic repair, for the status. `onGap`, 0.3.0. */
+export const LAST_REPAIR = kind('repairs', { note: orNull(json(lastRepair)) });
+export type RepairRecord = NonNullable<NoteOf<typeof LAST_REPAIR>>;
+
+const rowCounts = z.object({
+  entries: number,
+  /** Recorded rows that are still there, and those of them that precede every gap. */
+  kept: number,
+  keptBeforeGaps: number,
+  /** Recorded rows that are gone at any age, and those that something other than pruning has deleted. */
+  gone: number,
+  deleted: number,
+  /** Whether a row was matched with the record of an undeliverable one, which has no checksum. */
+  hasUnchecked: z.boolean(),
+});
+/**
+ * What a `RowCheck` had found in the first entries of the history, `at` a time in Unix milliseconds. `subject` names the offset and
+ * the parts of the history, because with others the entries would be counted differently. A repair, 0.4.0.
+ */
+export const CHECK = kind('check', {
+  note: orNull(json(z.object({ subject: text, at: number, counts: rowCounts }))),
+});
+export type RowCounts = z.infer<typeof rowCounts>;
+
+// A start from the history of another pipeline.
+
+const start = z.object({
+  /** The other pipeline, and the plan that the repair positions name. */
+  pipeline: text,
+  plan: text,
+  events: number,
+  /** Sentences that say which events of the range it lacks. */
+  omissions: texts,
+  /** The offset has left the entries, which are then deleted. */
+  isOver: z.boolean(),
+  caughtUpAt: text.nullable(),
+});
+/** The start and its progress. The first start, and then the owner, 0.3.0. */
+export const START = kind('start from', { note: json(start) });
+export type StartNote = NoteOf<typeof START>;
+/** By plan, the copied entries. The empty note lets the next attempt find an unfinished copy. The first start, 0.3.0. */
+export const START_ENTRIES = kind('start:', {
+  note: TEXT,
+  item: json<HistoryEntry>(z.object({ id: text, key: text })),
+  page: { size: 500, isNumberedByItem: true, isLong: (length) => length >= 4 * 1_024 * 1_024 },
+});
+
+// Replays and rebuilds.
+
+const keyPlan = z.object({
+  /** The request in a canonical form. */
+  asked: text,
+  /** Each key is replayed after this position. */
+  start: z.object({ after: text, identity }),
+  /** False if events of the pipeline may precede the start, although the request is for all of them. */
+  isOrigin: z.boolean(),
+  /** Sentences that say why the list may lack keys. */
+  omissions: texts,
+  /** The server of the SQL store. */
+  server: text.optional(),
+  /** The number of listed keys that have been taken, those that are not finished, and those of them whose handler has failed. */
+  next: number,
+  pending: texts,
+  failed: texts,
+  /** The pages of `KEY_FINDINGS`, and the pages and the digest of the keys. */
+  reportPages: number,
+  pages: number,
+  digest: text,
+});
+/** By replay, the keys of a replay of several, and its progress. That replay, 0.3.0. */
+export const KEY_PLAN = kind('keys:', { note: json(keyPlan), item: TEXT });
+/** By replay, the keys that it found incomplete, and since 0.4.0 those that it left unsettled. That replay, 0.3.0. */
+export const KEY_FINDINGS = kind('incomplete:', {
+  item: json(
+    z.union([z.object({ key: text, reason: text }), z.object({ key: text, isUnsettled: z.boolean() })]),
+  ),
+});
+
+/**
+ * By a hash of a bookmark's name, its `Backlog`, whose keys are in the pages. `createdAt` is the bookmark's: an earlier release may
+ * have deleted that, and created another one with its name. `bookmark create`, 0.4.0.
+ */
+export const BACKLOG = kind('backlog:', {
+  note: json(
+    z
+      .object({ createdAt: text, offset: offset.nullable(), since: text.nullable(), pages: number })
+      .nullable(),
+  ),
+  item: TEXT,
+  page: { size: 10_000 },
+});
+
+const rebuilt = z.object({
+  pages: number,
+  /** Higher than that of the lists that existed before. */
+  order: number,
+  /** None of the events lies after this position. */
+  until: text,
+  /** Nor was any committed after this time. A dead letter that gets its key moves to a later position, and keeps its time. */
+  committedBy: text,
+  /** The run of the rebuild, if it has left keys. */
+  run: text.optional(),
+});
+/** By a random id, the key and the mark of each event that a rebuild has delivered for the live pipeline. A rebuild, 0.4.0. */
+export const REBUILT = kind('rebuilt:', {
+  note: json(rebuilt),
+  item: json(z.tuple([text, text])),
+  page: { size: 5_000, lengthOf: ([key]) => key.length, isLong: (length) => length > 256 * 1_024 },
+});
