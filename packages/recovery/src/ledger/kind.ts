@@ -10,8 +10,8 @@ export interface Codec<T> {
 export interface Paging<Item> {
   /** The most items of a page. */
   readonly size: number;
-  /** Whether a page ends early, given the sum of its items' `lengthOf`. By default that is the length of their JSON. */
-  readonly isLong?: (length: number) => boolean;
+  /** A page ends early once the `lengthOf` of its items adds up to this. By default that is the length of their JSON. */
+  readonly length?: number;
   lengthOf?(item: Item): number;
   /** A page has the index of its first item as its number, and one begins at each multiple of `size`. */
   readonly isNumberedByItem?: true;
@@ -29,25 +29,22 @@ type Frozen<T> = { readonly [Field in keyof T]: Frozen<T[Field]> };
 export type NoteOf<K extends Kind<unknown, unknown>> = ReturnType<K['note']['decode']>;
 export type ItemOf<K extends Kind<unknown, unknown>> = ReturnType<K['item']['decode']>;
 
-export function kind<Note = never, Item = never>(
-  name: string,
-  parts: Partial<Kind<Note, Item>>,
-): Kind<Note, Item> {
-  return {
-    name,
-    note: json<never>(z.never()),
-    item: json<never>(z.never()),
-    page: { size: Infinity },
-    ...parts,
-  };
+export function kind<N = never, I = never>(name: string, parts: Partial<Kind<N, I>> = {}): Kind<N, I> {
+  const none = json<never>(z.never());
+  return { name, note: none, item: none, page: { size: Infinity }, ...parts };
 }
 
 export const TEXT: Codec<string> = { encode: (text) => text, decode: (text) => text };
 
+const [time, digits] = [z.string().regex(/^(?:\d{4}-\d\d-\d\dT|$)/), z.string().regex(/^\d+$/)];
+
+/** ISO 8601, or empty. Such times are compared as text. */
+export const TIME: Codec<string> = { ...TEXT, decode: (text) => time.parse(text) };
+
 /** Null is the empty text. */
 export const COUNT: Codec<number | null> = {
   encode: (count) => String(count ?? ''),
-  decode: (text) => (text === '' ? null : z.int().nonnegative().parse(Number(text))),
+  decode: (text) => (text === '' ? null : Number(digits.parse(text))),
 };
 
 /** The schema only checks. Its output would drop unknown fields and reorder the others, which a rewritten note must keep. */

@@ -12,6 +12,8 @@ export class Ledger {
   readonly #store: IdListStore | undefined;
   readonly #pipeline: string;
   readonly #notes: Map<string, string>;
+  /** By name. The judgements ask for the gaps at every step of the history. */
+  readonly #decoded = new Map<string, unknown>();
 
   /** The table of the lists must exist. */
   static async read(store: IdListStore | undefined, pipeline: string): Promise<Ledger> {
@@ -27,8 +29,11 @@ export class Ledger {
   }
 
   get<Note>(kind: Kind<Note, unknown>, id = ''): Note | null {
-    const text = this.#notes.get(kind.name + id);
-    return text === undefined ? null : decoded(kind.note, text, kind.name + id);
+    const name = kind.name + id;
+    const text = this.#notes.get(name);
+    if (text === undefined) return null;
+    if (!this.#decoded.has(name)) this.#decoded.set(name, decoded(kind.note, text, name));
+    return this.#decoded.get(name) as Note;
   }
 
   /** Of the records that have a note. */
@@ -45,6 +50,7 @@ export class Ledger {
   async set<Note>(kind: Kind<Note, unknown>, note: NoInfer<Note>, id = ''): Promise<void> {
     await this.list(kind, id).writeNote(note);
     this.#notes.set(kind.name + id, kind.note.encode(note));
+    this.#decoded.delete(kind.name + id);
   }
 
   list<Note, Item>(kind: Kind<Note, Item>, id = ''): PagedList<Note, Item> {
@@ -63,16 +69,11 @@ export class PagedList<Note, Item> {
   readonly #pipeline: string;
   readonly #kind: Kind<Note, Item>;
   readonly #id: string;
-  readonly name: string;
+  readonly #name: string;
 
   constructor(store: IdListStore | undefined, pipeline: string, kind: Kind<Note, Item>, id = '') {
-    [this.#store, this.#pipeline, this.#kind, this.#id, this.name] = [
-      store,
-      pipeline,
-      kind,
-      id,
-      kind.name + id,
-    ];
+    [this.#store, this.#pipeline, this.#kind, this.#id] = [store, pipeline, kind, id];
+    this.#name = kind.name + id;
   }
 
   async readNote(): Promise<Note | null> {
@@ -80,19 +81,13 @@ export class PagedList<Note, Item> {
   }
 
   async writeNote(note: Note): Promise<void> {
-    await this.#store?.setNote(this.#pipeline, this.name, this.#kind.note.encode(note));
-  }
-
-  /** Null if it is missing. */
-  async readPage(number: number): Promise<readonly Item[] | null> {
-    const texts = await this.#store?.page(this.#pipeline, this.name, number);
-    return texts?.map((text) => decoded(this.#kind.item, text, this.name)) ?? null;
+    await this.#store?.setNote(this.#pipeline, this.#name, this.#kind.note.encode(note));
   }
 
   /** Ends early at a missing page. */
   async *pages(count = Infinity): AsyncGenerator<readonly Item[]> {
     for (let number = 0; number < count; number += 1) {
-      const page = await this.readPage(number);
+      const page = await this.#page(number);
       if (page === null) return;
       yield page;
     }
@@ -101,7 +96,7 @@ export class PagedList<Note, Item> {
   /** The items of those of the first pages that exist. */
   async items(pages: number): Promise<Item[]> {
     const items: Item[] = [];
-    for (let number = 0; number < pages; number += 1) items.push(...((await this.readPage(number)) ?? []));
+    for (let number = 0; number < pages; number += 1) items.push(...((await this.#page(number)) ?? []));
     return items;
   }
 
@@ -109,7 +104,7 @@ export class PagedList<Note, Item> {
   async from(index: number): Promise<readonly Item[] | null> {
     const { size, isNumberedByItem = false } = this.#kind.page;
     for (let first = index - (index % size); ;) {
-      const page = await this.readPage(isNumberedByItem ? first : first / size);
+      const page = await this.#page(isNumberedByItem ? first : first / size);
       if (page === null) return null;
       if (!isNumberedByItem || first + page.length > index) return page.slice(index - first);
       first += page.length;
@@ -120,12 +115,8 @@ export class PagedList<Note, Item> {
   async write(batches: Batches<Item>, number = 0): Promise<number> {
     const { page: paging, item: codec } = this.#kind;
     for await (const page of paging.size === Infinity ? batches : inPages(batches, paging)) {
-      await this.#store?.setPage(
-        this.#pipeline,
-        this.name,
-        number,
-        page.map((item) => codec.encode(item)),
-      );
+      const texts = page.map((item) => codec.encode(item));
+      await this.#store?.setPage(this.#pipeline, this.#name, number, texts);
       number += paging.isNumberedByItem ? page.length : 1;
     }
     return number;
@@ -133,17 +124,22 @@ export class PagedList<Note, Item> {
 
   /** Deletes the note and the pages. */
   async remove(): Promise<void> {
-    await this.#store?.remove(this.#pipeline, this.name);
+    await this.#store?.remove(this.#pipeline, this.#name);
   }
 
   /** In a list of linked pages, the first item of a page is the number of the page before it, or 0. */
   async readLinked(this: PagedList<Note, string>, number: number): Promise<LinkedPage | null> {
-    const page = await this.readPage(number);
-    return page && { previous: decoded(COUNT, page[0] ?? '', this.name) ?? 0, items: page.slice(1) };
+    const page = await this.#page(number);
+    return page && { previous: decoded(COUNT, page[0] ?? '', this.#name) ?? 0, items: page.slice(1) };
   }
 
   async writeLinked(this: PagedList<Note, string>, number: number, page: LinkedPage): Promise<void> {
     await this.write([[String(page.previous), ...page.items]], number);
+  }
+
+  async #page(number: number): Promise<readonly Item[] | null> {
+    const texts = await this.#store?.page(this.#pipeline, this.#name, number);
+    return texts?.map((text) => decoded(this.#kind.item, text, this.#name)) ?? null;
   }
 }
 
@@ -154,17 +150,14 @@ interface LinkedPage {
 
 /** Yields each page as soon as it is full. */
 export async function* inPages<T>(batches: Batches<T>, paging: Paging<T>): AsyncGenerator<readonly T[]> {
+  const { size, length: maxLength = Infinity, isNumberedByItem = false } = paging;
   let [page, length, total] = [[] as T[], 0, 0];
   for await (const items of batches)
     for (const item of items) {
       page.push(item);
       total += 1;
-      if (paging.isLong) length += paging.lengthOf?.(item) ?? JSON.stringify(item).length;
-      if (
-        (paging.isNumberedByItem ? total : page.length) % paging.size !== 0 &&
-        paging.isLong?.(length) !== true
-      )
-        continue;
+      if (maxLength < Infinity) length += paging.lengthOf?.(item) ?? JSON.stringify(item).length;
+      if ((isNumberedByItem ? total : page.length) % size > 0 && length < maxLength) continue;
       yield page;
       [page, length] = [[], 0];
     }

@@ -1,6 +1,6 @@
 import type { HistoryEntry, SourceIdentity } from '@strandline/core';
 import { z } from 'zod';
-import { COUNT, json, kind, orNull, TEXT, type NoteOf } from './kind.js';
+import { COUNT, json, kind, orNull, TEXT, TIME, type NoteOf } from './kind.js';
 
 /*
  * Every kind of record in a pipeline's id lists. A record has a note, pages of items, or both. A name that ends with a colon is
@@ -26,11 +26,11 @@ export const MOVED = kind('moved', { note: TEXT });
 /** When the row of an expired entry was first found deleted, so that the event has left no trace. Expiry, 0.3.0. */
 export const DELETED = kind('deleted', { note: TEXT });
 /** Entries from before this time have the keys of another mapping. The owner, 0.3.0. */
-export const KEYS_CHANGED = kind('keys changed', { note: TEXT });
+export const KEYS_CHANGED = kind('keys changed', { note: TIME });
 /** By table, the mapping of type and payload. The owner, 0.3.0. */
 export const CONTENTS = kind('contents', { note: json(z.record(text, text)) });
 /** Entries from before this time have the checksums of other `CONTENTS`. The owner, 0.3.0. */
-export const CONTENTS_CHANGED = kind('contents changed', { note: TEXT });
+export const CONTENTS_CHANGED = kind('contents changed', { note: TIME });
 /** The latest servers whose logs the pipeline has read, oldest first. The owner, 0.4.0. */
 export const SERVERS = kind('servers', { note: json(z.array(identity)) });
 /** Where the history ended when an owner came to this server from another one. The owner, 0.5.0. */
@@ -38,7 +38,7 @@ export const SERVER_SINCE = kind('server since', { note: json(offset.nullable())
 /** Up to this position, the table has shown that the log is wrong. A repair, 0.4.0. */
 export const REFUTED = kind('refuted', { note: json(offset.nullable()) });
 /** Only 0.4.0 wrote it, to compare only the newest rows. Its text is never read, nor is its companion `table mark violated`. */
-export const TABLE_MARK = kind('table mark', {});
+export const TABLE_MARK = kind('table mark');
 
 /** A reason why it is unknown whether every event was delivered. */
 export interface Doubt {
@@ -108,7 +108,7 @@ const baseline = z.object({
   /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. Since 0.3.0. */
   sample: z.record(text, number).optional(),
 });
-/** By a random id, the ids of rows that `verify` does not judge. The owner's scan and `verify --accept`, 0.2.0. */
+/** By a random id, the ids of rows that `verify` does not judge. The owner's scan, 0.2.0, and an operator's acceptance. */
 export const BASELINE = kind('baseline:', { note: json(baseline), item: TEXT });
 
 /** By plan, the ids that a repair delivers. The note is their number, and empty until all are stored. A repair, 0.2.0. */
@@ -140,13 +140,12 @@ const rowCounts = z.object({
   /** Whether a row was matched with the record of an undeliverable one, which has no checksum. */
   hasUnchecked: z.boolean(),
 });
+const check = z.object({ subject: text, at: number, counts: rowCounts });
 /**
  * What a `RowCheck` had found in the first entries of the history, `at` a time in Unix milliseconds. `subject` names the offset and
  * the parts of the history, because with others the entries would be counted differently. A repair, 0.4.0.
  */
-export const CHECK = kind('check', {
-  note: orNull(json(z.object({ subject: text, at: number, counts: rowCounts }))),
-});
+export const CHECK = kind('check', { note: orNull(json(check)) });
 export type RowCounts = z.infer<typeof rowCounts>;
 
 // A start from the history of another pipeline.
@@ -169,7 +168,7 @@ export type StartNote = NoteOf<typeof START>;
 export const START_ENTRIES = kind('start:', {
   note: TEXT,
   item: json<HistoryEntry>(z.object({ id: text, key: text })),
-  page: { size: 500, isNumberedByItem: true, isLong: (length) => length >= 4 * 1_024 * 1_024 },
+  page: { size: 500, isNumberedByItem: true, length: 4 * 1_024 * 1_024 },
 });
 
 // Replays and rebuilds.
@@ -196,23 +195,24 @@ const keyPlan = z.object({
 });
 /** By replay, the keys of a replay of several, and its progress. That replay, 0.3.0. */
 export const KEY_PLAN = kind('keys:', { note: json(keyPlan), item: TEXT });
-/** By replay, the keys that it found incomplete, and since 0.4.0 those that it left unsettled. That replay, 0.3.0. */
-export const KEY_FINDINGS = kind('incomplete:', {
-  item: json(
-    z.union([z.object({ key: text, reason: text }), z.object({ key: text, isUnsettled: z.boolean() })]),
-  ),
-});
 
+const incomplete = z.object({ key: text, reason: text });
+const unsettled = z.object({ key: text, isUnsettled: z.boolean() });
+/** By replay, the keys that it found incomplete, and since 0.4.0 those that it left unsettled. That replay, 0.3.0. */
+export const KEY_FINDINGS = kind('incomplete:', { item: json(z.union([incomplete, unsettled])) });
+
+const backlog = z.object({
+  createdAt: text,
+  offset: offset.nullable(),
+  since: text.nullable(),
+  pages: number,
+});
 /**
  * By a hash of a bookmark's name, its `Backlog`, whose keys are in the pages. `createdAt` is the bookmark's: an earlier release may
  * have deleted that, and created another one with its name. `bookmark create`, 0.4.0.
  */
 export const BACKLOG = kind('backlog:', {
-  note: json(
-    z
-      .object({ createdAt: text, offset: offset.nullable(), since: text.nullable(), pages: number })
-      .nullable(),
-  ),
+  note: json(backlog.nullable()),
   item: TEXT,
   page: { size: 10_000 },
 });
@@ -232,5 +232,5 @@ const rebuilt = z.object({
 export const REBUILT = kind('rebuilt:', {
   note: json(rebuilt),
   item: json(z.tuple([text, text])),
-  page: { size: 5_000, lengthOf: ([key]) => key.length, isLong: (length) => length > 256 * 1_024 },
+  page: { size: 5_000, lengthOf: ([key]) => key.length, length: 256 * 1_024 + 1 },
 });

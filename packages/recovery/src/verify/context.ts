@@ -19,6 +19,7 @@ import {
   type Progress,
   type SavedProgress,
 } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
 import type { LogGap } from './report.js';
 
@@ -58,14 +59,8 @@ export async function openContext(
       'verify needs a Postgres, MySQL or MariaDB source with outbox: { … }.',
     );
   if (source.outbox === undefined || source.recovery === undefined) throw noTable();
-  const history = config.history?.store;
-  const lists = history && deadLetters?.idLists?.();
-  if (
-    config.history === undefined ||
-    history === undefined ||
-    deadLetters === undefined ||
-    lists === undefined
-  )
+  const [{ history }, lists] = [config, listsOf(config)];
+  if (history === undefined || deadLetters === undefined || lists === undefined)
     throw unavailable(
       'it keeps no history of what was delivered',
       `Add history: {} beside deadLetters; rows committed after the next start can then be verified. ${RESNAPSHOT}`,
@@ -76,10 +71,10 @@ export async function openContext(
   if (outbox === null) throw noTable();
   return {
     ...request,
-    config: { ...config, history: config.history },
+    config: { ...config, history },
     source,
     offsets,
-    history,
+    history: history.store,
     deadLetters,
     lists,
     recovery,
