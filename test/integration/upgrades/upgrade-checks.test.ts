@@ -62,6 +62,16 @@ describe.each(releases('postgres-checks'))('checks of release %s', (release) => 
       expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 5, delivered: 5 });
     });
 
+    test('a damaged note of a gap is reported, and counts again once it is restored', async () => {
+      const golden = await restored(kind, reused);
+      const name = 'gap:reused ids';
+      const note = (await golden.notes()).get(name) ?? '';
+      await golden.withStore((store) => store.idLists?.().setNote(PIPELINE, name, note.slice(0, 20)));
+      await expect(verified(golden)).rejects.toMatchObject({ code: 'HISTORY_CORRUPT' });
+      await golden.withStore((store) => store.idLists?.().setNote(PIPELINE, name, note));
+      expect(await verified(golden)).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'reused-ids' }] });
+    });
+
     test('its unfinished comparison continues beside a violated table mark', async () => {
       const golden = await restored(kind, checking);
       await expectWhole(golden, checking);
