@@ -32,7 +32,9 @@ export async function install() {
   if (installedAt !== undefined && installedAt >= modifiedAt(lockFile)) return;
   say('Installing dependencies (first run only; this takes a minute or two) …');
   // `ci` begins by removing node_modules, which is the right thing only when there is nothing in it to keep.
-  await run(...npm(installedAt === undefined ? 'ci' : 'install', '--no-audit', '--no-fund'));
+  const command = installedAt === undefined ? 'ci' : 'install';
+  // The install scripts spend ten seconds on optional addons for SSH. Postgres's links are made when it first starts.
+  await run(...npm(command, '--no-audit', '--no-fund', '--ignore-scripts'));
   const now = new Date();
   utimesSync(installed, now, now);
 }
@@ -60,7 +62,8 @@ function npm(...args) {
 async function run(command, ...args) {
   const child = spawn(command, args, {
     cwd: root,
-    env: { ...process.env, ...turboEnvironment },
+    // tsc is a Go program, and spends a fifth of a build collecting garbage by default.
+    env: { GOGC: '400', ...process.env, ...turboEnvironment },
     stdio: ['ignore', 'pipe', 'pipe'],
     shell: command === 'npm' && process.platform === 'win32',
   });
