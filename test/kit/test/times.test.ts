@@ -39,3 +39,9 @@ test('readers of a whole log start first, then long files by time, then the demo
     ['log-reader-mysql', 'kafka-demo', 'long', 'demo', 'short', 'less-short'].map(fileOf),
   );
 });
+
+test('without a recorded time, a suite on real servers starts among the long files, and a unit suite does not', () => {
+  const times = { 'test/long.test.ts': 20 };
+  const files = ['packages/core/test/new.test.ts', 'test/long.test.ts', 'test/integration/cli/new.test.ts'];
+  expect(files.toSorted((a, b) => rankOf(b, times) - rankOf(a, times))).toEqual(files.toReversed());
+});

@@ -21,7 +21,12 @@ export function rankOf(file: string, times: Times): number {
   if (/\/(log-reader|source)-mysql\.test\.ts$/.test(file)) return Number.MAX_SAFE_INTEGER;
   // The last of the long files. Beside `kafka-demo`, a broker and four workers would starve its restarts.
   if (file.endsWith('/demo.test.ts')) return 1;
-  // A simulation keeps one core busy for minutes, so it starts early even before its time is recorded.
-  const seconds = times[file] ?? (file.startsWith('test/simulation/') ? 600 : 0);
+  const seconds = times[file] ?? usualSeconds(file);
   return seconds < LONG_SECONDS ? 0 : seconds;
+}
+
+/** The guess for a file without a recorded time. A simulation can keep one core busy for minutes. */
+function usualSeconds(file: string): number {
+  if (file.startsWith('test/simulation/')) return 600;
+  return /^test\/(integration|conformance)\//.test(file) ? 60 : 0;
 }
