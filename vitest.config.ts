@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config';
 import type { ProjectConfig } from 'vitest/node';
 import { LongestFirst } from './test/kit/src/harness/longest-first.js';
 
@@ -30,10 +30,15 @@ const alone = [
   'packages/telemetry/test/tracing/tracing.test.ts',
 ];
 
-/** Unit suites that play thousands of keys or schedules. They are a third of the unit suites' time. */
+/** Unit suites that play thousands of keys or schedules. They would add half to the unit suites' time. */
 const longUnits = [
   'packages/core/test/{executor,parking}-model.test.ts',
+  'packages/delivery/test/batches/failures.test.ts',
+  'packages/delivery/test/telemetry/log-grouping.test.ts',
   'packages/kafka/test/relay/record-batch.test.ts',
+  'packages/mysql/test/position-order.test.ts',
+  'packages/source-kit/test/documents.test.ts',
+  'test/kit/test/judge-properties.test.ts',
   'packages/delivery/test/dead-letters/{active-keys,failing-keys,isolation}.test.ts',
   'packages/delivery/test/engine/outages.test.ts',
   'packages/pipeline/test/origins/origins.test.ts',
@@ -52,15 +57,30 @@ const promises = [
   'exactly-once-effects',
 ].map((name) => `test/integration/promises/${name}.test.ts`);
 
-const mutants = 'test/simulation/test/mutants.test.ts';
+const longSimulations = 'test/simulation/test/{bursts,mutants,projections,recovery}.test.ts';
+
+/** Transforming the sources takes ten seconds, which each project of each run would spend again. The key is a file's content. */
+const experimental = { fsModuleCache: true, fsModuleCachePath: file('.cache/modules') };
+
+/** vitest 4.1 reads cached modules of a global setup as bytes, and then crashes on the first stack trace through one of them. */
+const uncachedGlobalSetup: Plugin = {
+  name: 'uncached-global-setup',
+  configureVitest(context) {
+    context.experimental_defineCacheKeyGenerator(({ environment }) =>
+      environment.name === '__vitest__' ? false : '',
+    );
+  },
+};
 
 function project(name: string, options: ProjectConfig): TestProjectInlineConfiguration {
   // Loading the modules anew for each file takes as long as the tests, so most files share a process.
   const guards = options.isolate === false ? ['test/kit/src/leak-guard.ts'] : [];
   return {
     resolve: { alias },
+    plugins: [uncachedGlobalSetup],
     test: {
       name,
+      experimental,
       runner: file('test/kit/src/harness/runner.ts'),
       setupFiles: ['test/kit/src/harness/seed-setup.ts', 'test/kit/src/harness/stack-cache.ts', ...guards],
       testTimeout: 60_000,
@@ -85,15 +105,25 @@ export default defineConfig({
       // npm test
       project('unit', {
         isolate: false,
-        include: ['packages/*/test/**/*.test.ts', 'examples/demo/test/*.test.ts'],
-        exclude: [...alone, ...longUnits],
+        include: [
+          'packages/*/test/**/*.test.ts',
+          'test/**/*.test.ts',
+          'examples/{demo,orders}/test/*.test.ts',
+        ],
+        exclude: [
+          '**/node_modules',
+          'test/{integration,conformance,simulation}/**',
+          fixtures,
+          ...alone,
+          ...longUnits,
+        ],
       }),
-      project('workspace', {
+      project('alone', { include: alone }),
+      project('simulation', {
         isolate: false,
-        include: ['test/**/*.test.ts', 'examples/orders/test/*.test.ts'],
-        exclude: ['**/node_modules', 'test/{integration,conformance,simulation}/**', fixtures],
+        include: ['test/simulation/**/*.test.ts'],
+        exclude: [longSimulations],
       }),
-      project('simulation', { include: ['test/simulation/**/*.test.ts', ...alone], exclude: [mutants] }),
       project('promises', { ...onSharedServers, include: promises }),
       // npm run test:ci and npm run test:full divide these by test/kit/src/harness/selection.ts
       project('long-unit', { isolate: false, include: longUnits }),
@@ -106,9 +136,10 @@ export default defineConfig({
         include: ['infra/servers/test/**/*.test.ts', fixtures],
         globalSetup: ['test/kit/src/global-setup-downloads.ts'],
       }),
-      project('mutants', { include: [mutants], testTimeout: 600_000 }),
+      project('long-simulation', { include: [longSimulations], testTimeout: 600_000 }),
     ],
     reporters: ['default', file('test/kit/src/harness/reporter.ts')],
+    experimental,
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
   },

@@ -14,8 +14,16 @@ interface Help {
   readonly flags: readonly string[];
 }
 
+const helps = new Map<string, Promise<Help>>();
+
 /** The help of the deepest command that `words` name. */
-async function helpOf(words: readonly string[]): Promise<Help> {
+function helpOf(words: readonly string[]): Promise<Help> {
+  const help = helps.get(words.join(' ')) ?? readHelp(words);
+  helps.set(words.join(' '), help);
+  return help;
+}
+
+async function readHelp(words: readonly string[]): Promise<Help> {
   let text = '';
   const output = {
     write(chunk: string, done?: () => void): void {

@@ -1,4 +1,4 @@
-import { testSeed } from '@strandline/test-kit';
+import { testSeed } from '@strandline/test-kit/seed';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MutantBuild } from '../src/mutants.js';
 import { mutations } from '../src/mutations.js';

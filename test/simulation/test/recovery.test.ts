@@ -1,4 +1,4 @@
-import { testSeed } from '@strandline/test-kit';
+import { testSeed } from '@strandline/test-kit/seed';
 import { describe, expect, test } from 'vitest';
 import { SHORT_RUN, simulate, violations } from './simulate.js';
 

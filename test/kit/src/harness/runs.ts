@@ -45,6 +45,7 @@ export function quickRuns(all: readonly TestFile[]): Run[] {
       name: 'simulation and promises',
       files: filesOf('promises', all),
       testNames: noneOf([...QUICK.leftToCi, ...QUICK.deferred]),
+      workers: WORKERS,
     },
   ];
 }

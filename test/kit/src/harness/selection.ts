@@ -9,7 +9,7 @@
 
 /** `npm test`. The projects are in vitest.config.ts. */
 export const QUICK = {
-  unitProjects: ['unit', 'workspace'],
+  unitProjects: ['unit', 'alone'],
   serverProjects: ['simulation', 'promises'],
   /** Names of tests that `test:ci` runs instead. Without them, some promises would have no test on MySQL. */
   leftToCi: ['(?:^| )mysql: .*(?:200,000 rows|killed|5000 rows)'],
@@ -33,11 +33,20 @@ export const CI = {
     // What earlier releases stored, and one install of the tarball
     'integration/upgrades/*',
     'integration/packaging/package-install',
+    // The simulations of recovery, rebuilds and bursts
+    'simulation/test/recovery',
+    'simulation/test/projections',
+    'simulation/test/bursts',
     // The long unit suites, except that of outages
     'packages/core/*',
     'packages/kafka/*',
+    'packages/mysql/*',
+    'packages/source-kit/*',
+    'packages/delivery/test/batches/*',
     'packages/delivery/test/dead-letters/*',
+    'packages/delivery/test/telemetry/*',
     'packages/pipeline/test/origins/*',
+    'kit/test/judge-properties',
   ],
   /**
    * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on MySQL with at least one release, and the
