@@ -1,5 +1,5 @@
 export { verdictOf } from './coverage/coverage.js';
-export { distinct, notedDoubts, type OpenGap } from './coverage/gaps.js';
+export { distinct, type OpenGap } from './coverage/gaps.js';
 export { hasChecksum, withAccepted } from './history/entries.js';
 export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';

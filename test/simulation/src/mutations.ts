@@ -634,7 +634,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'an interrupted repair keeps the next one from running by itself',
     file: 'recovery/coverage/gaps.js',
-    line: "note?.state === 'repaired' && (repair !== null || isAhead)",
+    line: "note?.state === 'compared' && (repair !== null || isAhead)",
     becomes: 'false',
   },
   {

@@ -6,7 +6,6 @@ import {
   Comparison,
   distinct,
   HistoryNotes,
-  notedDoubts,
   openContext,
   planRepair,
   refuteLog,
@@ -149,9 +148,8 @@ async function remainingDoubts(
   gaps: readonly OpenGap[] = [],
 ): Promise<readonly Doubt[]> {
   const notes = await HistoryNotes.read(lists, pipeline);
-  if (!accept) return distinct(notedDoubts(notes.gaps));
-  const doubtful = [...notes.gaps].filter(([, { doubts, isAccepted }]) => doubts.length > 0 && !isAccepted);
-  for (const [name] of doubtful) await notes.setGap(name, { isAccepted: true });
+  if (!accept) return distinct(notes.openDoubts);
+  await notes.acceptDoubts();
   for (const { name, endsAt } of gaps)
     await notes.setGap(name, { isAccepted: true, ...(endsAt !== undefined && { endsAt }) });
   return [];

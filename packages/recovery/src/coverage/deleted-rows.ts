@@ -10,7 +10,7 @@ import { mayHaveHadRows } from './first-rows.js';
 
 /** Whether the row of an expired event, or of one in a gap, is known to have been deleted. */
 export function hasLostRows(notes: HistoryNotes): boolean {
-  return notes.hasDeletedRows || [...notes.gaps.values()].some(({ doubts }) => doubts.length > 0);
+  return notes.hasDeletedRows || notes.hasDoubts;
 }
 
 /** Whether the pipeline may have run before it had a history. Version 0.2.0 wrote no note, but marked its first span. */

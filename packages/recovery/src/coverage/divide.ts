@@ -78,7 +78,8 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
     follower !== undefined &&
     isAt(follower) &&
     !follower.followsExpired &&
-    // A repair that was planned at the end of the gap comes first there, but what it lacks is in the note of the span after it.
+    // Two steps begin where the gap ends if a span was begun there and a repair was planned later. The repair's rows come first, but
+    // its doubts are in the note of the gap before that span, so the notes of both count.
     !timeline.steps.some(
       (other) => isAt(other) && ['doubtful', 'unrecorded'].includes(stateOf(timeline, other)),
     ) &&

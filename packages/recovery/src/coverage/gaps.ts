@@ -7,8 +7,9 @@ import type { Timeline } from '../history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
 
 /**
- * A gap is a part of the log that the history lacks. The span that follows it names it, and a note (`GapNote`) records what is
- * known about it. The note outlasts the span, so that a possible loss is still reported when the history has expired.
+ * A gap is a part of the log that the history lacks. This file decides what may be claimed about its events. The span that follows it
+ * names it, and a `GapNote` records what was done about it. The note outlasts the span, so that a possible loss is still reported when
+ * the history has expired.
  *
  * ```
  *  offset moved past it ──► open ──► planned ──► repaired
@@ -19,11 +20,15 @@ import type { BaselineList } from '../repair/baseline.js';
  *
  * - `open`: nobody has looked for its rows. The next owner notes it when it begins a span away from the last one.
  * - `planned`: a repair has listed its missing rows, and they are not all recorded yet. The plan may also have been abandoned.
- * - `repaired`: that repair's span is finished, or no row was missing. This is not stored: the note says `repaired` from the
- *   planning on, and the spans show whether it came true.
+ * - `repaired`: that repair's span is finished, or no row was missing.
  * - `doubtful`: a repair has found that the table may lack some of its events. That is final. An operator's acceptance quiets
  *   `verify`, but a replay still cannot have those events.
  * - `unrecorded`: its events were delivered, and cannot be replayed. Until a baseline hides its rows, a repair treats it as open.
+ *
+ * The invariant is that a gap is `repaired` only while the history has its rows. The note cannot say that: it is written before they are
+ * delivered, and says only `compared`. For example, span 1 ends at event 2, an operator skips 3 and 4, and span 2 begins after them. The
+ * gap "2" is open. A repair lists both rows and notes its plan, so the gap is planned. If the repair crashes, it stays so, and `verify`
+ * looks into it again. It is repaired once span 3, that of the plan, reaches the log.
  */
 export type GapState = 'open' | 'planned' | 'repaired' | 'doubtful' | 'unrecorded';
 
@@ -32,37 +37,29 @@ export type GapState = 'open' | 'planned' | 'repaired' | 'doubtful' | 'unrecorde
  *
  * @param among the steps in which the repair must lie. A replay of a range without that repair lacks the gap's events.
  */
-export function stateOf(
-  timeline: Timeline,
-  { span, generation, start }: Step,
-  among: readonly Step[] = timeline.steps,
-): GapState {
+export function stateOf(timeline: Timeline, step: Step, among: readonly Step[] = timeline.steps): GapState {
+  const { span } = step;
   const note = timeline.notes.gaps.get(gapName(span));
   if (note !== undefined && note.doubts.length > 0) return 'doubtful';
+  const isRepair = planOf(span) !== null;
   // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
-  const isOldRepair = planOf(span) !== null && !timeline.request.history.payloads;
-  const noted = note?.state ?? (isOldRepair ? 'repaired' : 'open');
-  // A restore has taken the note of a repair that was just beginning. Another one has replaced it since.
-  const isReplacement = (other: Step): boolean =>
-    other.span.id > span.id &&
-    other.generation === generation &&
-    other.start === start &&
-    other.isTable &&
-    reachesLog(other.span) &&
-    stateOf(timeline, other, among) === 'repaired';
-  if (noted === 'open' && planOf(span) !== null && among.some(isReplacement)) return 'repaired';
-  if (noted !== 'repaired') return noted;
+  const noted = note?.state ?? (isRepair && !timeline.request.history.payloads ? 'compared' : 'open');
+  if (noted === 'unrecorded') return noted;
+  const finished = among.filter((other) => other.isTable && reachesLog(other.span));
+  const atEnd = finished.filter(
+    (other) => other.span.id >= span.id && other.generation === step.generation && other.start === step.start,
+  );
+  if (noted === 'open') {
+    // A restore has taken the note of a repair that was just beginning. Another one has replaced it since.
+    const replaces = (other: Step): boolean =>
+      other.span.id > span.id && stateOf(timeline, other, among) === 'repaired';
+    return isRepair && atEnd.some(replaces) ? 'repaired' : 'open';
+  }
   if (hasExpired(span)) return 'planned';
-  if (note?.plan === null) return 'repaired';
+  if (note?.plan === null || finished.some((other) => planOf(other.span) === note?.plan)) return 'repaired';
   // The note names the plan that was made last, which may never have run: a second process can rewrite the note, and then find
   // that the first has moved the offset. A repair that has finished at the end of the gap has its rows too.
-  const isAtEnd = (other: Step): boolean =>
-    other.span.id >= span.id && other.generation === generation && other.start === start;
-  const hasRows = (other: Step): boolean => {
-    const plan = planOf(other.span);
-    return plan !== null && reachesLog(other.span) && (plan === note?.plan || isAtEnd(other));
-  };
-  return among.some(hasRows) ? 'repaired' : 'planned';
+  return atEnd.some((other) => planOf(other.span) !== null) ? 'repaired' : 'planned';
 }
 
 /** A gap behind the saved offset, whose rows no repair has looked for. */
@@ -106,7 +103,7 @@ export function openGaps(
     span,
     isAccepted: note?.isAccepted === true,
     isCovered:
-      (note?.state === 'repaired' && (repair !== null || isAhead)) || (span > 0 && span <= lastSnapshot),
+      (note?.state === 'compared' && (repair !== null || isAhead)) || (span > 0 && span <= lastSnapshot),
     isHidden: note !== undefined && note.at <= scannedAt,
   });
   const { gaps } = notes;
@@ -120,7 +117,7 @@ export function openGaps(
     const note = gaps.get(name);
     // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
     const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
-    if (isAhead && !(hasGap && note?.state === 'repaired')) continue;
+    if (isAhead && !(hasGap && note?.state === 'compared')) continue;
     const state = stateOf(timeline, step);
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
     const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
@@ -137,18 +134,13 @@ export function openGaps(
     const name = String(timeline.nextSpan);
     const note = notes.gap(name, endsAt);
     // A repair with rows moves the offset, so one that is noted here was abandoned before that.
-    if (note?.state !== 'repaired' || note.plan !== null)
+    if (note?.state !== 'compared' || note.plan !== null)
       found.push({ ...open(name, Infinity, note), endsAt });
     recorded.add(name);
   }
   for (const [name, note] of gaps)
     if (note.state === 'open' && !recorded.has(name)) found.push(open(name, 0, note));
   return found;
-}
-
-/** The doubts that repairs have left, and that no operator has accepted. */
-export function notedDoubts(gaps: ReadonlyMap<string, GapNote>): readonly Doubt[] {
-  return [...gaps.values()].flatMap(({ doubts, isAccepted }) => (isAccepted ? [] : doubts));
 }
 
 export function distinct(doubts: readonly Doubt[]): readonly Doubt[] {

@@ -53,7 +53,8 @@ export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): P
   const mayHaveExpired = (key: string | undefined): boolean =>
     expired === null || (key !== undefined && expired.has(key));
   const isTableAsked = expired === null || expired.size > 0;
-  const hasGaps = timeline.notes.gaps.size > 0 || timeline.steps.some(({ followsGap }) => followsGap);
+  const { notes, steps } = timeline;
+  const hasGaps = notes.gaps.size > 0 || notes.hasDoubts || steps.some(({ followsGap }) => followsGap);
   const mayHaveMissed = timeline.notes.hadTableMark && mayHaveChangedServer(timeline);
   const isSearched = fromTable
     ? !isStrict || isTableAsked || hasGaps || mayHaveMissed || (await mayHaveHadRows(timeline))
@@ -90,8 +91,7 @@ async function expiredKeys(timeline: Timeline, { after, keys }: OlderRange): Pro
   const { request, notes, steps } = timeline;
   const lists = listsOf(request);
   if (keys === undefined || lists === undefined || beganLate(timeline)) return null;
-  if ([...notes.gaps.values()].some(({ state, doubts }) => state !== 'repaired' || doubts.length > 0))
-    return null;
+  if (notes.hasUncomparedGap || notes.hasDoubts) return null;
   if (steps.some((step) => step.followsGap && stateOf(timeline, step) !== 'repaired')) return null;
   // Entries that are past the retention are no part of the range, although they may not be deleted yet. They are read first, because
   // expiry moves their keys to the list.
@@ -122,7 +122,7 @@ async function lostEvents(
   if (rows === null && !fromTable) return null;
   const isLate = beganLate(timeline);
   // The rows of a gap that no repair has listed were never recorded, so only other rows show whether the table keeps them.
-  const hasGap = [...timeline.notes.gaps.values()].some(({ state }) => state !== 'repaired');
+  const hasGap = timeline.notes.hasUncomparedGap;
   const state = await stateOfOlderRows(
     timeline,
     outbox,

@@ -36,9 +36,8 @@ export async function isUnchecked(timeline: Timeline, { after }: Stretch): Promi
 export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promise<boolean> {
   if (stretch.step !== null || !(await isUnchecked(timeline, stretch))) return false;
   const { request, notes, state } = timeline;
-  const hasGap = [...notes.gaps.values()].some((gap) => gap.state !== 'repaired');
   // Each of these leaves events of which no id is remembered.
-  if (hasGap || beganLate(timeline) || hasLostRows(notes)) return true;
+  if (notes.hasUncomparedGap || beganLate(timeline) || hasLostRows(notes)) return true;
   const { source, opening, history, name } = request;
   const join = new IdJoin();
   try {

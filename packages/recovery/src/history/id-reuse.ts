@@ -15,7 +15,6 @@ import type { OwnedHistory } from './owned-history.js';
 /** The most ids that one write looks up. Ids that start over collide by the dozen, so a sample finds them. */
 const SAMPLE = 32;
 
-const NOTE = 'reused ids';
 const REMEDY =
   'Move the id counter past the highest id that the table ever had (Postgres: setval; MySQL and MariaDB: alter table … auto_increment), ' +
   'and empty the table with DELETE from now on. Insert the events that a receiver has dropped again, and run `strandline verify --accept`.';
@@ -113,7 +112,7 @@ export class IdReuse {
   async #report({ table, id, position }: HistoryEntry): Promise<void> {
     const { config, log } = this.#context;
     const notes = await HistoryNotes.read(listsOf(config), config.name);
-    const isNoted = notes.gaps.get(NOTE)?.isAccepted === false;
+    const isNoted = notes.isOpenDoubt('reused ids');
     const problem =
       `New rows of ${table} have the ids of earlier events, such as ${id}, as happens after TRUNCATE or when a dump is loaded. They were delivered with the ` +
       'same idempotency keys, so a receiver that deduplicates by that key or by the id may have dropped them. An inbox has applied them as new events, unless it has warned that it skipped them.';
@@ -121,7 +120,7 @@ export class IdReuse {
     this.#hasWarned = true;
     if (isNoted) return;
     const doubt = { code: 'reused-ids', problem: `${problem} ${REMEDY}` } as const;
-    await notes.setGap(NOTE, { state: 'repaired', doubts: [doubt], isAccepted: false });
+    await notes.setDoubt('reused ids', doubt, { isAccepted: false });
   }
 }
 

@@ -13,6 +13,7 @@ import {
   CONTENTS_CHANGED,
   DELETED,
   GAP,
+  isLoneDoubt,
   KEYS_CHANGED,
   MOVED,
   ORIGIN,
@@ -20,7 +21,9 @@ import {
   SERVER_SINCE,
   SERVERS,
   TABLE_MARK,
+  type Doubt,
   type GapNote,
+  type LoneDoubt,
 } from '../ledger/records.js';
 import { planOf } from './spans.js';
 
@@ -99,7 +102,36 @@ export class HistoryNotes {
 
   /** By `gapName`. */
   get gaps(): ReadonlyMap<string, GapNote> {
-    return new Map(this.all.each(GAP));
+    return new Map(this.all.each(GAP).filter(([name]) => !isLoneDoubt(name)));
+  }
+
+  /** Whether a gap was noted that no repair has compared with the table. */
+  get hasUncomparedGap(): boolean {
+    return this.all.each(GAP).some(([, { state }]) => state !== 'compared');
+  }
+
+  /** Whether events may have been lost, even if an operator has accepted that. */
+  get hasDoubts(): boolean {
+    return this.all.each(GAP).some(([, { doubts }]) => doubts.length > 0);
+  }
+
+  /** Those that no operator has accepted, with and without a gap. */
+  get openDoubts(): readonly Doubt[] {
+    return this.all.each(GAP).flatMap(([, { doubts, isAccepted }]) => (isAccepted ? [] : doubts));
+  }
+
+  isOpenDoubt(name: LoneDoubt): boolean {
+    return this.all.get(GAP, name)?.isAccepted === false;
+  }
+
+  /** @param change `isAccepted: false` brings back a doubt that was accepted */
+  setDoubt(name: LoneDoubt, doubt: Doubt, change: { readonly isAccepted?: false } = {}): Promise<void> {
+    return this.setGap(name, { state: 'compared', doubts: [doubt], ...change });
+  }
+
+  async acceptDoubts(): Promise<void> {
+    for (const [name, { doubts, isAccepted }] of this.all.each(GAP))
+      if (doubts.length > 0 && !isAccepted) await this.setGap(name, { isAccepted: true });
   }
 
   async setOrigin(position: Position): Promise<void> {

@@ -25,7 +25,7 @@ export interface Kind<Note, Item> {
   readonly page: Paging<Item>;
 }
 
-type Frozen<T> = { readonly [Field in keyof T]: Frozen<T[Field]> };
+export type Frozen<T> = { readonly [Field in keyof T]: Frozen<T[Field]> };
 export type NoteOf<K extends Kind<unknown, unknown>> = ReturnType<K['note']['decode']>;
 export type ItemOf<K extends Kind<unknown, unknown>> = ReturnType<K['item']['decode']>;
 

@@ -1,6 +1,6 @@
 import type { HistoryEntry, SourceIdentity } from '@strandline/core';
 import { z } from 'zod';
-import { COUNT, json, kind, orNull, TEXT, TIME, type NoteOf } from './kind.js';
+import { COUNT, json, kind, orNull, TEXT, TIME, type Frozen, type NoteOf } from './kind.js';
 
 /*
  * Every kind of record in a pipeline's id lists. A record has a note, pages of items, or both. A name that ends with a colon is
@@ -59,7 +59,7 @@ const gap = z.object({
   /**
    * - `open`: the offset was moved past it.
    * - `unrecorded`: a process without a history has delivered it.
-   * - `repaired`: the table was compared with the history, and a repair has the rows that were missing.
+   * - `compared`: the table was compared with the history, and a plan has the rows that were missing. They may not be delivered yet.
    */
   state: z.enum(['open', 'unrecorded', 'repaired']),
   /** The plan of that repair; null if no row was missing. */
@@ -74,8 +74,23 @@ const gap = z.object({
  * By `gapName`, the gap before a span. It outlasts the span, so that `verify` still reports the possible loss after the history
  * has expired. The owner, a repair and `verify --accept`, 0.3.0. A gap of 0.2.0 has no note.
  */
-export const GAP = kind('gap:', { note: json(gap) });
-export type GapNote = NoteOf<typeof GAP>;
+export const GAP = kind<GapNote>('gap:', {
+  // `compared` is stored as `repaired`.
+  note: {
+    encode: (note) => JSON.stringify({ ...note, state: note.state === 'compared' ? 'repaired' : note.state }),
+    decode(text) {
+      const note = json(gap).decode(text);
+      return { ...note, state: note.state === 'repaired' ? 'compared' : note.state };
+    },
+  },
+});
+export type GapNote = Omit<Frozen<z.infer<typeof gap>>, 'state'> & {
+  readonly state: 'open' | 'unrecorded' | 'compared';
+};
+
+/** The name of a doubt that concerns no gap. It is stored as a `GAP` without missing rows, so that every release reports it. */
+export type LoneDoubt = 'reused ids' | `lost commits of epoch ${string}`;
+export const isLoneDoubt = (name: string): boolean => /^(?:reused ids$|lost commits of epoch )/.test(name);
 
 const expiredKeys = z.object({
   /** The name of the `EXPIRED_DIGESTS`, and their last page; 0 if there is none. */

@@ -111,7 +111,7 @@ export class RepairPlan {
     const earlier = notes.gaps.get(this.id)?.doubts.filter(({ code }) => code !== 'deleted-rows') ?? [];
     const problem = `Missing rows were deleted before the repair could deliver them.${areLogged ? ' The log of the repair has their ids.' : ''}`;
     const doubts = [...earlier, { code: 'deleted-rows' as const, problem }];
-    await notes.setGap(this.id, { state: 'repaired', plan: this.id, doubts, isAccepted: false });
+    await notes.setGap(this.id, { state: 'compared', plan: this.id, doubts, isAccepted: false });
   }
 
   /** The marks go first, because only the plan has a note by which it can be found. */

@@ -9,7 +9,7 @@ import { RepairPlan } from '../repair/plan.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
-import { distinct, notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
+import { distinct, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
 import { RowOrder } from '../coverage/row-order.js';
 import type { CheckProgress } from './check-progress.js';
@@ -221,7 +221,7 @@ export class Comparison {
     const ofGaps = isWhole ? [] : gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
     const doubts = distinct([
-      ...notedDoubts(notes.gaps),
+      ...notes.openDoubts,
       ...(isAccepted ? [] : ofGaps),
       ...(missing.unknown > 0 ? [CHANGED_IDS] : []),
       ...(hidden === null ? [] : [{ code: 'hidden-tables', problem: hidden } as const]),

@@ -83,8 +83,10 @@ export async function reportUnnoticedLoss(request: LostEventsRequest, read: Read
   if (lost.length === 0) return;
   const problem = `${list(request, lost, false)} New rows may have reused their ids, and a receiver that deduplicates drops those.`;
   const notes = await HistoryNotes.read(listsOf(request), request.name);
-  const name = `lost commits of epoch ${String(read.offset.epoch)}`;
-  await notes.setGap(name, { state: 'repaired', doubts: [{ code: 'lost-commits', problem }] });
+  await notes.setDoubt(`lost commits of epoch ${String(read.offset.epoch)}`, {
+    code: 'lost-commits',
+    problem,
+  });
 }
 
 function list({ opening }: LostEventsRequest, lost: readonly RecentEvent[], isComplete: boolean): string {

@@ -241,9 +241,9 @@ async function noteGaps(
 ): Promise<void> {
   const notes = await HistoryNotes.read(lists, pipeline);
   for (const { name, endsAt } of gaps)
-    await notes.setGap(name, { state: 'repaired', plan, doubts, ...(endsAt !== undefined && { endsAt }) });
+    await notes.setGap(name, { state: 'compared', plan, doubts, ...(endsAt !== undefined && { endsAt }) });
   const followsGap = log.gap !== null || gaps.some(({ endsAt }) => endsAt !== undefined);
-  if (plan !== null) await notes.setGap(plan, { state: 'repaired', plan, doubts: followsGap ? doubts : [] });
+  if (plan !== null) await notes.setGap(plan, { state: 'compared', plan, doubts: followsGap ? doubts : [] });
 }
 
 /** A plan that can no longer be used must not replace the notes of one that another process has begun meanwhile. */

@@ -108,7 +108,7 @@ async function* recordsOf(
       yield [page, index >= lastBreak];
   }
   // These have no position, so they may precede any gap that there has been.
-  const isWhole = lastBreak < 0 && notes.gaps.size === 0 && !notes.hasMoved;
+  const isWhole = lastBreak < 0 && notes.gaps.size === 0 && !notes.hasDoubts && !notes.hasMoved;
   for await (const page of context.history.rememberedChecksums(context.pipeline)) yield [page, isWhole];
   for (const { sample = {} } of await loadBaseline(context)) {
     const known = await context.history.lookUp(context.pipeline, Object.keys(sample));

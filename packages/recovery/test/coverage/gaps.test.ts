@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { notedDoubts, openGaps, stateOf, type GapState } from '../../src/coverage/gaps.js';
+import { openGaps, stateOf, type GapState } from '../../src/coverage/gaps.js';
 import { listsOf } from '../../src/history/notes.js';
 import { baselineLists } from '../../src/repair/baseline.js';
 import * as act from './story.js';
@@ -130,6 +130,15 @@ describe('the doubts that verify reports', () => {
     ['the history of that repair has expired', [...DOUBTS, act.historyExpires], [DELETED]],
     ['an operator has accepted it', [...DOUBTS, act.operatorAccepts(PLAN)], []],
   ])('when %s', async (_, story, doubts) => {
-    expect(notedDoubts((await (await tell(story)).notes()).gaps)).toEqual(doubts);
+    expect((await (await tell(story)).notes()).openDoubts).toEqual(doubts);
   });
+});
+
+test('a doubt that concerns no gap is reported, and is not among the gaps', async () => {
+  const notes = await (await tell(RUNS)).notes();
+  const doubt = { code: 'reused-ids', problem: 'Ids were reused.' } as const;
+  await notes.setDoubt('reused ids', doubt);
+  expect(notes).toMatchObject({ gaps: new Map(), openDoubts: [doubt], hasUncomparedGap: false });
+  await notes.acceptDoubts();
+  expect(notes).toMatchObject({ openDoubts: [], hasDoubts: true });
 });

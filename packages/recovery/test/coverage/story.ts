@@ -158,7 +158,7 @@ export const operatorMovesOffsetTo =
 export const plansRepair =
   (plan = PLAN, doubts: readonly Doubt[] = []): Act =>
   async (stage) => {
-    await (await stage.notes()).setGap(plan, { state: 'repaired', plan, doubts });
+    await (await stage.notes()).setGap(plan, { state: 'compared', plan, doubts });
     await stage.placeOffset(repairPosition({ plan, row: 0, log: position(stage.source.head) }));
   };
 
@@ -166,7 +166,7 @@ export const plansRepair =
 export const repairNotes =
   (span: number, plan: string | null): Act =>
   async (stage) =>
-    (await stage.notes()).setGap(String(span), { state: 'repaired', plan, doubts: [] });
+    (await stage.notes()).setGap(String(span), { state: 'compared', plan, doubts: [] });
 
 /** The owner delivers and records these rows, which are all of its plan, and is then in the log. */
 export const deliversPlan =

@@ -6,7 +6,9 @@ import { Ledger, PagedList } from '../../src/ledger/ledger.js';
 import * as records from '../../src/ledger/records.js';
 import { PIPELINE, RecordingLists } from './recording-lists.js';
 
-const KINDS: readonly Kind<unknown, unknown>[] = Object.values(records);
+const KINDS: readonly Kind<unknown, unknown>[] = Object.values(records).filter(
+  (one) => typeof one === 'object',
+);
 const FIXTURES = path.join(import.meta.dirname, '../../../../test/upgrade/fixtures');
 const GAP = { at: 'then', state: 'open', plan: null, doubts: [], isAccepted: false };
 const CORRUPT = { code: 'HISTORY_CORRUPT', remedy: expect.stringContaining('backup') as string };
@@ -84,7 +86,8 @@ describe('what the releases wrote', () => {
     ['later: a new doubt', 'gap:2', { ...GAP, doubts: [{ code: 'later', problem: 'x', later: 1 }] }],
     ['later: a new scope', 'baseline:1', { scope: 'later', takenAt: 'then' }],
   ])('%s', async (_, name, note) => {
-    expect(JSON.stringify(await noteOf(name, JSON.stringify(note)))).toBe(JSON.stringify(note));
+    const text = JSON.stringify(note);
+    expect(kindOf(name).note.encode(await noteOf(name, text))).toBe(text);
   });
 
   test('a repair from before 0.4.0 has no marks', async () => {

@@ -101,7 +101,7 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
       await notes.setGap('2', { endsAt: '5' });
       await notes.setGap('2', {
         doubts: [{ code: 'deleted-rows', problem: 'x' }],
-        state: 'repaired',
+        state: 'compared',
         plan: 'p',
       });
       await notes.setGap('2', { endsAt: '6' });
