@@ -10,7 +10,7 @@ import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
-import { distinct, notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
+import { distinct, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
 import { RowOrder } from '../coverage/row-order.js';
 import type { CheckProgress } from './check-progress.js';
@@ -211,8 +211,7 @@ export class Comparison {
       isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
       isRetyped,
       abandonsStart:
-        gap !== null &&
-        StartPlan.among(notes.all, lists, pipeline)?.hasEntriesAfter(log.offset.watermark) === true,
+        gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId?.()) === true,
       reused,
       hidden,
@@ -227,7 +226,7 @@ export class Comparison {
     const ofGaps = isWhole ? [] : gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
     const doubts = distinct([
-      ...notedDoubts(notes.gaps),
+      ...notes.openDoubts,
       ...(isAccepted ? [] : ofGaps),
       ...(missing.unknown > 0 ? [CHANGED_IDS] : []),
       ...(hidden === null ? [] : [{ code: 'hidden-tables', problem: hidden } as const]),
