@@ -204,7 +204,7 @@ function hexText(bytes: Buffer): string {
 
 /** ZEROFILL pads with zeros in queries. */
 function unpadded(text: string): string {
-  return text[0] !== '0' && text[0] !== '-' ? text : text.replace(/^(-?)0+(?=\d)/, '$1');
+  return text.startsWith('0') || text.startsWith('-') ? text.replace(/^(-?)0+(?=\d)/, '$1') : text;
 }
 
 /**

@@ -3,7 +3,7 @@ import type { PipelineConfig } from '@strandline/delivery';
 import { listsOf } from '@strandline/recovery';
 
 /** Rounded from the slower results of the benchmark's part `repair`. */
-const ROWS_PER_SECOND = 12_500;
+const ROWS_PER_SECOND = 20_000;
 /** Seconds without delivery above which the check warns. */
 const LONGEST_WAIT = 10;
 

@@ -141,7 +141,8 @@ export class MysqlClient {
   async *pages(sql: string, size: number): AsyncGenerator<(Buffer | null)[][]> {
     let page: (Buffer | null)[][] = [];
     // A stream of single rows, as mysql2 offers it, costs more than parsing them.
-    const rows = new Readable({ objectMode: true, highWaterMark: 1, read: () => this.#connection.resume() });
+    const read = this.#connection.resume.bind(this.#connection);
+    const rows = new Readable({ objectMode: true, highWaterMark: 1, read });
     const fail = (error: Error): void => {
       rows.destroy(error);
     };
