@@ -8,15 +8,19 @@ import { MAX_POSITION_LENGTH, NO_TRENDS, type InstanceDetails, type Trends } fro
 import { LISTED_KEYS } from './notable-keys.js';
 import { NO_DETAILS } from './observer.js';
 import type { Rates } from './rates.js';
-import { NO_COUNTS, NO_REPAIRS, type PartitionStatus, type RunnerStatus } from './status.js';
+import { NO_COUNTS, type PartitionStatus, type RunnerStatus } from './status.js';
 
 /** When partitions differ, the earliest in these lists is reported: the one that most needs attention. */
 const PAUSE_ORDER: readonly PauseReason[] = ['operator', 'replay', 'offsets', 'window', 'key', 'handlers'];
 const SOURCE_ORDER = ['reconnecting', 'snapshot', 'paused', 'streaming', 'closed'] as const;
-
 const BREAKER_ORDER = ['open', 'recovering'];
 
 const COUNTS = Object.keys(NO_COUNTS) as (keyof ExecutorCounts)[];
+const OUTCOMES = ['parkedEvents', 'skippedEvents', 'filtered', 'ignored'] as const;
+
+/** A merge must name each field, also an optional one, which it would otherwise drop without a type error. */
+type EveryField<T> = Record<keyof T, unknown>;
+type Named<T, Field extends keyof T> = { [One in Field]-?: NonNullable<T[One]> };
 
 /** The status of a process, from those of its partitions in order. */
 export function aggregateStatus(
@@ -38,21 +42,20 @@ export function aggregateStatus(
     savedWatermark: known(all, 'savedWatermark').join(' ') || null,
     epoch: epochs.length === 0 ? null : Math.max(...epochs),
     source: mergeSources(known(owned, 'source')),
-    ...sumFields(owned, ['succeeded', 'parkedEvents', 'skippedEvents', 'filtered', 'ignored']),
+    ...sumFields(owned, [...OUTCOMES, 'succeeded', 'overflowing', 'heldReleased']),
     hungCalls: all.flatMap(({ hungCalls }) => hungCalls).sort((a, b) => b.age - a.age),
     // The partitions of a process share one breaker.
     breaker: known(owned, 'breaker')[0] ?? null,
     stuckTurns: owned.flatMap(({ stuckTurns }) => stuckTurns).sort((a, b) => b.age - a.age),
     releasing: owned.flatMap(({ releasing }) => releasing),
-    ...sumFields(owned, ['overflowing', 'heldReleased']),
     fullKeys: owned.flatMap(({ fullKeys }) => fullKeys),
-    ...NO_REPAIRS,
-    prune: null,
+    ...recoveryFields(all),
+    prune: known(all, 'prune')[0] ?? null,
     threads: threads?.status() ?? null,
     oldestCommit: known(owned, 'oldestCommit').sort()[0] ?? null,
     newestCommit: null,
     partitions: [...partitions].map(([partition, status]) => partitionStatus(partition, status)),
-  };
+  } satisfies EveryField<RunnerStatus>;
 }
 
 /** Merges the details of a process's partitions, or of the processes that share a pipeline's partitions. */
@@ -63,17 +66,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   const mistakes = known(all, 'mistakes').flat();
   return {
     ...common,
-    ...sumFields(all, [
-      'full',
-      'releasing',
-      'overflowing',
-      'heldReleased',
-      'parkedEvents',
-      'skippedEvents',
-      'filtered',
-      'ignored',
-      'hung',
-    ]),
+    ...sumFields(all, [...OUTCOMES, 'full', 'releasing', 'overflowing', 'heldReleased', 'hung']),
     succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),
     types: new TypeCounts(known(all, 'types').flat()).list(),
     mistakes: [...new Map(mistakes.map((one) => [one.message, one])).values()],
@@ -89,20 +82,17 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     failing: largest(known(all, 'failing').flat(), 'age'),
     retrying: sumOrNull(all.map(({ retrying }) => retrying ?? null)) ?? undefined,
     deferred: known(all, 'deferred').flat().slice(0, LISTED_KEYS),
-    outageError: known(all, 'outageError')[0],
-    givesUp: known(all, 'givesUp')[0],
-    ...(all.some(({ throttled }) => throttled) && { throttled: true }),
+    ...firstOf(all, ['outageError', 'givesUp', 'throttled', 'notOpened', 'restarts']),
     hot: largest(known(all, 'hot').flat(), 'events'),
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, LISTED_KEYS),
     fullKeys: all.flatMap(({ fullKeys }) => fullKeys).slice(0, LISTED_KEYS),
-    ...(all.some(({ sqlStoreUnwritable }) => sqlStoreUnwritable) && { sqlStoreUnwritable: true }),
-    ...(all.some(({ inboxUnavailable }) => inboxUnavailable) && { inboxUnavailable: true }),
+    ...firstOf(all, ['sqlStoreUnwritable', 'storeHazard', 'inboxUnavailable']),
     partial: all.some(({ partial }) => partial),
-    ...NO_REPAIRS,
-    prune: null,
+    ...recoveryFields(all),
+    prune: known(all, 'prune')[0] ?? null,
     partitions: partitions.length === 0 ? null : partitions.flat().sort((a, b) => a - b),
     error: known(all, 'error')[0] ?? null,
-  };
+  } satisfies EveryField<InstanceDetails>;
 }
 
 type Flag = 'offsetsAvailable' | 'lettersAvailable' | 'suspecting';
@@ -120,22 +110,23 @@ function commonFields(all: readonly Pick<InstanceDetails, Common>[]): Pick<Runne
   };
 }
 
+type OfRecovery = Pick<RunnerStatus, 'repairing' | 'compared' | 'repairs' | 'lastRepair' | 'startFrom'>;
+
+function recoveryFields(all: readonly OfRecovery[]): Required<OfRecovery> {
+  const newest = largest([...all], 'repairs');
+  const repairs = { repairs: newest[0]?.repairs ?? 0, lastRepair: known(newest, 'lastRepair')[0] ?? null };
+  return {
+    ...repairs,
+    repairing: all.some((one) => one.repairing),
+    ...firstOf(all, ['compared', 'startFrom']),
+  };
+}
+
 function partitionStatus(partition: number, status: RunnerStatus): PartitionStatus {
   const { state, paused, watermark, savedWatermark, epoch, unsettled, settled, ignored, strands, source } =
     status;
-  return {
-    partition,
-    state,
-    paused,
-    watermark,
-    savedWatermark,
-    epoch,
-    unsettled,
-    settled,
-    ignored,
-    strands,
-    source,
-  };
+  const counts = { unsettled, settled, ignored, strands };
+  return { partition, state, paused, watermark, savedWatermark, epoch, ...counts, source };
 }
 
 function mergeWatermarks(watermarks: readonly string[]): string | null {
@@ -147,9 +138,10 @@ function mergeWatermarks(watermarks: readonly string[]): string | null {
 }
 
 /** The state is generic because another version's report may have one that this version does not know. */
-type SourceStats<State> = Pick<SourceStatus, 'lagBytes' | 'lagEvents' | 'reconnects'> & { state: State };
+type SourceStats<State> = Omit<SourceStatus, 'state'> & { state: State };
+type Reported<State> = Omit<SourceStats<State>, 'readOnly'> & { readOnly?: true | undefined };
 
-function mergeSources<State>(all: readonly SourceStats<State>[]): Required<SourceStats<State>> | null {
+function mergeSources<State>(all: readonly Reported<State>[]): Required<SourceStats<State>> | null {
   const [foremost = all[0]] = SOURCE_ORDER.flatMap((state) => all.filter((one) => one.state === state));
   if (foremost === undefined) return null;
   return {
@@ -157,6 +149,7 @@ function mergeSources<State>(all: readonly SourceStats<State>[]): Required<Sourc
     lagBytes: sumOrNull(all.map(({ lagBytes }) => lagBytes)),
     lagEvents: sumOrNull(all.map(({ lagEvents }) => lagEvents)),
     reconnects: sum(known(all, 'reconnects')),
+    ...firstOf(all, ['failure', 'hazard', 'readOnly', 'withheld', 'retention']),
   };
 }
 
@@ -182,6 +175,12 @@ function mergeRates(all: readonly Rates[]): Rates | null {
 /** The values of a field that are not null. */
 function known<T, Field extends keyof T>(all: readonly T[], field: Field): NonNullable<T[Field]>[] {
   return all.map((one) => one[field] ?? null).filter((value) => value !== null);
+}
+
+/** The first known value of each optional field. One that has none stays absent, although the type counts it as named. */
+function firstOf<T, Field extends keyof T>(all: readonly T[], fields: Field[]): Named<T, Field> {
+  const entries = fields.flatMap((field) => known(all, field).map((value) => [field, value]));
+  return Object.fromEntries(entries.reverse()) as Named<T, Field>;
 }
 
 function largest<Field extends string, T extends Record<Field, number>>(all: T[], field: Field): T[] {
