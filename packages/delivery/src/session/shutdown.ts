@@ -59,6 +59,7 @@ export class Shutdown {
       // Not `begin`: the events before a fault in the log are still dispatched.
       this.#cause ??= { error };
     }
+    this.#background?.abort();
     const { error } = this.#cause ?? { error: null };
     try {
       await (error instanceof OwnershipLostError ? this.#abandon(error) : this.#drain());
@@ -80,7 +81,6 @@ export class Shutdown {
     if (this.#cause !== null) return;
     this.#cause = { error };
     this.#begun.resolve();
-    this.#background?.abort();
     this.#stopTaking();
     this.#components.backpressure.stop();
   }
