@@ -263,6 +263,7 @@ describe('a replay is refused', () => {
       { from: 'earliest', to: { position: position(10) } },
       'REPLAY_RANGE',
     ],
+    ['it begins after the end of the log', { from: { position: position(10) } }, 'REPLAY_RANGE'],
     [
       'it ends before it begins',
       { from: { position: position(5) }, to: { bookmark: 'here' } },

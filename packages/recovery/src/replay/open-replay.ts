@@ -92,7 +92,9 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const opened = await (recorded?.open({ ...request, ...end, from }) ?? openLog(replay, from, state));
   const { reader, omissions, tableOrder } = opened;
   return closeOnError(reader, async () => {
-    if (asked.to !== 'now' && !('time' in asked.to) && state.compare(reader.start, end.until) > 0)
+    // A start beyond `now` is a position of another log, of which the replay would deliver nothing and report success.
+    const bound = asked.to === 'now' && isLogPosition(reader.start) ? asked.from : asked.to;
+    if (typeof bound === 'object' && !('time' in bound) && state.compare(reader.start, end.until) > 0)
       throw invalidRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
     const range = {
       ...end,
@@ -170,10 +172,13 @@ async function openLog(
   from: RangeRequest['from'],
   state: LogState | null,
 ): Promise<OpenedRange> {
-  const mayLackEarlier = from === 'earliest' && state?.isWhole !== true && (await hasRun(config));
+  let mayLackEarlier = from === 'earliest' && state?.isWhole !== true && (await hasRun(config));
   const opening = { pipeline: config.name, signal, log };
   const source = await config.source.reader({ ...opening, from });
   const reader = withCorrections(source, new Restorer(config.source, opening, ''));
+  // A purge may have come between `state` and the reader.
+  if (from === 'earliest' && state?.isWhole === true)
+    mayLackEarlier = (await closeOnError(reader, () => config.source.inspect(opening))).isWhole !== true;
   const omissions = mayLackEarlier || source.mayLackEarlier === true ? [LOG_ONLY] : [];
   const isPartialRebuild = mayLackEarlier && config.history !== undefined;
   return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };

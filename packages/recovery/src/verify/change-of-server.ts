@@ -100,10 +100,10 @@ async function checkLog(context: VerifyContext): Promise<string | null> {
   const opening = { pipeline, signal, log };
   const offset = inLog(await loadOffset(context));
   const first = await readFirstEvents(context, offset);
-  if (first.followsGap && first.events.size === 0) return null;
   const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
   const shifted = await findShifted(context, timeline, first);
   if (shifted !== null) return `row ${shifted} is not where it was on the former server`;
+  if (first.followsGap && first.events.size === 0) return null;
   const comparison = new Comparison(context, { isStrict: true });
   try {
     const { report, gaps } = await comparison.run(undefined);
