@@ -2,7 +2,7 @@
 export const EXEMPTIONS = {
   // Delivery
   resumeAtCheckpoint: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence: 'Those events are repeated if the pipeline restarts before the next checkpoint.',
   },
   repeatedDeadLetter: {
@@ -71,7 +71,7 @@ export const EXEMPTIONS = {
       "Handlers that are running when a process freezes, is disconnected or loses ownership continue until they observe `ctx.signal`, and can overlap with the new owner's.",
   },
   shortFreeze: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'A takeover during a freeze of a second or less is noticed only when the process next hears from a server.',
   },
@@ -81,7 +81,7 @@ export const EXEMPTIONS = {
       'An owner that is frozen, or cannot reach the store of the pause and holds, applies a new one only when it has read it.',
   },
   raisedThreshold: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'each reopening takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
   },
@@ -97,43 +97,48 @@ export const EXEMPTIONS = {
       'An event that the history never recorded, and whose row was deleted, is reported only if something shows that the outbox deletes its rows.',
   },
   disguisedRow: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'Of a row that is older than the history, or was undeliverable and has expired, only the id is kept, so a new row that takes this id can pass for the old one.',
   },
   takenForSkipped: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       "After `offsets set` has skipped rows, a row that a new server's log omits can pass for one of them, and the pipeline then only warns.",
   },
   uncheckedLog: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       '**Replay instead of moving the offset back** over a change of server, because only the log after the offset is checked against the table.',
   },
   undeletedRow: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'A deleted row that a failover or restore brings back counts as missing, and a repair repeats it, if the history is in another database and its entry has expired.',
   },
   supersededRow: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'A skipped event counts as delivered once a new row with its id has been read, also if a failover then brings the old row back.',
   },
   foundAfterRepair: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'If `offsets set` moves back to an event whose row a repair could not find, that event follows the rows of the repair.',
   },
   deletedDuringRepair: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',
   },
   outdatedAnswer: {
     page: 'docs/reference/promises.md',
     sentence:
       'A failover, restore or truncation while a command runs can make its answer out of date, or make it wait for commits that were lost.',
+  },
+  pendingThenLost: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'An event that is still in the log counts as safe. If the log is lost while the command runs, only the next start or `verify` may report that event.',
   },
   acceptedLoss: {
     page: 'docs/guides/verify.md',
@@ -149,17 +154,17 @@ export const EXEMPTIONS = {
       'The repair asks first if it gives up a log or moves to another database, or may deliver a row twice or after newer events of its key.',
   },
   lateInReplay: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'A row that a repair has warned of as following newer events can be replayed behind them, also if the handler had got it earlier.',
   },
   unplacedLoss: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
   },
   restoredSetOffset: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/rare-faults.md',
     sentence:
       'An offset that an operator has set overrides the checkpoint, also when a restore of the offset store brings it back.',
   },
@@ -185,6 +190,11 @@ export const EXEMPTIONS = {
     page: 'docs/guides/cleaning-up.md',
     sentence: 'After a failed deletion, a replay waits for up to a minute.',
   },
+  undoneDeletion: {
+    page: 'docs/reference/rare-faults.md',
+    sentence:
+      'If a failover or restore takes the SQL store back to the middle of a deletion by pruning, a replay waits for up to a minute.',
+  },
   unacceptedReformat: {
     page: 'docs/runbooks/schema-change.md',
     sentence:
@@ -194,6 +204,11 @@ export const EXEMPTIONS = {
     page: 'docs/guides/replay.md',
     sentence:
       'A range with missing events is refused before anything is delivered, unless you add `--allow-incomplete`.',
+  },
+  expiredEvents: {
+    page: 'docs/guides/replay.md',
+    sentence:
+      'Once events have expired from the history, a replay from `earliest` warns and exits with 5; `--from-table` adds them from the outbox.',
   },
 
   // Rebuilds

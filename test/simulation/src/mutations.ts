@@ -124,6 +124,18 @@ const delivery: readonly Mutation[] = [
     becomes: 'if (false)',
   },
   {
+    name: 'a run of successes does not restore the threshold',
+    file: 'core/circuit-breaker.js',
+    line: 'if (this.#successesToRestore === 0)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'a quiet period does not restore the threshold',
+    file: 'core/circuit-breaker.js',
+    line: 'if (now - this.#activeAt > QUIET)',
+    becomes: 'if (false)',
+  },
+  {
     name: 'a parked key waits for an operator after a retryable error',
     file: 'delivery/dead-letters/failure.js',
     line: '!(isRecoverable || slowRetry.permanent)',
@@ -672,6 +684,30 @@ const recovery: readonly Mutation[] = [
     file: 'recovery/repair/baseline.js',
     line: "join.addKnown('pending', ids)",
     becomes: 'Promise.resolve()',
+  },
+  {
+    name: 'a replay leaves out events that have not expired yet',
+    file: 'recovery/replay/replay-start.js',
+    line: 'Date.now() - request.history.retention',
+    becomes: 'Date.now() - request.history.retention / 10',
+  },
+  {
+    name: 'a replay may begin after the end of the log',
+    file: 'recovery/replay/open-replay.js',
+    line: "asked.to === 'now' && isLogPosition(reader.start)",
+    becomes: 'false',
+  },
+  {
+    name: 'a log that was whole before its reader was opened counts as whole',
+    file: 'recovery/replay/open-replay.js',
+    line: "if (from === 'earliest' && state?.isWhole === true)",
+    becomes: 'if (false)',
+  },
+  {
+    name: 'positions are not checked if a purge has left no event',
+    file: 'recovery/verify/change-of-server.js',
+    line: 'if (shifted !== null)',
+    becomes: 'if (shifted !== null && !(first.followsGap && first.events.size === 0))',
   },
   {
     name: 'a replay from the oldest entry is always complete',

@@ -27,12 +27,28 @@ function plainOutage(base: Scenario, random: Random): Scenario {
     { ...during, kind: 'stop' },
     { ...during, kind: 'try now', key: random.pick(keys) },
   ];
-  return {
+  const first: Scenario = {
     ...calm(base),
     keys,
     commits: [0, at + 1, at + lasts].map((time) => ({ at: time, keys })),
     faults: [{ at, kind: 'outage', lasts }, ...others.filter(() => random.chance(0.25))],
     unattended: { kind: 'outage', poisonKeys: [], breakerKeys: 3, defers: 0 },
+  };
+  return random.chance(0.4) ? withSecondOutage(first, at + lasts, random) : first;
+}
+
+/**
+ * The breaker must open again: after a run of successes, after ten quiet seconds, or for ten times as many keys. Some of the
+ * schedules have none of the three, and the manual allows those to use up their attempts.
+ */
+function withSecondOutage(first: Scenario, firstEnd: number, random: Random): Scenario {
+  const at = firstEnd + random.pick([300, 2_000, 2_000, 12_000]);
+  const keys = random.chance(0.25) ? named('k', 40) : first.keys;
+  return {
+    ...first,
+    keys,
+    commits: [...first.commits, { at: at + 1, keys }],
+    faults: [...first.faults, { at, kind: 'outage', lasts: 600 }],
   };
 }
 

@@ -6,6 +6,7 @@ import type { Row } from './database.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { nameOf, PIPELINE } from './oracle.js';
 import type { Link, Process } from './process.js';
+import { SHORT_RETENTION } from './scenario.js';
 import { RecoverySource } from './source.js';
 import type { World } from './world.js';
 
@@ -30,7 +31,6 @@ const WRITES: ReadonlySet<string> = new Set([
 ]);
 
 /** Milliseconds. */
-const SHORT_RETENTION = 1_500;
 const LONG_RETENTION = 86_400_000;
 
 /** A process that has defined a pipeline, to run it or for one command. */

@@ -1,9 +1,11 @@
+import type { ReplaySummary } from '@strandline/pipeline';
 import { exempt } from '../exemptions.js';
 import { PIPELINE } from './oracle.js';
 import { pointOf } from './positions.js';
 import { replay } from './replaying.js';
+import type { ReplayCommand } from './scenario.js';
 import { verify } from './verifying.js';
-import type { World } from './world.js';
+import type { Outcome, World } from './world.js';
 
 /** Milliseconds in which the pipeline must catch up once the faults are over, and between two checks of that. */
 const CATCH_UP = 60_000;
@@ -47,25 +49,44 @@ async function verdict(world: World): Promise<string> {
   return outcome.kind === 'failed' ? outcome.code : 'it hangs';
 }
 
-/** A history that has every event, and whose rows all exist, must serve a complete replay. */
+/**
+ * A history without gaps, whose rows all exist, must serve a replay. That replay is complete unless entries have expired, and then
+ * one with `fromTable` is.
+ */
 async function rebuild(world: World, isVerified: boolean): Promise<void> {
-  const { scenario, oracle, database } = world;
-  const { expires, payloads } = scenario.setup;
-  const hasRows = [...oracle.owed, ...world.effects.map(({ row }) => row)].every(
-    (row) => database.contents.table.get(row.id) === row,
-  );
-  const outcome = await replay(world, {
-    kind: 'replay',
-    from: 'earliest',
-    key: null,
-    option: 'none',
-    killAfter: null,
-  });
-  if (exempt('unreplayableRange', !isVerified || expires || world.wasHistoryOff || !(payloads || hasRows)))
-    return;
-  if (outcome.kind === 'failed') oracle.broken('a whole history cannot be replayed', outcome.message);
+  const { scenario, oracle, store } = world;
+  const rows = [...oracle.owed, ...world.effects.map(({ row }) => row)];
+  const deleted = rows.filter((row) => !world.isInTable(row));
+  const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
+  const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
+  const outcome = await replayAll(world, 'none');
+  if (exempt('unreplayableRange', !isVerified || world.wasHistoryOff || lacksPayload)) return;
+  const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));
+  if (!exempt('expiredEvents', hasExpired)) judge(world, 'a whole history cannot be replayed', outcome);
+  else if (outcome.kind === 'failed' && !exempt('unreplayableRange', wouldClearTooMuch(outcome.message)))
+    oracle.broken('a history that expires cannot be replayed', outcome.message);
+  if (!hasExpired || exempt('unreplayableRange', deleted.length > 0)) return;
+  if (
+    !exempt(
+      'undeletedRow',
+      rows.some((row) => world.mayBeForgotten(row)),
+    )
+  )
+    judge(world, 'the table does not make up for expired events', await replayAll(world, 'fromTable'));
+}
+
+function wouldClearTooMuch(refusal: string): boolean {
+  return refusal.includes('onReplayStart did not run');
+}
+
+function replayAll(world: World, option: ReplayCommand['option']): Promise<Outcome<ReplaySummary>> {
+  return replay(world, { kind: 'replay', from: 'earliest', key: null, option, killAfter: null });
+}
+
+function judge({ oracle }: World, rule: string, outcome: Outcome<ReplaySummary>): void {
+  if (outcome.kind === 'failed') oracle.broken(rule, outcome.message);
   if (outcome.kind === 'done' && !outcome.value.complete)
-    oracle.broken('a whole history cannot be replayed', 'it is not complete');
+    oracle.broken(rule, `it is not complete: ${outcome.value.omissions.join(' ')}`);
 }
 
 async function catchUp(world: World): Promise<void> {

@@ -11,13 +11,17 @@ const HOLD_NOTED = 1_300;
 
 /** The faults of the infrastructure, and what each of them permits the pipeline to do. */
 export class Faults {
-  /** Counts the faults that can make a command's answer out of date. */
+  /** Counts the faults that have taken something from the log, the table or a store. */
   count = 0;
+  /** Counts the failovers, restores and truncations among them, which can make a command's answer out of date. */
+  rewinds = 0;
   /** Something has happened after which the pipeline may stop for an operator. */
   mayStop = false;
   /** The saved offset covers a discarded event, and nothing has reported that yet. */
   isLossUnreported = false;
   wasOffsetSet = false;
+  /** The rows that were waiting in the log when it was lost, in the order of the losses. */
+  readonly lostOnTheWay: Row[] = [];
   /** The rows whose deletion a failover has undone. */
   readonly undeleted = new Set<Row>();
   /** Discarded rows of a cluster that was left before the pipeline had claimed its offset on the promoted server. */
@@ -129,6 +133,7 @@ export class Faults {
         const isSet = saved !== undefined && this.wasOffsetSet && !('checkpoint' in saved.identity);
         return () => {
           if (offsets.generation !== generation) return;
+          this.rewinds += 1;
           this.#loseOffsets(restore);
           // A slot may have been released beyond it.
           this.mayStop ||= exempt('restoredSetOffset', isSet && this.#world.scenario.setup.log === 'slot');
@@ -142,22 +147,25 @@ export class Faults {
       case 'move':
         return () => {
           this.mayStop ||= kind === 'move';
-          this.#lostLog();
-          if (kind === 'move') this.#move();
-          else database.loseLog();
+          this.#loseLog(() => {
+            if (kind === 'move') this.#move();
+            else database.loseLog();
+          });
         };
       case 'purge log': {
         const { end, incarnation } = database;
         return () => {
           // The point belongs to a log that is gone.
           if (database.incarnation !== incarnation) return;
-          this.#lostLog();
-          database.purge(end);
+          this.#loseLog(() => {
+            database.purge(end);
+          });
         };
       }
       case 'reuse ids':
         return () => {
           this.#damaged();
+          this.rewinds += 1;
           this.#wasTruncated = true;
           database.truncate();
           if (this.#world.isInRepair) this.#world.oracle.repairing();
@@ -224,6 +232,7 @@ export class Faults {
       for (const row of discarded) world.discarded.add(row);
       restoreStore?.();
       this.#damaged();
+      this.rewinds += 1;
       this.#hasFailedOver = true;
       // A repair has read its rows from the table when it was planned.
       this.mayStop ||= wereHandedOver || this.wasOffsetSet || (world.isInRepair && discarded.length > 0);
@@ -249,11 +258,20 @@ export class Faults {
       if (world.storeRestores !== storeRestores) return;
       restore();
       this.#damaged();
+      this.rewinds += 1;
       // A repair that had ended may have come back, and its rows may be gone by now.
       if (world.isInRepair) world.oracle.repairing();
       this.mayStop ||= world.scenario.setup.log === 'slot';
       world.holds.clear();
     };
+  }
+
+  #loseLog(lose: () => void): void {
+    const world = this.#world;
+    const coming = world.oracle.owed.filter((row) => world.isInLog(row) && world.isComing(row));
+    this.#lostLog();
+    lose();
+    this.lostOnTheWay.push(...coming.filter((row) => !world.isInLog(row)));
   }
 
   #lostLog(): void {

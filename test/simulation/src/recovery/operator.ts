@@ -121,12 +121,7 @@ export class Operator {
       case 'replay':
         return replay(world, command);
       case 'prune':
-        return world.runIn(new Client(world, 'prune'), COMMAND_TIMEOUT, (pipeline) =>
-          pipeline.prune({ keep: 0, patience: 500 }).catch((error: unknown) => {
-            world.pruneFailedAt = world.clock.now;
-            throw error;
-          }),
-        );
+        return this.#prune();
       case 'retry':
         return this.retry();
       case 'skip':
@@ -152,6 +147,18 @@ export class Operator {
         );
       }
     }
+  }
+
+  async #prune(): Promise<void> {
+    const world = this.#world;
+    world.isPruning = true;
+    await world.runIn(new Client(world, 'prune'), COMMAND_TIMEOUT, (pipeline) =>
+      pipeline.prune({ keep: 0, patience: 500 }).catch((error: unknown) => {
+        world.pruneFailedAt = world.clock.now;
+        throw error;
+      }),
+    );
+    world.isPruning = false;
   }
 
   async #hold(key: string, lasts: number): Promise<void> {

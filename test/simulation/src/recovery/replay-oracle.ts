@@ -13,18 +13,25 @@ export class ReplayOracle {
     this.#expected = KEYS.flatMap((key) => oracle.effectsOf(key).map(({ row }) => row)).filter(isInRange);
   }
 
-  /** @param replayed the rows that the replay has handled, in order */
-  completed(replayed: readonly Row[], isComplete: boolean, isDiscarded: (row: Row) => boolean): void {
+  /**
+   * @param replayed the rows that the replay has handled, in order
+   * @param isDue whether the replay must have this row of its range
+   */
+  completed(
+    replayed: readonly Row[],
+    isDue: (row: Row) => boolean,
+    isDiscarded: (row: Row) => boolean,
+  ): void {
     const oracle = this.#oracle;
     const discarded = replayed.find(isDiscarded);
     if (discarded !== undefined) oracle.broken('a replay has a commit that was lost', nameOf(discarded));
-    if (!isComplete) return;
-    const absent = this.#expected.find((row) => !replayed.includes(row));
+    const due = this.#expected.filter(isDue);
+    const absent = due.find((row) => !replayed.includes(row));
     if (absent !== undefined) oracle.broken('a complete replay lacks an event', nameOf(absent));
     for (const key of KEYS)
       this.#checkOrder(
         key,
-        replayed.filter((row) => row.key === key && this.#expected.includes(row)),
+        replayed.filter((row) => row.key === key && due.includes(row)),
       );
   }
 

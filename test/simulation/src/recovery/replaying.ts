@@ -25,7 +25,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     ...(option === 'allowIncomplete' && { allowIncomplete: true }),
     ...(option === 'fromTable' && after === undefined && { fromTable: true }),
   };
-  const faultsBefore = faults.count;
+  const { rewinds } = faults;
   const expected = new ReplayOracle(
     oracle,
     (row) => row.n > (after?.n ?? -1) && (key ?? row.key) === row.key && !isTraceless(world, row),
@@ -35,6 +35,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   );
   // A replay that cannot ask the store does not know of the skip.
   const mayFail = !world.isQuiet && world.scenario.setup.failingCalls > 0;
+  const recorded = new Set(world.rows.filter((row) => world.isRecorded(row)));
   const rowsBefore = world.rows.length;
   // A name of its own keeps it from resuming an earlier one.
   const as = `replay-${String((world.seen.replays += 1))}`;
@@ -50,7 +51,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   };
   let outcome = await run(killAfter ?? COMMAND_TIMEOUT);
   if (outcome.kind === 'killed') outcome = await run(COMMAND_TIMEOUT);
-  if (exempt('outdatedAnswer', faults.count !== faultsBefore)) return outcome;
+  if (exempt('outdatedAnswer', faults.rewinds !== rewinds)) return outcome;
 
   const start = clients.findLast(({ replayStart }) => replayStart !== null)?.replayStart;
   if (start?.complete === false && world.hasHistory && option === 'none')
@@ -73,10 +74,17 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
       clients.findLastIndex(({ replayStart }) => replayStart !== null),
     ),
   );
+  // A resumed replay reports what it has lost since the hook ran.
+  const isWhole = isComplete || clients.at(-1)?.replayStart?.complete === true;
+  // A replay that was not refused may lack only the events that the history lacks, or that have expired.
+  const isKept = (row: Row): boolean =>
+    option !== 'allowIncomplete' &&
+    world.hasHistory &&
+    recorded.has(row) &&
+    !exempt('expiredEvents', world.mayHaveExpired(row));
   expected.completed(
     kept.flatMap(({ replayed }) => replayed),
-    // A resumed replay reports what it has lost since the hook ran.
-    isComplete || clients.at(-1)?.replayStart?.complete === true,
+    (row) => isWhole || isKept(row),
     (row) => world.discarded.has(row) && !isUnplaced(world, row),
   );
   return outcome;

@@ -141,6 +141,9 @@ export const PLAIN_SETUP: Omit<Setup, 'log'> = {
 
 export const KEYS: readonly string[] = ['a', 'b', 'c'];
 
+/** Milliseconds for which a history that `expires` keeps an event. */
+export const SHORT_RETENTION = 1_500;
+
 /** Milliseconds in which the schedule's steps happen. */
 const SPAN = 4_000;
 

@@ -9,12 +9,14 @@ class Judgement {
   readonly missing = new Set<string>();
   readonly #world: World;
   readonly #rows: World['oracle']['owed'];
-  readonly #faults: number;
+  readonly #rewinds: number;
+  readonly #losses: number;
 
   constructor(world: World) {
     this.#world = world;
     this.#rows = world.oracle.owed;
-    this.#faults = world.faults.count;
+    this.#rewinds = world.faults.rewinds;
+    this.#losses = world.faults.lostOnTheWay.length;
   }
 
   readonly onMissing = (rows: readonly MissingRow[]): void => {
@@ -33,9 +35,11 @@ class Judgement {
   judge(command: string, verdict: string, { gap }: VerifyReport): void {
     const { oracle, faults, seen } = this.#world;
     if (gap !== null) faults.reported(gap.code, gap.problem);
-    if (verdict === 'complete' && exempt('outdatedAnswer', faults.count !== this.#faults)) return;
+    if (verdict === 'complete' && exempt('outdatedAnswer', faults.rewinds !== this.#rewinds)) return;
     seen.verdicts += 1;
-    oracle.verdict(command, verdict, verdict === 'complete' ? this.#rows : oracle.owed, this.missing);
+    const lost = faults.lostOnTheWay.slice(this.#losses);
+    const vouched = this.#rows.filter((row) => !exempt('pendingThenLost', lost.includes(row)));
+    oracle.verdict(command, verdict, verdict === 'complete' ? vouched : oracle.owed, this.missing);
   }
 }
 

@@ -14,7 +14,7 @@ import { Operator } from './operator.js';
 import { NEIGHBOUR, Oracle, PIPELINE, type Effect, type Facts } from './oracle.js';
 import { pointOf } from './positions.js';
 import { COMMAND_TIMEOUT, Process } from './process.js';
-import type { PlannedRow, RecoveryScenario } from './scenario.js';
+import { SHORT_RETENTION, type PlannedRow, type RecoveryScenario } from './scenario.js';
 import { Service } from './service.js';
 
 /** How a command has ended. */
@@ -77,8 +77,9 @@ export class World implements Facts {
   reformattedBelow = 0;
   /** The table has had reformatted rows that were not accepted, and the pipeline has not stopped since. */
   hasUnaccepted = false;
-  /** When a prune command last failed. */
+  /** When a prune command last failed, or the store went back to a time at which one was running. */
   pruneFailedAt = -Infinity;
+  isPruning = false;
   /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
   healedBelow = 0;
   reviewedBelow = 0;
@@ -249,8 +250,9 @@ export class World implements Facts {
   /** Returns a function that restores the SQL store, with the handler's effects. */
   backUpStore(): () => void {
     const restore = this.store.backUp();
-    const effects = [...this.effects];
+    const [effects, { isPruning }] = [[...this.effects], this];
     return () => {
+      if (exempt('undoneDeletion', isPruning)) this.pruneFailedAt = this.clock.now;
       for (const row of this.rows) if (this.letterOf(row) !== null) this.oracle.read(PIPELINE, row);
       restore();
       this.effects = effects;
@@ -280,16 +282,33 @@ export class World implements Facts {
     return this.database.contents.table.get(row.id) === row;
   }
 
+  /** Whether the history has an entry that can only be this row's. One that was read from the table names no transaction. */
+  isRecorded(row: Row): boolean {
+    const isOnlyRow = !this.rows.some((other) => other.id === row.id && other !== row);
+    const isOfRow = ({ id, position, transaction }: HistoryEntry): boolean =>
+      id === row.id &&
+      (position.startsWith(SNAPSHOT_PREFIX) ? isOnlyRow : transaction.id === row.transaction);
+    return this.store.history.all(PIPELINE).some(isOfRow);
+  }
+
+  /** The retention counts from when a row was recorded, which is after its commit. */
+  mayHaveExpired({ time }: Row): boolean {
+    return this.scenario.setup.expires && time <= this.clock.wall - SHORT_RETENTION;
+  }
+
   hasOldId({ id, n }: Row): boolean {
     return this.rows.slice(0, n).some((row) => row.id === id);
   }
 
-  isComing(row: Row): boolean {
+  isInLog(row: Row): boolean {
     const { database } = this;
+    if (database.omitted.has(row) || row.system !== database.system) return false;
+    return row.point > (database.earliest(PIPELINE) ?? Infinity);
+  }
+
+  isComing(row: Row): boolean {
     if (this.isInRepair && this.isInTable(row)) return true;
-    if (database.omitted.has(row)) return false;
-    if (row.system !== database.system || row.point <= (database.earliest(PIPELINE) ?? Infinity))
-      return false;
+    if (!this.isInLog(row)) return false;
     const saved = this.offsets.saved(PIPELINE);
     // An offset that is ahead of a restored store or a forked log is not where the pipeline resumes.
     const mayGoBack = this.faults.count > 0 && !this.isCaughtUp;

@@ -13,8 +13,10 @@ export class Destination {
   readonly poisonKeys: Set<string>;
   /** Keys that have met a permanent error or an operator's decision. In an unattended scenario only these get help. */
   readonly needOperator = new Set<string>();
+  /** The calls and keys that the latest outage has refused. */
+  refusedCalls = 0;
+  readonly refusedKeys = new Set<string>();
   readonly #onlyFirst: boolean;
-  #refused = 0;
 
   constructor({ unattended, burst }: Scenario) {
     this.poisonKeys = new Set(unattended?.poisonKeys);
@@ -27,17 +29,35 @@ export class Destination {
   /** The rows that fail in a call that starts now, with their errors. */
   refusals(rows: readonly Row[]): Map<Row, Error> {
     const isDown = this.outages > 0;
-    if (isDown) this.#refused += 1;
+    if (isDown) {
+      this.refusedCalls += 1;
+      for (const { event } of rows) this.refusedKeys.add(event.key);
+    }
     const refused = rows.filter((row) => isDown || this.isPoison(row));
     return new Map(refused.map((row) => [row, new Error(isDown ? 'unreachable' : 'poison')]));
   }
 
-  /** Returns the violation at the end of an outage of all keys, or null. */
-  problemAfterOutage(lasted: number, owners: number, givenUp: number): string | null {
-    if (givenUp > 0) return `an outage has parked or halted ${String(givenUp)} events`;
-    const allowed = Math.ceil(lasted / PROBE_EVERY) + owners * CALLS_TO_OPEN;
-    return this.#refused > allowed
-      ? `an outage has caused ${String(this.#refused)} calls, and ${String(allowed)} are allowed`
-      : null;
+  beginOutage(): void {
+    this.outages += 1;
+    this.refusedCalls = 0;
+    this.refusedKeys.clear();
   }
+}
+
+interface Outage {
+  readonly lasted: number;
+  /** One for each owner, and more if the breaker's threshold was raised. */
+  readonly openings: number;
+  /** The events that it has parked or halted. */
+  readonly givenUp: number;
+  readonly calls: number;
+}
+
+/** Returns the violation at the end of an outage of all keys, or null. */
+export function problemOfOutage({ lasted, openings, givenUp, calls }: Outage): string | null {
+  if (givenUp > 0) return `an outage has parked or halted ${String(givenUp)} events`;
+  const allowed = Math.ceil(lasted / PROBE_EVERY) + openings * CALLS_TO_OPEN;
+  return calls > allowed
+    ? `an outage has caused ${String(calls)} calls, and ${String(allowed)} are allowed`
+    : null;
 }

@@ -17,6 +17,7 @@ export interface Call {
   readonly events: readonly OutboxEvent[];
   readonly rows: readonly Row[];
   readonly ctx: HandlerContext;
+  readonly began: number;
 }
 
 /** The share of the calls with reported failures that also throw. */
@@ -42,7 +43,7 @@ export class Handlers {
   readonly handle = (event: OutboxEvent, ctx: HandlerContext): unknown => this.handleBatch([event], ctx);
 
   readonly handleBatch = (events: readonly OutboxEvent[], ctx: HandlerContext): unknown => {
-    const { log, promises, scenario } = this.#world;
+    const { clock, log, promises, scenario } = this.#world;
     // A process that has just died runs no further handler.
     if (this.#member.isDead) return new Promise(() => undefined);
     const rows = events.map((event) => log.rowOf(event));
@@ -54,7 +55,12 @@ export class Handlers {
     this.#checkOverlap(rows);
     this.#checkBatch(rows, ctx.attempt);
     if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
-    const call = { member: this.#member, events, rows, ctx };
+    const call = { member: this.#member, events, rows, ctx, began: clock.now };
+    // The breaker takes a timeout for a failure, whatever the call does afterwards.
+    if (scenario.unattended?.kind === 'outage' && scenario.options.handlerTimeout < Infinity)
+      ctx.signal.addEventListener('abort', () => {
+        this.#member.threshold.failed(byKey(rows).keys(), clock.now);
+      });
     this.#world.calls.add(call);
     return this.#work(call, nth);
   };
@@ -182,6 +188,9 @@ export class Handlers {
     const { events, rows, ctx } = call;
     this.#world.calls.delete(call);
     const groups = byKey(rows);
+    const [{ threshold }, { now }] = [this.#member, this.#world.clock];
+    if (result.thrown === null && result.reported.size === 0) threshold.succeeded(call.began, now);
+    else threshold.failed(groups.keys(), now);
     for (const [index, row] of rows.entries()) {
       const event = events[index];
       const error = result.reported.get(row);

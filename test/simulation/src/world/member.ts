@@ -4,6 +4,7 @@ import type { Machine, Scheduled } from '../clock.js';
 import { Handlers } from './handlers.js';
 import { simulatedLetters } from './dead-letters.js';
 import { SimulatedOffsets } from './offsets.js';
+import { RaisedThreshold } from './raised-threshold.js';
 import type { LockConnection } from './server.js';
 import { SimulatedSource } from './source.js';
 import type { Stream } from './stream.js';
@@ -24,6 +25,7 @@ export class Member implements Machine {
   clockSkew = 0;
   session: LockConnection | null = null;
   stream: Stream | null = null;
+  readonly threshold: RaisedThreshold;
   readonly #pipeline: LivePipeline | null;
 
   /**
@@ -37,6 +39,7 @@ export class Member implements Machine {
     readonly life: number,
     config: PipelineConfig | null,
   ) {
+    this.threshold = new RaisedThreshold(world.scenario.unattended?.breakerKeys ?? Infinity);
     this.#pipeline = config === null ? null : new LivePipeline({ ...config, ...partsOf(world, this) });
   }
 

@@ -8,7 +8,7 @@ import { ALL_KEYS, Promises, type Seen } from '../promises.js';
 import { Draws } from '../draws.js';
 import { exempt } from '../exemptions.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
-import { Destination } from './destination.js';
+import { Destination, problemOfOutage } from './destination.js';
 import type { Call } from './handlers.js';
 import { Log, type Row } from './log.js';
 import { configOf, Member, PARKING_CONCURRENCY, PIPELINE } from './member.js';
@@ -251,18 +251,29 @@ export class World {
   }
 
   #outage(lasts: number): void {
-    this.destination.outages += 1;
-    // Handlers that time out can open the breaker before the outage, and a probe then closes it.
-    const hasOpened = this.#processes.some(
-      (member) => (member?.pipeline.status().breaker?.openings ?? 0) > 0,
-    );
+    const { destination, promises, scenario } = this;
+    const before = { givenUp: this.#givenUp(), threshold: this.#threshold() };
+    destination.beginOutage();
     this.clock.after(lasts, () => {
       this.#traceLine(() => 'the outage is over');
-      this.destination.outages -= 1;
-      if (this.scenario.unattended?.kind !== 'outage' || exempt('raisedThreshold', hasOpened)) return;
-      const problem = this.destination.problemAfterOutage(lasts, this.promises.seen.terms, this.#givenUp());
-      if (problem !== null) this.promises.broken ??= problem;
+      destination.outages -= 1;
+      if (scenario.unattended?.kind !== 'outage') return;
+      // A call from before the outage can close the breaker during it.
+      const { breakerKeys } = scenario.unattended;
+      const threshold = Math.max(breakerKeys, before.threshold, this.#threshold());
+      const raisedBy = threshold / breakerKeys;
+      if (exempt('raisedThreshold', raisedBy > 1 && destination.refusedKeys.size < threshold)) return;
+      promises.broken ??= problemOfOutage({
+        lasted: lasts,
+        openings: promises.seen.terms * raisedBy,
+        givenUp: this.#givenUp() - before.givenUp,
+        calls: destination.refusedCalls,
+      });
     });
+  }
+
+  #threshold(): number {
+    return Math.max(0, ...this.#processes.map((member) => member?.threshold.at(this.clock.now) ?? 0));
   }
 
   /** The healthy keys are handled and the poison keys are parked or halted. Then the poison keys recover. */

@@ -677,4 +677,19 @@ export const failovers: readonly Found[] = [
       commands: [],
     },
   },
+  {
+    name: 'positions that had shifted passed the check if nothing was left of a purged log, and a replay then lacked an event',
+    scenario: scenario(
+      6500082,
+      { log: 'slot', checks: true },
+      {
+        commits: [commit(2207, 'a'), commit(2704, 'b'), commit(3997, 'w')],
+        faults: [
+          { at: 2936, kind: 'purge log', lag: 600, down: 50 },
+          { at: 2984, kind: 'shift positions', commits: -20, down: 0 },
+        ],
+        commands: [{ at: 936, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
 ];

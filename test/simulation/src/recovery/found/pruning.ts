@@ -105,4 +105,20 @@ export const pruning: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover brings back the announcement of a deletion, and a replay waits until it has lapsed',
+    scenario: scenario(
+      6510279,
+      { log: 'binlog', sharedStore: true, expires: true },
+      {
+        commits: [commit(477, 'c')],
+        faults: [{ at: 2593, kind: 'prepared failover', down: 0, lag: 150 }],
+        commands: [
+          { at: 464, kind: 'verify' },
+          { at: 1791, kind: 'verify' },
+          { at: 2376, kind: 'prune' },
+        ],
+      },
+    ),
+  },
 ];

@@ -777,4 +777,43 @@ export const replays: readonly Found[] = [
       commands: [{ at: 2098, kind: 'prune' }],
     },
   },
+  {
+    name: 'a replay from a position of the database before a move delivered nothing, and was complete',
+    scenario: scenario(
+      6500135,
+      { log: 'binlog' },
+      {
+        commits: [commit(3079, 'bc'), commit(3241, 'c')],
+        faults: [{ at: 3620, kind: 'move', down: 0 }],
+        commands: [
+          { at: 3546, kind: 'verify' },
+          { at: 3571, kind: 'replay', from: 'middle', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay without a history was complete, although the log was purged while it began',
+    scenario: scenario(
+      6510504,
+      { log: 'binlog' },
+      {
+        commits: [commit(3304, 'a')],
+        faults: [{ at: 3428, kind: 'purge log', lag: 60, down: 0 }],
+        commands: [
+          { at: 1563, kind: 'switch history' },
+          { at: 1944, kind: 'prune' },
+          { at: 1968, kind: 'hold', key: 'c', lasts: 2500 },
+          {
+            at: 3422,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
 ];
