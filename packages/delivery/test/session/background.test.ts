@@ -21,8 +21,8 @@ class Owner {
   hasEnded = false;
 
   constructor(hooks: Partial<RunnerRecovery>) {
-    const open = async ({ claim }: OpenRequest): Promise<ScriptedStream> => {
-      const stream = this.log.stream(await claim({ identity: IDENTITY, watermark: position(0) }));
+    const open = async (request: OpenRequest): Promise<ScriptedStream> => {
+      const stream = this.log.stream(await request.claim({ identity: IDENTITY, watermark: position(0) }));
       this.streams.push(stream);
       return stream;
     };
@@ -56,7 +56,7 @@ function work(): { run: BackgroundWork; signals: AbortSignal[]; end: () => void 
     signals.push(signal);
     return ended.promise;
   };
-  return { run, signals, end: () => ended.open() };
+  return { run, signals, end: ended.open.bind(ended) };
 }
 
 describe('background work is aborted before the handlers have ended', () => {
