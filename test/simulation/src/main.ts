@@ -31,7 +31,7 @@ const names = Object.keys(simulations)
   .filter(isSimulationName)
   .filter((name) => (values.only ?? name) === name);
 if (names.length === 0)
-  refuse(`--only takes delivery, bursts, overflow or recovery, not ${String(values.only)}.`);
+  refuse(`--only takes delivery, bursts, overflow, recovery or projections, not ${String(values.only)}.`);
 
 if (values['record-mutations']) {
   const survivors = await recordSeeds(print);
@@ -40,14 +40,14 @@ if (values['record-mutations']) {
 }
 
 for (const name of names) {
-  const runs =
-    values.runs === undefined ? simulations[name].runs.default : wholeNumber('runs', values.runs, 1);
+  const simulation = await simulations[name]();
+  const runs = values.runs === undefined ? simulation.runs.default : wholeNumber('runs', values.runs, 1);
   const progress = ({ runs: played }: Figures): void => {
     if (process.stdout.isTTY && !values.json) process.stdout.write(`\r${String(played)} of ${String(runs)}`);
   };
   const began = process.hrtime.bigint();
   const figures = values.found
-    ? await simulations[name].playFound()
+    ? await simulation.playFound()
     : await playOnThreads({ simulation: name, first: seed, runs, keepGoing }, threads, progress);
   const seconds = Number(process.hrtime.bigint() - began) / 1e9;
   if (values.json) print(JSON.stringify({ seed, seconds, ...figures }));
@@ -77,7 +77,7 @@ async function report(name: SimulationName, figures: Figures, seconds: number): 
       `again: npm run simulate -- --only ${name} ${found === undefined ? `--seed ${String(one)} --runs 1` : '--found'}`,
     );
   const [first] = broken;
-  if (first !== undefined) print(...(await simulations[name].explain(first.seed, first.name)));
+  if (first !== undefined) print(...(await (await simulations[name]()).explain(first.seed, first.name)));
 }
 
 function printRules(broken: readonly BrokenSeed[]): void {

@@ -4,7 +4,7 @@ import { isSimulationName, simulations } from './simulations.js';
 /** Runs in a build with a mutation, until the first schedule fails. Prints the figures as JSON. */
 const [name, recorded] = process.argv.slice(2);
 if (!isSimulationName(name)) throw new Error('usage: mutant-main.js SIMULATION [SEED]');
-const simulation = simulations[name];
+const simulation = await simulations[name]();
 const figures = recorded === undefined ? noFigures() : await simulation.playSeeds(Number(recorded), 1, 1);
 if (figures.broken.length === 0) add(figures, await simulation.playFound(1));
 if (figures.broken.length === 0) add(figures, await simulation.playSeeds(1, simulation.runs.mutant, 1));

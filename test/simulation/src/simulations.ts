@@ -1,8 +1,11 @@
-import { bursts, delivery, overflow } from './delivery.js';
-import { projections } from './projections/projections.js';
-import { recovery } from './recovery/recovery.js';
-
-export const simulations = { delivery, bursts, overflow, recovery, projections } as const;
+/** Each is loaded when it is played, so that the first three run in a tree without the packages `recovery` and `pipeline`. */
+export const simulations = {
+  delivery: async () => (await import('./delivery.js')).delivery,
+  bursts: async () => (await import('./delivery.js')).bursts,
+  overflow: async () => (await import('./delivery.js')).overflow,
+  recovery: async () => (await import('./recovery/recovery.js')).recovery,
+  projections: async () => (await import('./projections/projections.js')).projections,
+} as const;
 
 export type SimulationName = keyof typeof simulations;
 

@@ -19,11 +19,9 @@ export interface Share {
 const { simulation, first, runs, keepGoing } = workerData as Share;
 for (let played = 0; played < runs; played += STEP) {
   const count = Math.min(STEP, runs - played);
-  const figures = await simulations[simulation].playSeeds(
-    first + played,
-    count,
-    keepGoing ? Infinity : ENOUGH,
-  );
+  const figures = await (
+    await simulations[simulation]()
+  ).playSeeds(first + played, count, keepGoing ? Infinity : ENOUGH);
   parentPort?.postMessage(figures);
   if (figures.broken.length > 0 && !keepGoing) break;
 }
