@@ -11,7 +11,7 @@ export { removeBacklog, saveBacklog } from './key-replay/backlog.js';
 export { pruneOnce, type PruneReport, type PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
 export { planLost, RepairPlan } from './repair/plan.js';
-export { receiptsOf } from './replay/hold-receipts.js';
+export { holdReportOf } from './replay/hold-receipts.js';
 export { partitionedOpener } from './replay/open-partitioned.js';
 export { openWork } from './replay/open-work.js';
 export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './replay/options.js';

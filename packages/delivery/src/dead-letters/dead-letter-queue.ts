@@ -176,6 +176,10 @@ export class DeadLetterQueue {
     if (this.crashes.active && progress.unsettled === 0 && !this.#hasReleasedKeys()) this.crashes.drained();
   };
 
+  markHandled(): Promise<void> {
+    return this.#pages.markAll();
+  }
+
   saved(watermark: Position): void {
     this.#releaser.recheck();
     this.table.pruneIfDue(watermark);

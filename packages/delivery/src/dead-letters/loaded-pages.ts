@@ -79,6 +79,12 @@ export class LoadedPages {
     for (const page of this.#pages.values()) this.#unloadIfWaiting(page);
   }
 
+  /** Resolves when the dead letters that were handled so far are marked in the table, or the session is ending. */
+  async markAll(): Promise<void> {
+    for (const page of this.#pages.values()) this.#mark(page);
+    await this.#handled.flush();
+  }
+
   /** Finds the pages whose dead letters an operator has skipped or discarded since they were read. */
   check(): void {
     const now = performance.now();
@@ -112,7 +118,7 @@ export class LoadedPages {
     const loadedAt = performance.now();
     const page = { stored, letters, strand, loadedAt, includesStored, end, marked: 0, checkedAt: loadedAt };
     this.#pages.set(strand, page);
-    this.#markTimer ??= setInterval(this.#markAll, config.commitInterval).unref();
+    this.#markTimer ??= setInterval(() => void this.markAll(), config.commitInterval).unref();
     this.#unloadIfWaiting(page);
     this.#dispatchSoon();
   }
@@ -169,11 +175,6 @@ export class LoadedPages {
     }
     page.end(end);
   }
-
-  readonly #markAll = (): void => {
-    for (const page of this.#pages.values()) this.#mark(page);
-    void this.#handled.flush();
-  };
 
   #mark(page: Page): void {
     if (page.marked >= page.strand.settled) return;

@@ -66,6 +66,7 @@ export class Committer {
   #timer: NodeJS.Timeout | undefined;
   #pending: Promise<void> | null = null;
   #stopped = false;
+  #isFinished = false;
   #mustRewrite = false;
   /** Something waits until this many settled events are saved. */
   #awaited = 0;
@@ -132,7 +133,18 @@ export class Committer {
     this.#stopped = true;
     clearTimeout(this.#timer);
     await this.commit();
+    this.#isFinished = true;
     await this.#prerequisite?.close();
+  }
+
+  /** Commits everything that is settled. Resolves with false if a later commit has yet to do that. Never rejects. */
+  async flush(): Promise<boolean> {
+    while (this.#pending !== null) await this.#pending;
+    if (this.#stopped) return this.#isFinished;
+    const before = this.savedRevision;
+    this.#mustRewrite = true;
+    await this.commit();
+    return this.savedRevision > before;
   }
 
   /** Commits now, if there is anything to save. Never rejects. */

@@ -40,6 +40,8 @@ export class ControlSync {
   #keys: ReadonlySet<string> = new Set();
   /** When `current` was applied, ISO 8601 UTC. Any older pause or hold that it lacks has been lifted. */
   appliedAt = '';
+  /** How often a replay has added holds. */
+  replayHoldsAdded = 0;
   #timer: NodeJS.Timeout | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #quickPolls = 0;
@@ -153,9 +155,11 @@ export class ControlSync {
     if (this.#closed) return;
     this.#apply(controls);
     if (isChanged) this.#quickPolls = QUICK_POLLS.count;
-    // Not at once: most running handlers end meanwhile, and the replay need not wait for a second report.
-    if (!held.every(isOperators))
+    if (!held.every(isOperators)) {
+      this.replayHoldsAdded += 1;
+      // Not at once: most running handlers end meanwhile, and the replay need not wait for a second report.
       setTimeout(() => this.#parts.onReplayHold?.(), QUICK_POLLS.interval).unref();
+    }
     for (const [{ replay, key }, ...others] of byReplay(replayHolds({ held }))) {
       const keys = others.length > 0 ? { count: others.length + 1 } : key === undefined ? {} : { key };
       log.info({ replay, ...keys }, 'Live events wait until a replay has finished.');

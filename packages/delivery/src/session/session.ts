@@ -23,6 +23,7 @@ import { AlreadySettled } from './already-settled.js';
 import type { Background } from './background.js';
 import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
+import { HoldFlush } from './hold-flush.js';
 import { Interventions } from './interventions.js';
 import { OffsetKeeper } from './offset-keeper.js';
 import { Shutdown } from './shutdown.js';
@@ -39,7 +40,7 @@ export interface SessionOptions extends ContextOptions {
   readonly controls?: Controls;
   /** A replay has none. */
   readonly background?: Background;
-  /** Called when the session obeys a new hold of a replay, which waits for this process to report that. */
+  /** Called when the session obeys a new hold of a replay, or has saved its progress under one. The replay waits for that report. */
   readonly onReplayHold?: (() => void) | undefined;
   /** Replaces the failure policy: an event that is out of retries ends the session with the returned error, or is skipped. */
   readonly failWith?: (strand: Strand, error: unknown) => Error | 'skip';
@@ -63,6 +64,7 @@ export class Session implements SessionView {
   readonly halted: HaltedKeys;
   readonly deadLetters: DeadLetterQueue | null;
   readonly controls: ControlSync | null;
+  readonly holdFlush: HoldFlush;
   readonly keeper: OffsetKeeper | null;
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
@@ -124,6 +126,7 @@ export class Session implements SessionView {
     );
     const parts = { backpressure, claimed, rebuilt, onReplayHold, confirmed: (): Position => this.confirmed };
     this.controls = controls === undefined ? null : new ControlSync(context, controls, parts);
+    this.holdFlush = new HoldFlush(this, onReplayHold);
     this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
     this.interventions = new Interventions(context, this.deadLetters, this.controls);
     this.shutdown = new Shutdown(context, this, background);

@@ -12,7 +12,7 @@ import {
   openWork,
   partitionedOpener,
   pruneOnce,
-  receiptsOf,
+  holdReportOf,
   RECOVERY,
   Replays,
   tail,
@@ -162,8 +162,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
   }
 
   protected override reported(details: InstanceDetails): InstanceView['details'] {
-    const replayHolds = receiptsOf(this.parts().runner.sessions());
-    return replayHolds.length === 0 ? details : { ...details, replayHolds };
+    return { ...details, ...holdReportOf(this.parts().runner.sessions()) };
   }
 
   protected override async idle(): Promise<void> {

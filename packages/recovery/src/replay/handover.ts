@@ -1,10 +1,10 @@
 import { eventsIn, isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
-import { pause } from '@strandline/core/timing';
 import {
   CallContext,
   callInParts,
   errorFields,
   handleOnly,
+  NOT_CALLED,
   type AnyHandler,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -17,11 +17,6 @@ import type { OpenReplayRequest } from './open-replay.js';
 import { isRebuild } from './options.js';
 import { Repeats } from './repeats.js';
 import { afterFailures } from './skipped-live.js';
-
-/** The most milliseconds for which a unit waits for the owner's next commit. */
-const LONGEST_WAIT = 500;
-/** Milliseconds within which an owner has marked the dead letters that it handled before the hold. */
-const LETTERS_SAVED = 1_000;
 
 interface HandoverOptions extends OpenReplayRequest {
   readonly reader: Pick<LogReader, 'compare' | 'identity' | 'start'>;
@@ -48,11 +43,9 @@ export class Handover {
   readonly #leavable = new WeakMap<OutboxEvent, 'parked' | 'pending'>();
   /** Keys whose live handler was still running when the backlog was read. */
   readonly #busy: Set<string>;
-  readonly #openedAt = performance.now();
   /** The latest commit time of a marked event. */
   #committedBy = '';
   #run: string | undefined;
-  #first: Promise<void> | undefined;
 
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
   static async open(options: HandoverOptions): Promise<Handover | null> {
@@ -64,6 +57,8 @@ export class Handover {
     const repeats = request.isStrict ? await Repeats.read(config, keys) : null;
     // What it has seen is only in memory.
     if (repeats?.arePossible === true && request.keys === undefined) await options.hold?.spoil();
+    if (request.isLive) await options.hold?.liveProgressSaved();
+    options.signal.throwIfAborted();
     return new Handover(options, await LiveBacklog.read(options, reader, keys), rebuilt, repeats);
   }
 
@@ -95,7 +90,8 @@ export class Handover {
       const events = eventsIn(input);
       const mayBeOwed = events.filter((event) => this.#isOwed(event) || this.#mayRepeat(event));
       if (mayBeOwed.length === 0) return handleOnly(handle, events.filter(this.#isWanted), [input, ctx]);
-      await this.#prepare(mayBeOwed);
+      await this.#forbidResuming();
+      if (!(await this.#catchUp(mayBeOwed, ctx.signal))) return NOT_CALLED;
       const owed = new Set(mayBeOwed.filter((event) => this.#isOwed(event)));
       return callInParts(handle, [input, ctx], {
         events: events.filter(this.#isWanted),
@@ -119,17 +115,13 @@ export class Handover {
     return afterFailures(handle, async (failed) => {
       try {
         // `leave` ends the key there, which a resumed attempt would not know.
-        if (!this.#options.request.isLive && failed.some(isUndeliverable)) await this.#prepare([]);
+        if (!this.#options.request.isLive && failed.some(isUndeliverable)) await this.#forbidResuming();
         const unknown = failed.filter((event) => this.#isOwed(event) && !this.#leavable.has(event));
         if (unknown.length === 0) return;
-        await this.#prepare([]);
-        await this.#refresh(
-          [...new Set(unknown.map(({ key }) => key))],
-          Math.max(
-            2 * this.#options.config.commitInterval,
-            this.#openedAt + LETTERS_SAVED - performance.now(),
-          ),
-        );
+        await this.#forbidResuming();
+        if (!(await this.#catchUp(unknown))) return;
+        // An operator may have skipped or discarded them since.
+        await this.#backlog.refresh([...new Set(unknown.map(({ key }) => key))]);
         for (const event of unknown) {
           const state = await this.#backlog.willDeliver(event);
           if (state !== null) this.#leavable.set(event, state);
@@ -201,28 +193,21 @@ export class Handover {
   readonly #isWanted = (event: OutboxEvent): boolean =>
     !this.leftKeys.has(event.key) || (this.#options.request.isLive && !this.#isOwed(event));
 
-  /**
-   * The owner may have handled an event without having saved that yet, so the backlog is read again after its next commit.
-   * The marks and the left keys are only in memory, so an interrupted unit cannot resume from here on.
-   */
-  async #prepare(events: readonly OutboxEvent[]): Promise<void> {
-    const { config, request, keys, hold } = this.#options;
-    const wait = Math.min(LONGEST_WAIT, 2 * config.commitInterval);
-    const first = async (): Promise<void> => {
-      if (request.keys === undefined) await hold?.spoil();
-      await this.#refresh(keys, this.#openedAt + wait - performance.now());
-    };
-    await (this.#first ??= first().catch((error: unknown) => {
-      this.#first = undefined;
-      throw error;
-    }));
-    const busy = events.map(({ key }) => key).filter((key) => this.#busy.delete(key));
-    if (busy.length > 0) await this.#refresh(busy, wait);
+  /** The marks and the left keys are only in memory, so an interrupted unit cannot resume from here on. */
+  async #forbidResuming(): Promise<void> {
+    if (this.#options.request.keys === undefined) await this.#options.hold?.spoil();
   }
 
-  async #refresh(keys: readonly string[] | undefined, delay: number): Promise<void> {
-    if (delay > 0) await pause(delay, this.#options.signal);
-    await this.#backlog.refresh(keys);
+  /** Reads the backlog again for keys whose live handler has ended since. Resolves with false if the replay stops first. */
+  async #catchUp(events: readonly OutboxEvent[], signal?: AbortSignal): Promise<boolean> {
+    const { hold } = this.#options;
+    const keys = new Set(events.map(({ key }) => key));
+    const ended = [...keys].filter((key) => this.#busy.has(key) && hold?.isRunning(key) === false);
+    if (ended.length === 0) return true;
+    if ((await hold?.liveProgressSaved(signal)) === false) return false;
+    await this.#backlog.refresh(ended);
+    for (const key of ended) this.#busy.delete(key);
+    return true;
   }
 }
 

@@ -6,7 +6,10 @@ import { z } from 'zod';
 const MAX_BUSY = 200;
 
 const receiptSchema = z.object({ hold: z.string(), busy: z.array(z.string()) });
-const detailsSchema = z.object({ replayHolds: z.array(receiptSchema) });
+const reportSchema = z.object({
+  replayHolds: z.array(receiptSchema),
+  replayHoldsSaved: z.boolean().optional(),
+});
 
 /**
  * An owner's confirmation that it starts no live handler under a replay hold. `busy` has digests of the keys that still
@@ -14,8 +17,21 @@ const detailsSchema = z.object({ replayHolds: z.array(receiptSchema) });
  */
 type Receipt = z.infer<typeof receiptSchema>;
 
+/**
+ * What an owner adds to its instance report while it obeys replay holds. `replayHoldsSaved` says that the offset and the dead
+ * letters have all that it has handled of the held keys that are not busy. Version 0.4.0 does not report it.
+ */
+export type HoldReport = z.infer<typeof reportSchema>;
+
+export function holdReportOf(sessions: readonly Session[]): HoldReport | undefined {
+  const receipts = receiptsOf(sessions);
+  if (receipts.length === 0) return undefined;
+  const saved = sessions.map(({ holdFlush }) => holdFlush.ensureSaved());
+  return { replayHolds: receipts, replayHoldsSaved: !saved.includes(false) };
+}
+
 /** The receipts for the replay holds that all these sessions obey. */
-export function receiptsOf(sessions: readonly Session[]): readonly Receipt[] {
+function receiptsOf(sessions: readonly Session[]): Receipt[] {
   const [first = [], ...others] = sessions.map(({ controls }) =>
     replayHolds(controls?.current ?? { held: [] }),
   );
@@ -29,8 +45,8 @@ export function receiptsOf(sessions: readonly Session[]): readonly Receipt[] {
   });
 }
 
-export function receiptsIn(details: unknown): readonly Receipt[] {
-  return detailsSchema.safeParse(details).data?.replayHolds ?? [];
+export function holdReportIn(details: unknown): HoldReport | undefined {
+  return reportSchema.safeParse(details).data;
 }
 
 export function busyDigest({ at }: HeldKey, key: string): string {

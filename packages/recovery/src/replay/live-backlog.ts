@@ -34,12 +34,14 @@ export class LiveBacklog {
   readonly #config: PipelineConfig;
   readonly #opening: Omit<LogReaderRequest, 'from'>;
   readonly #reader: Pick<LogReader, 'compare' | 'identity'>;
-  readonly #waiting = new Set<string>();
+  /** By name, the keys of the dead letters that wait. */
+  readonly #waiting = new Map<string, string>();
   readonly #discarded = new Set<string>();
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
   /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
   #planned: ReadonlySet<string> = new Set();
+  #refreshing: Promise<unknown> = Promise.resolve();
   #isUnread: (position: string) => boolean = () => false;
   #isAfterCheckpoint: (position: string) => boolean = () => false;
 
@@ -66,10 +68,18 @@ export class LiveBacklog {
     this.#reader = reader;
   }
 
+  /** One at a time, or a slow read would replace a newer offset with its own. */
+  refresh(keys: readonly string[] | undefined): Promise<void> {
+    const done = this.#refreshing.then(() => this.#load(keys));
+    this.#refreshing = done.catch(() => undefined);
+    return done;
+  }
+
   /** Reads the offset first: an event that is parked meanwhile is then in at least one of the two. */
-  async refresh(keys: readonly string[] | undefined): Promise<void> {
+  async #load(keys: readonly string[] | undefined): Promise<void> {
     const { name } = this.#config;
     const { offset, saved } = await loadProgress(this.#config);
+    const waiting = new Map<string, string>();
     await this.#withClient(async (client) => {
       const isByKey =
         keys !== undefined && (await client.counts(name)).waiting >= keys.length * LETTERS_PER_QUERY;
@@ -79,8 +89,13 @@ export class LiveBacklog {
             client.list(name, { ...filter, state }, { after, limit: PAGE }),
           ))
             for (const { event } of page)
-              (state === 'waiting' ? this.#waiting : this.#discarded).add(nameOf(event));
+              if (state === 'waiting') waiting.set(nameOf(event), event.key);
+              else this.#discarded.add(nameOf(event));
     });
+    // The live handler may have handled dead letters of these keys since the last read.
+    const read = new Set(keys);
+    for (const [letter, key] of this.#waiting) if (read.has(key)) this.#waiting.delete(letter);
+    for (const [letter, key] of waiting) this.#waiting.set(letter, key);
     if (offset === null) return;
     this.#planned = await plannedIds(this.#config, offset);
     const fork = await this.#forkOf(offset);
@@ -93,12 +108,12 @@ export class LiveBacklog {
     return this.#isAfterCheckpoint(position);
   }
 
-  /** Whether the event is parked or pending. It may also have been handled just before the stores were read. */
+  /** Whether the event is parked or pending. */
   has(event: OutboxEvent): boolean {
     return this.#isPending(event) || isAmong(this.#waiting, event);
   }
 
-  /** Whether the event comes again. Call it after the owner has had time to save what it has handled. */
+  /** Whether the event comes again. */
   async willDeliver(event: OutboxEvent): Promise<'parked' | 'pending' | null> {
     const outcomes = await this.#withClient(async (client) => client.outcomes?.(this.#config.name, [event]));
     const outcome = outcomes?.find((one) => nameOf(one) === nameOf(event))?.outcome;
@@ -186,7 +201,7 @@ export class LiveBacklog {
   }
 }
 
-function isAmong(letters: ReadonlySet<string>, event: OutboxEvent): boolean {
+function isAmong(letters: ReadonlySet<string> | ReadonlyMap<string, string>, event: OutboxEvent): boolean {
   return letters.size > 0 && namesOf(event).some((name) => letters.has(name));
 }
 

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import type { HeldKey, InstanceReport } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { PipelineError, readInstanceDetails, receiptOf } from '@strandline/delivery';
-import { busyDigest, receiptsIn, receiptsOf } from './hold-receipts.js';
+import { PipelineError, readInstanceDetails, receiptOf, type InstanceDetails } from '@strandline/delivery';
+import { busyDigest, holdReportIn, holdReportOf, type HoldReport } from './hold-receipts.js';
 import type { LivePipeline } from './hold-store.js';
 
 /** Milliseconds. */
@@ -12,6 +12,23 @@ const ACTIVE: ReadonlySet<string> = new Set(['starting', 'standby', 'running', '
 const REPORTS = 3;
 
 type Process = Pick<InstanceReport, 'host' | 'pid'>;
+
+type Counters = Pick<
+  InstanceDetails,
+  'settled' | 'unsaved' | 'releasing' | 'overflowing' | 'lettersAvailable'
+>;
+
+/**
+ * Whether an owner of version 0.4.0 has saved what it had handled at its first report. It does not say so, but counts its settled
+ * and unsaved events. It marks the handled dead letters of a held key at once, and only reports whether that has failed.
+ *
+ * @param reports how many reports it has made, with these two
+ */
+export function hasSavedSince(first: Counters, last: Counters, reports: number): boolean {
+  const areLettersMarked =
+    first.releasing + first.overflowing === 0 || (reports >= REPORTS && last.lettersAvailable);
+  return last.settled - last.unsaved >= first.settled && areLettersMarked;
+}
 
 /**
  * Follows, in every process of the pipeline, the live handlers that a replay hold covers. An owner confirms the hold in
@@ -28,7 +45,10 @@ export class LiveHandlers {
   readonly #idleReports = new Map<string, Set<string>>();
   /** By key digest. Once the hold is confirmed, this only shrinks. */
   #busy = new Map<string, Process>();
+  /** By process, epoch and number of busy keys: the reports of an owner of version 0.4.0. */
+  readonly #oldReports = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
   #unconfirmed: Process | undefined;
+  #unsaved: Process | undefined;
   #polling: Promise<void> | null = null;
 
   /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
@@ -47,6 +67,15 @@ export class LiveHandlers {
   /** Resolves when none is running either. */
   ended(signal: AbortSignal): Promise<void> {
     return this.#until(signal, () => this.#unconfirmed ?? [...this.#busy.values()][0]);
+  }
+
+  /**
+   * A process that has yet to save what it has handled of the keys that are not running. One that has died or lost its ownership
+   * does not count: its unsaved events are delivered again in any case. Its successor has held the keys from its start.
+   */
+  async unsaved(): Promise<Process | undefined> {
+    await this.#poll();
+    return this.#unsaved;
   }
 
   isRunning(key: string): boolean {
@@ -87,25 +116,35 @@ export class LiveHandlers {
     const others = reports.filter(
       ({ id, state }) => ACTIVE.has(state) && (sessions.length === 0 || id !== live.instance),
     );
-    const processes = [
-      ...(sessions.length === 0
-        ? []
-        : [{ host: hostname(), pid: process.pid, receipts: receiptsOf(sessions), isIdle: false }]),
-      ...others.map((report) => ({
-        ...report,
-        receipts: receiptsIn(report.details),
-        isIdle: this.#isIdle(report),
-      })),
-    ];
     this.#busy = new Map();
     this.#unconfirmed = undefined;
-    for (const one of processes) {
-      const receipts = new Map(one.receipts.map(({ hold, busy }) => [hold, busy]));
-      for (const busy of this.#receipts.map((hold) => receipts.get(hold))) {
-        if (busy === undefined && !one.isIdle) this.#unconfirmed = one;
-        for (const digest of busy ?? []) this.#busy.set(digest, one);
-      }
-    }
+    this.#unsaved = undefined;
+    if (sessions.length > 0) this.#note({ host: hostname(), pid: process.pid }, holdReportOf(sessions));
+    for (const report of others) this.#note(report, holdReportIn(report.details), report);
+  }
+
+  /** @param report absent for this process */
+  #note(one: Process, holds: HoldReport | undefined, report?: InstanceReport): void {
+    const receipts = new Map(holds?.replayHolds.map(({ hold, busy }) => [hold, busy]));
+    const own = this.#receipts.filter((hold) => receipts.has(hold));
+    const busy = own.flatMap((hold) => receipts.get(hold) ?? []);
+    const isIdle = report !== undefined && this.#isIdle(report);
+    if (own.length < this.#receipts.length && !isIdle) this.#unconfirmed = one;
+    for (const digest of busy) this.#busy.set(digest, one);
+    if (
+      own.length > 0 &&
+      !(holds?.replayHoldsSaved ?? (report && this.#hasOldOwnerSaved(report, busy.length)))
+    )
+      this.#unsaved = one;
+  }
+
+  #hasOldOwnerSaved({ id, epoch, reportedAt, details }: InstanceReport, busy: number): boolean {
+    const last = readInstanceDetails(details);
+    if (last === null) return false;
+    const name = JSON.stringify([id, epoch, busy]);
+    const { first, times } = this.#oldReports.get(name) ?? { first: last, times: new Set<string>() };
+    this.#oldReports.set(name, { first, times: times.add(reportedAt) });
+    return hasSavedSince(first, last, times.size);
   }
 
   #isIdle({ id, reportedAt, details }: InstanceReport): boolean {

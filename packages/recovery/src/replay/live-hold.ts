@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { eventsIn, type HeldKey, type Logger } from '@strandline/core';
+import { eventsIn, type Controls, type HeldKey, type Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   ENDED_REPLAY,
@@ -22,6 +22,8 @@ import type { ReplayRequest } from './options.js';
 /** Milliseconds between polls while waiting, and between checks of the hold while the replay runs. */
 const POLL_INTERVAL = 100;
 const CHECK = 1_000;
+/** Polls before a wait for the owner's commit is logged, and between such lines. */
+const WARN = { after: 20, every: 300 };
 
 interface LiveHoldOptions {
   readonly live: LivePipeline;
@@ -57,6 +59,7 @@ export class LiveHold {
   readonly #entries = new Map<string | undefined, HeldKey>();
   #handlers: LiveHandlers | undefined;
   #isSpoiled = false;
+  #spoiling: Promise<void> | undefined;
   /** The processes that held some of the same keys before, as `by` names them. */
   #earlier: readonly string[] = [];
 
@@ -126,6 +129,34 @@ export class LiveHold {
     return !signal.aborted;
   }
 
+  /**
+   * Resolves with true when the stores have all that the live handler has handled of the keys that are not running, and with false
+   * after `stop` or an abort. It has no time limit, because no later answer would be right. Throws `REPLAY_TAKEN`.
+   */
+  async liveProgressSaved(aborted: AbortSignal = this.#options.signal): Promise<boolean> {
+    const { live, log } = this.#options;
+    const signal = AbortSignal.any([aborted, this.#stopping.signal]);
+    for (let polls = 0; !signal.aborted; polls += 1) {
+      const owner = await this.#handlers?.unsaved();
+      if (owner === undefined) {
+        // An operator who releases the keys also ends the wait.
+        if (polls > 0 && !this.#isOursIn(await live.offsets.controls.load(live.name))) throw this.#lost();
+        return true;
+      }
+      if (polls % WARN.every === WARN.after)
+        log.warn(
+          {
+            host: owner.host,
+            pid: owner.pid,
+            remedy: 'See strandline status. Stopping that process also ends the wait.',
+          },
+          "The rebuild is waiting for the pipeline's owner to save its offset and dead letters.",
+        );
+      await pause(POLL_INTERVAL, signal);
+    }
+    return false;
+  }
+
   /** Resolves when nothing else handles the replayed keys, so that `onReplayStart` may empty their projection. */
   async quiet(): Promise<void> {
     const { signal } = this.#options;
@@ -187,11 +218,14 @@ export class LiveHold {
   }
 
   /** Makes the next attempt start over. */
-  async spoil(): Promise<void> {
+  spoil(): Promise<void> {
     this.#isSpoiled = true;
-    await editHolds(this.#options.live, (held) =>
+    return (this.#spoiling ??= editHolds(this.#options.live, (held) =>
       held.map((entry) => (entry.by === this.#by ? withNote(entry, { spoiledBy: this.#by }) : entry)),
-    );
+    ).catch((error: unknown) => {
+      this.#spoiling = undefined;
+      throw error;
+    }));
   }
 
   /** Whether the key's live handler was running when the hold was confirmed, and is not known to have ended. */
@@ -224,9 +258,7 @@ export class LiveHold {
       if (signal.aborted) return null;
       // The owner keeps the hold while the store is unreachable.
       const controls = await live.offsets.controls.newer(live.name, revision).catch(() => null);
-      const own =
-        controls && new Set(controls.held.filter(({ by }) => by === this.#by).map(({ key }) => key));
-      if (own && [...this.#entries.values()].some(({ key }) => !own.has(key))) return this.#lost();
+      if (controls !== null && !this.#isOursIn(controls)) return this.#lost();
       revision = controls?.revision ?? revision;
     }
   }
@@ -273,6 +305,11 @@ export class LiveHold {
     const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
     const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);
     return `Run it again, or abandon it with: strandline keys release ${shown}`;
+  }
+
+  #isOursIn({ held }: Controls): boolean {
+    const own = new Set(held.filter(({ by }) => by === this.#by).map(({ key }) => key));
+    return [...this.#entries.values()].every(({ key }) => own.has(key));
   }
 
   #overlaps({ key, entry }: ReplayHold): boolean {

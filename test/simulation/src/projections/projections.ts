@@ -1,7 +1,7 @@
 import { tally } from '../figures.js';
 import { Simulation } from '../simulation.js';
 import { FOUND_REBUILDS } from './rebuilds/found.js';
-import { rebuildScenarioOf, withLosses, type RebuildScenario } from './rebuilds/scenario.js';
+import { rebuildScenarioOf, withLosses, withSlowCommits, type RebuildScenario } from './rebuilds/scenario.js';
 import { RebuildWorld } from './rebuilds/world.js';
 import { projectionScenarioOf, type ProjectionScenario } from './scenario.js';
 import { ProjectionWorld } from './world.js';
@@ -10,7 +10,7 @@ type Scenario = ProjectionScenario | RebuildScenario;
 
 /**
  * Even seeds play `waitFor`, replays of several keys and `startFrom`, with crashes, parked keys and an expiring history. Odd seeds
- * play rebuilds among other commands of an operator, every second one with lost logs or pruning.
+ * play rebuilds among other commands of an operator, every second one with lost logs or pruning, and every third with slow commits.
  */
 export const projections = new Simulation<Scenario>({
   runs: { default: 2_000, mutant: 300 },
@@ -25,7 +25,8 @@ export const projections = new Simulation<Scenario>({
   ],
   scenarioOf: (seed) => {
     if (seed % 2 === 0) return projectionScenarioOf(seed);
-    return seed % 4 === 1 ? withLosses(rebuildScenarioOf(seed)) : rebuildScenarioOf(seed);
+    const scenario = seed % 4 === 1 ? withLosses(rebuildScenarioOf(seed)) : rebuildScenarioOf(seed);
+    return seed % 3 === 0 ? withSlowCommits(scenario) : scenario;
   },
   worldOf: (scenario, trace) =>
     'handlers' in scenario ? new RebuildWorld(scenario, trace) : new ProjectionWorld(scenario, trace),

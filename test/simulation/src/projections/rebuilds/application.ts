@@ -3,10 +3,12 @@ import {
   type BatchContext,
   type HandlerContext,
   type Logger,
+  type OffsetStore,
   type OutboxEvent,
 } from '@strandline/core';
 import type { ReplayStart } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf } from '@strandline/pipeline/parsed';
+import { exempt } from '../../exemptions.js';
 import type { Row } from '../../recovery/database.js';
 import { rowNumberOf } from '../../recovery/events.js';
 import { nameOf, PIPELINE } from '../../recovery/oracle.js';
@@ -17,7 +19,7 @@ import { LONG_RETENTION, SHORT_RETENTION } from '../application.js';
 import type { Instance } from '../supervisor.js';
 import type { Command, Handlers, RebuildScenario } from './scenario.js';
 import { PrunedSource } from './pruned-source.js';
-import { Table, type Facts } from './table.js';
+import { Table, type Caller, type Facts } from './table.js';
 
 type Target = Command['handler'];
 
@@ -33,17 +35,19 @@ const BATCHES = { key: { max: 3 }, across: { across: 'keys', max: 4 } } as const
 /** Two projections: one behind the live handler, and one that only rebuilds through a named handler fill. */
 export class Application {
   readonly tables: Readonly<Record<Target, Table>>;
-  /** The rows that the live handler has applied with `ctx.replay === false`. */
-  readonly deliveredLive = new Set<Row>();
+  /** The rows that the live handler has applied with `ctx.replay === false`, each with the last caller that did. */
+  readonly deliveredLive = new Map<Row, Caller>();
   /** How often a rebuild has done that. */
   handedOver = 0;
   readonly #world: World;
+  readonly #facts: Facts;
   readonly #handlers: Handlers;
   readonly #scenario: RebuildScenario;
   readonly #records = new Set<string>();
 
   constructor(world: World, scenario: RebuildScenario, facts: Facts) {
     this.#world = world;
+    this.#facts = facts;
     this.#handlers = scenario.handlers;
     this.#scenario = scenario;
     this.tables = { live: new Table(facts), named: new Table(facts) };
@@ -56,6 +60,11 @@ export class Application {
     const { batch } = this.#handlers;
     const process = world.newProcess(role);
     const store = world.store.store({ state: setup.stateTables });
+    const slow = role === PIPELINE ? this.#scenario.slowCommits : undefined;
+    const offsets = (): OffsetStore =>
+      slow === undefined
+        ? world.offsets.store
+        : withSlowCommit(world.offsets.store, () => world.sleep(slow.delay));
     const handlerOf =
       (target: Target) =>
       (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
@@ -63,7 +72,8 @@ export class Application {
     const options = {
       name: PIPELINE,
       source: new PrunedSource(world, process, pruneDelay),
-      offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing: () => 0 }, () => world.offsets.store),
+      offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing: () => 0 }, offsets),
+      ...(slow && { commitInterval: slow.interval }),
       deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing: () => 0 }, () => store),
       history: { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads },
       handle: handlerOf('live'),
@@ -148,11 +158,21 @@ export class Application {
         for (const record of this.#recordsOf(target, row, ctx)) this.#records.add(record);
         this.tables[target].apply(row, { process, replay, incarnation }, inbox === 'none');
         if (target !== 'live' || ctx.replay) continue;
-        this.deliveredLive.add(row);
+        this.#sendMail(row, { process, replay, incarnation });
         this.handedOver += Number(replay !== null);
       }
       await process.wait();
     });
+  }
+
+  /** An effect under `if (!ctx.replay)`. `Table` judges the repeats of the live pipeline, and this those of a rebuild. */
+  #sendMail(row: Row, by: Caller): void {
+    const before = this.deliveredLive.get(row);
+    this.deliveredLive.set(row, by);
+    if (before === undefined || by.replay === null) return;
+    // A rebuild's process is dead after any command, so its own repeats cannot be told from those after a kill.
+    if (before.replay === null && !exempt('repeatedSuffix', this.#facts.hasCrashed(before)))
+      this.#facts.broken('a rebuild gives a handled event as new', `${nameOf(row)} in ${by.process.name}`);
   }
 
   /** As the inbox of `@strandline/handlers`: the record that keeps the event out, and the live pipeline's that a rebuild adds. */
@@ -176,6 +196,16 @@ export class Application {
       this.#world.oracle.broken('a handler is given an undeliverable event', nameOf(row));
     return row;
   }
+}
+
+function withSlowCommit(store: OffsetStore, delay: () => Promise<void>): OffsetStore {
+  const commit: OffsetStore['commit'] = (...args) => delay().then(() => store.commit(...args));
+  return new Proxy(store, {
+    get: (_, name) => {
+      const member: unknown = name === 'commit' ? commit : Reflect.get(store, name);
+      return typeof member === 'function' ? (member.bind(store) as unknown) : member;
+    },
+  });
 }
 
 function isBroken({ fate, n }: Row, { healedBelow }: World): boolean {

@@ -2,6 +2,7 @@ import { PLAIN_SETUP } from '../../recovery/scenario.js';
 import {
   rebuildScenarioOf,
   withLosses,
+  withSlowCommits,
   type Command,
   type Interruption,
   type RebuildScenario,
@@ -70,6 +71,8 @@ const PRUNED: Omit<RebuildScenario, 'steps'> = {
 };
 
 const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
+  'a rebuild took handled events for pending, because the owner had not saved its offset yet':
+    withSlowCommits(rebuildScenarioOf(9_000_003)),
   'a rebuild of keys that resumed after days took expired events from both the table and the log': {
     ...withLosses(rebuildScenarioOf(8313)),
     handlers: { inbox: 'none', batch: 'key', reportsFailures: true },

@@ -70,6 +70,8 @@ export interface RebuildScenario extends RecoveryScenario {
   readonly pruneEvery?: number;
   /** Milliseconds that the check before a deletion takes, and then the deletion. */
   readonly pruneDelay?: number;
+  /** In milliseconds: the owner's `commitInterval`, and how long the offset store takes for its commits. Commands keep the default. */
+  readonly slowCommits?: { readonly interval: number; readonly delay: number };
 }
 
 /** Milliseconds in which the steps happen. */
@@ -163,6 +165,22 @@ export function withLosses(scenario: RebuildScenario): RebuildScenario {
     }),
     commits: inOrder([...scenario.commits, ...commits]),
     steps: inOrder([...steps, ...faults, ...prunes]),
+  };
+}
+
+/** The same schedule with an owner that saves its progress late, and has handled events just before each command. */
+export function withSlowCommits(scenario: RebuildScenario): RebuildScenario {
+  const random = new Random(scenario.seed ^ 0x510c);
+  const commits = scenario.steps
+    .filter((step) => 'selection' in step)
+    .map(({ at }) => ({
+      at: at + random.between(-600, 600),
+      rows: KEYS.map((key) => ({ key, fate: 'ok' }) as const),
+    }));
+  return {
+    ...scenario,
+    slowCommits: { interval: random.pick([100, 2_000, 5_000]), delay: random.pick([0, 700, 1_500]) },
+    commits: inOrder([...scenario.commits, ...commits]),
   };
 }
 
