@@ -189,6 +189,8 @@ test('what would stop a rebuild is found before the hook runs', async () => {
   ]);
   expect((await run(app, 'replay --from deploy --key a --allow-incomplete')).code).toBe(0);
   expect(projection(app, 'a')).toEqual([1, 2, 2]);
+  expect(await run(app, 'rebuild --key a --key b')).toMatchObject({ code: 0, keyCounts: { replayed: 2 } });
+  expect(projection(app, 'a')).toEqual([1, 2]);
 });
 
 test('without onPartialReplay, a partial replay still calls the hook, and warns', async () => {

@@ -38,6 +38,20 @@ describe('strandline replay', () => {
     expect(() => parseTo('earliest')).toThrow('must end after earliest');
   });
 
+  test.each([
+    { key: ['a', 'b', 'a'], asked: { keys: ['a', 'b'] } },
+    { key: ['a', 'a'], asked: { key: 'a' } },
+  ])('takes every key of a repeated --key: $key', async ({ key, asked }) => {
+    const pipeline = new ReplayedPipeline();
+    const { streams, wrote } = keptStreams();
+    const done = replay(pipeline.asPipeline, { ...all, key }, streams, never);
+    await pipeline.started;
+    await pipeline.stop();
+    await done;
+    expect(pipeline.asked).toEqual({ from: 'earliest', to: 'now', ...asked });
+    expect(wrote.stderr).toContain(key.map((one) => `--key=${one}`).join(' '));
+  });
+
   test('prints a summary on stdout', async () => {
     const pipeline = new ReplayedPipeline();
     const { streams, wrote } = keptStreams();

@@ -164,7 +164,7 @@ export function parseReplayOptions(
     throw new PipelineError(
       'REPLAY_CONFIG',
       'A replay of several keys gives each key all its events up to now.',
-      'Use one of keys (--keys-file) and keysChangedSince (--keys-changed-since), without key, type and to.',
+      'Use one of keys (--keys-file, or --key repeated) and keysChangedSince (--keys-changed-since), without key, type and to.',
     );
   }
   if (rest.fromTable && (rest.from !== 'earliest' || rest.to !== 'now')) {

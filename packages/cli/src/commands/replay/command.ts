@@ -8,6 +8,7 @@ import type { CommandRunner } from '../../command-kit/runner.js';
 import type { Streams } from '../../output/streams.js';
 import { untilStopped } from '../../process/signals.js';
 import {
+  collect,
   parseFrom,
   parseSince,
   parseTo,
@@ -80,7 +81,7 @@ export function addReplay(program: Command, runner: CommandRunner): void {
 
 function withSelection(command: Command): Command {
   return command
-    .option('-k, --key <key>', 'only this key')
+    .option('-k, --key <key>', 'only this key; repeat it for several', collect)
     .addOption(
       new Option(
         '--keys-changed-since <point>',

@@ -13,7 +13,8 @@ interface Argument<T> {
 }
 
 export interface RebuildCommandOptions extends PipelineOptions {
-  readonly key?: string;
+  /** A list if the flag was repeated. */
+  readonly key?: string | readonly string[];
   readonly keysChangedSince?: Argument<LogTarget>;
   readonly keysFile?: string;
   readonly handler?: string;
@@ -33,6 +34,10 @@ export interface ReplayCommandOptions extends RebuildCommandOptions {
 
 /** Only a replay has `from`. */
 export type AnyCommandOptions = RebuildCommandOptions & Partial<ReplayCommandOptions>;
+
+export function collect(text: string, earlier: RebuildCommandOptions['key']): string | string[] {
+  return earlier === undefined ? text : [earlier, text].flat();
+}
 
 export function parseFrom(text: string): Argument<LogTarget | 'earliest'> {
   const target = parseLogTarget(text);
@@ -74,16 +79,11 @@ export async function selectionOf(
   options: RebuildCommandOptions,
   streams: Streams,
 ): Promise<RebuildOptions> {
-  const {
-    key,
-    handler,
-    as,
-    restart,
-    dryRun,
-    keysFile,
-    keysChangedSince: since,
-  } = await withFullKey(pipeline, options);
-  const keys = keysFile === undefined ? undefined : readKeys(keysFile);
+  const { handler, as, restart, dryRun, keysFile, keysChangedSince: since } = options;
+  const named = new Set<string>();
+  for (const key of [options.key ?? []].flat()) named.add((await withFullKey(pipeline, { key })).key);
+  const [key] = named.size === 1 ? named : [];
+  const keys = named.size > 1 ? [...named] : keysFile === undefined ? undefined : readKeys(keysFile);
   refuseInvalidText();
   return {
     ...(key !== undefined && { key }),
@@ -104,7 +104,7 @@ export function commandOf(options: AnyCommandOptions): string {
     ['--pipeline', pipeline],
     ['--from', from?.text],
     ['--to', to?.text],
-    ['--key', key],
+    ...[key ?? []].flat().map((one) => ['--key', one] as const),
     ['--keys-changed-since', options.keysChangedSince?.text],
     ['--keys-file', options.keysFile],
     ['--type', type],

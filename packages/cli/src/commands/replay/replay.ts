@@ -28,13 +28,13 @@ export async function replay(
   stop: AbortSignal,
 ): Promise<ReplayOutcome> {
   const { from, to, type, allowIncomplete, fromTable } = options;
-  const hasSeveralKeys = (options.keysFile ?? options.keysChangedSince) !== undefined;
   const asked = {
     ...(await selectionOf(pipeline, options, streams)),
     ...(type !== undefined && { type }),
     ...(allowIncomplete && { allowIncomplete }),
     ...(fromTable && { fromTable }),
   };
+  const hasSeveralKeys = (asked.keys ?? asked.keysChangedSince) !== undefined;
   const range = {
     from: await resolveLogTarget(from.target, pipeline, streams),
     to: await resolveLogTarget(to?.target ?? 'now', pipeline, streams),
