@@ -5,7 +5,7 @@ import { entriesBetween } from './spans.js';
 import type { Timeline } from './timeline.js';
 
 /** The limit of `HistoryRead.keys`. */
-const MAX_KEYS = 10_000;
+export const MAX_READ_KEYS = 1_000;
 
 /** Consecutive events of a range. Positions are those of `Timeline.positionIn`. */
 export interface Stretch {
@@ -23,7 +23,7 @@ export async function* entriesOf(
   stretch: Stretch,
   { keys, content }: { readonly keys?: ReadonlySet<string> | undefined; readonly content: boolean },
 ): AsyncGenerator<readonly HistoryEntry[]> {
-  const indexed = keys === undefined || keys.size > MAX_KEYS ? undefined : [...keys];
+  const indexed = keys === undefined || keys.size > MAX_READ_KEYS ? undefined : [...keys];
   for await (const page of pagesOf(timeline, stretch, { keys: indexed, content })) {
     const entries = keys === undefined ? page : page.filter(({ key }) => keys.has(key));
     if (entries.length > 0) yield entries;
