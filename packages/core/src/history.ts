@@ -116,7 +116,7 @@ export interface HistoryRead {
   readonly skip?: (segment: HistorySegment) => boolean;
   /** Only the entries of this key, found by an index. */
   readonly key?: string | undefined;
-  /** The same for up to 10,000 keys. A store may ignore it, and yield all entries. */
+  /** The same for up to 1,000 keys. A store may ignore it, and yield all entries. */
   readonly keys?: readonly string[] | undefined;
   /** Whether to load `content`. Without it, `content` is always null. */
   readonly content: boolean;

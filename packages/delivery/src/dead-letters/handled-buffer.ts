@@ -1,6 +1,9 @@
 import type { DeadLetter } from '@strandline/core';
 import type { DeadLetterTable } from './table.js';
 
+/** The most dead letters that `DeadLetterStore.handled` is promised. A larger `window` can hold more. */
+const MAX_LETTERS = 10_000;
+
 /**
  * Marks dead letters as handled, many at a time, because a transaction for each would cost more than most handlers. As with
  * the offset, a crash redelivers those that were not yet marked.
@@ -28,7 +31,9 @@ export class HandledBuffer {
       const letters = this.#letters;
       this.#letters = [];
       this.#isOpen = false;
-      return ok && (await this.#table.handled(letters)) === 'stored';
+      for (let from = 0; ok && from < letters.length; from += MAX_LETTERS)
+        if ((await this.#table.handled(letters.slice(from, from + MAX_LETTERS))) !== 'stored') return false;
+      return ok;
     });
     return this.#lastWrite;
   }

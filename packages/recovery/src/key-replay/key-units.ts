@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { LogReader, Offset, Position, SourceIdentity } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import { pinWhileUnfinished } from '../history/pin.js';
+import { MAX_READ_KEYS } from '../history/stretches.js';
 import { forgetOffset, taken } from '../replay/open-replay.js';
 import { withRange, type ReplayRange } from '../replay/range.js';
 import type { IncompleteKey, KeyCounts } from '../replay/replay.js';
@@ -12,8 +13,11 @@ import { KeyGroup, type KeyGroupOptions } from './key-group.js';
 const GROUP_DURATION = 2_000;
 const FIRST_GROUP = 32;
 const GROWTH = 8;
-/** Each held key adds to the controls and to the owner's status report. */
-const MAX_GROUP = 2_000;
+/**
+ * The history is read for a group's keys and for the events without a key. Each held key also adds 38 bytes to the owner's
+ * instance report, which must stay within 64 KiB.
+ */
+const MAX_GROUP = MAX_READ_KEYS - 1;
 
 interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited' | 'plan' | 'ranges'> {
   /** Called when the work has ended. */

@@ -1,0 +1,176 @@
+import { PermanentError, type HistoryRead, type Offset, type OffsetStore } from '@strandline/core';
+import { memoryOffsets } from '@strandline/stores/local';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
+import type { Handler, PipelineOptions } from '../../../delivery/src/config/options.js';
+import { overlay } from '../../../delivery/src/support/overlay.js';
+import { event, gate, recordingLog, STEADY } from '../../../delivery/test/helpers/fixtures.js';
+import { ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
+import { definePipeline } from '../../src/api/define-pipeline.js';
+import type { Pipeline } from '../../src/api/pipeline.js';
+
+const HOUR = 3_600_000;
+const pass = (milliseconds: number): Promise<unknown> => vi.advanceTimersByTimeAsync(milliseconds);
+
+/** Processes of one pipeline with a history. Its handler sends a mail unless `ctx.replay` is set. */
+class Cluster {
+  readonly log = Object.assign(new ScriptedLog([]), { outbox: () => Promise.resolve(null) });
+  readonly sql = new MemorySqlStore();
+  readonly logs = recordingLog();
+  readonly mails: string[] = [];
+  readonly pipelines: Pipeline[] = [];
+  /** Awaited by each live call. */
+  beforeCall: (id: string) => unknown = () => undefined;
+  readonly #storage = new Map<string, Offset>();
+
+  offsets(): OffsetStore {
+    return memoryOffsets({ storage: this.#storage });
+  }
+
+  define(options: Partial<PipelineOptions> = {}): Pipeline {
+    const handle: Handler = async ({ id }, ctx) => {
+      if (ctx.pipeline === 'shop') await this.beforeCall(id);
+      if (!ctx.replay) this.mails.push(id);
+    };
+    const pipeline = definePipeline({
+      name: 'shop',
+      source: this.log,
+      offsets: this.offsets(),
+      deadLetters: this.sql.store({ state: false }),
+      history: { payloads: true },
+      retry: STEADY,
+      log: this.logs.log,
+      handle,
+      onReplayStart: () => undefined,
+      ...options,
+    });
+    this.pipelines.push(pipeline);
+    return pipeline;
+  }
+
+  async start(options: Partial<PipelineOptions> = {}): Promise<Pipeline> {
+    const owner = this.define(options);
+    await owner.start();
+    await pass(1_000);
+    return owner;
+  }
+
+  async insert(keys: readonly string[]): Promise<void> {
+    for (const key of keys) this.log.append(event(key, this.log.head + 1));
+    await pass(1);
+  }
+
+  /** Rebuilds the keys in another process. Returns a function that gives the state. */
+  rebuild(keys: readonly string[], options: Partial<PipelineOptions> = {}): () => unknown {
+    let state: unknown = 'running';
+    this.define(options)
+      .replay({ from: 'earliest', keys })
+      .then(({ finished }) => finished)
+      .then(
+        (summary) => (state = summary.state),
+        (error: unknown) => (state = error),
+      );
+    return () => state;
+  }
+}
+
+let cluster: Cluster;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  cluster = new Cluster();
+});
+
+afterEach(async () => {
+  const stopped = Promise.all(cluster.pipelines.map((pipeline) => pipeline.stop()));
+  await pass(60_000);
+  await stopped;
+  vi.useRealTimers();
+});
+
+/** An owner with a long `commitInterval` has a history only after its first commit, which a stop forces. */
+async function recordOneEvent(): Promise<void> {
+  const first = await cluster.start();
+  await cluster.insert(['other']);
+  await pass(1_000);
+  await first.stop();
+  cluster.mails.length = 0;
+}
+
+test('a rebuild neither repeats a mail nor waits for a long commitInterval', async () => {
+  await recordOneEvent();
+  await cluster.start({ commitInterval: HOUR });
+  await cluster.insert(['a']);
+  const state = cluster.rebuild(['a']);
+  await pass(5_000);
+  expect([state(), cluster.mails]).toEqual(['completed', ['2']]);
+});
+
+test('nor the mail of a call that was running when the rebuild began', async () => {
+  await recordOneEvent();
+  await cluster.start({ commitInterval: HOUR });
+  const call = gate();
+  cluster.beforeCall = () => call.promise;
+  await cluster.insert(['a', 'a']);
+  const state = cluster.rebuild(['a']);
+  await pass(5_000);
+  call.open();
+  await pass(5_000);
+  expect([state(), cluster.mails]).toEqual(['completed', ['2', '3']]);
+});
+
+test('a rebuild waits for as long as the offset store takes, and says so', async () => {
+  await recordOneEvent();
+  const [offsets, commits] = [cluster.offsets(), gate()];
+  const commit: OffsetStore['commit'] = (...args) => commits.promise.then(() => offsets.commit(...args));
+  await cluster.start({ offsets: overlay(offsets, { commit }) });
+  await cluster.insert(['a']);
+  const state = cluster.rebuild(['a']);
+  await pass(90_000);
+  expect(state()).toBe('running');
+  expect(JSON.stringify(cluster.logs.lines)).toContain("waiting for the pipeline's owner to save");
+  commits.open();
+  await pass(5_000);
+  expect([state(), cluster.mails]).toEqual(['completed', ['2']]);
+});
+
+test('a dead letter that is handled as the rebuild begins counts as handled, however late it is marked', async () => {
+  const [store, marks, call] = [cluster.sql.store({ state: false }), gate(), gate()];
+  const handled: typeof store.handled = (...args) => marks.promise.then(() => store.handled(...args));
+  const owner = await cluster.start({ deadLetters: overlay(store, { handled }), onFailure: 'park' });
+  cluster.beforeCall = () => Promise.reject(new PermanentError('The mail server is down.'));
+  await cluster.insert(['a']);
+  await pass(2_000);
+  cluster.beforeCall = () => call.promise;
+  await owner.retryAll();
+  await pass(2_000);
+  const state = cluster.rebuild(['a']);
+  await pass(5_000);
+  call.open();
+  await pass(20_000);
+  marks.open();
+  await pass(5_000);
+  expect([state(), cluster.mails]).toEqual(['completed', ['1']]);
+});
+
+test('a rebuild of many keys stays within the limits that the ports have promised', async () => {
+  const keys = Array.from({ length: 4_500 }, (_, n) => `k${String(n)}`);
+  const [store, offsets] = [cluster.sql.store({ state: false }), cluster.offsets()];
+  const reports = vi.spyOn(offsets.instances, 'report');
+  await cluster.start({ offsets });
+  await cluster.insert(keys);
+  await pass(1_000);
+  const history = store.history?.() ?? expect.fail('The store has no history.');
+  const reads: HistoryRead[] = [];
+  const read: typeof history.read = (pipeline, request) => {
+    reads.push(request);
+    return history.read(pipeline, request);
+  };
+  const deadLetters = overlay(store, { history: () => overlay(history, { read }) });
+  const state = cluster.rebuild(keys, { deadLetters });
+  await pass(20_000);
+  expect(state()).toBe('completed');
+  expect(Math.max(...reads.map((one) => one.keys?.length ?? 0))).toBe(1_000);
+  const sizes = reports.mock.calls.map(([, { details }]) => JSON.stringify(details).length);
+  expect(Math.max(...sizes)).toBeLessThan(64 * 1_024);
+});
