@@ -1,11 +1,11 @@
 import type { Logger } from '@strandline/core';
 import { openHandlers, PipelineError, Tasks, unlessStopped, type PipelineConfig } from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
-import { apartFrom, type LivePipeline } from './replay/hold-store.js';
+import { apartFrom, type HoldNote, type LivePipeline } from './replay/hold-store.js';
 import { LiveHold } from './replay/live-hold.js';
+import { isRebuild } from './replay/mode.js';
 import type { OpenWork } from './replay/open-work.js';
 import {
-  isRebuild,
   parseRebuildOptions,
   parseReplayOptions,
   type RebuildOptions,
@@ -14,11 +14,12 @@ import {
 } from './replay/options.js';
 import { withPlannedRows } from './replay/planned-rows.js';
 import { ReplayRecovery } from './replay/recovery.js';
-import { previewOf, RunningReplay, type Replay, type ReplayPreview } from './replay/replay.js';
+import { previewOf, type Replay, type ReplayPreview } from './replay/replay.js';
+import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
 import { refusePartial, warningsOf } from './replay/start-hook.js';
 import { Tally } from './replay/tally.js';
-import { UnitLoop, type UnitsRequest } from './replay/unit-loop.js';
+import type { UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */
 const SHORTEST_WAIT = 30_000;
@@ -45,9 +46,10 @@ export class Replays {
     this.#log = log;
     this.#openWork = openWork;
     this.#live = live;
-    const resume = async (options: ReplayOptions, more: Partial<ReplayRequest>): Promise<void> => {
+    const resume = async (options: ReplayOptions, note: HoldNote): Promise<void> => {
       if (this.#mustLoad(options)) await this.#load();
-      const request = { ...parseReplayOptions(options, config), ...more };
+      const parsed = parseReplayOptions(options, config, { isStrict: note.strict });
+      const request = note.several ? { ...parsed, keys: 'stored' as const } : parsed;
       // The replay logs its own failure.
       (await this.#start(request, true)).finished.then(
         ({ incompleteKeys = [] }) => {
@@ -179,7 +181,7 @@ export class Replays {
     const preview = previewOf(opened, this.#config, warnings);
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
-    return new RunningReplay({ ...replay, ...opened, preview, work: new UnitLoop(opened.units, replay) });
+    return new RunningReplay(replay, opened, preview);
   }
 
   #configFor({ isLive }: ReplayRequest, log: Logger): PipelineConfig {
@@ -190,20 +192,12 @@ export class Replays {
   /** A rebuild through a named handler keeps no live event waiting, but a key has only one of those at a time too. */
   async #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<UnitsRequest['holdOf']> {
     const { isLive, dryRun, handlerName } = request;
-    if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request)))) return null;
+    if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request.mode)))) return null;
     const live = isLive ? this.#live : apartFrom(this.#live);
     const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
     const namesKeys = isLive || (await live.mayStoreKeys());
-    return (keys, signal) =>
-      new LiveHold({
-        live,
-        request,
-        keys: namesKeys ? keys : [undefined],
-        automatic: !isRecovery,
-        timeout,
-        signal,
-        log,
-      });
+    const options = { live, request, automatic: !isRecovery, timeout, log };
+    return (keys, signal) => new LiveHold({ ...options, keys: namesKeys ? keys : [undefined], signal });
   }
 
   #isClosing(): boolean {

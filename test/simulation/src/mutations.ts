@@ -682,7 +682,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a replay leaves out a deleted row silently',
     file: 'recovery/replay/route.js',
-    line: 'omissions.add(unrestorableError(first, count - 1, request.isStrict));',
+    line: 'omissions.add(unrestorableError(first, count - 1, omissions.mode));',
     becomes: ';',
   },
   {
@@ -811,8 +811,8 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'a rebuild does not make an overtaken one start over',
-    file: 'recovery/replay/live-hold.js',
-    line: 'return hold !== null && this.#overlaps(hold) ?',
+    file: 'recovery/replay/hold-queue.js',
+    line: 'return hold !== null && overlaps(hold, holder) ?',
     becomes: 'return false ?',
   },
   {
@@ -848,7 +848,7 @@ const projections: readonly Mutation[] = [
   {
     name: 'a repair repeats a rebuilt event that was settled after the checkpoint',
     file: 'recovery/replay/handover.js',
-    line: 'if (isOwed || this.#mayRepeat(event))',
+    line: "if (isOwed || this.#standingOf(event) !== 'done')",
     becomes: 'if (isOwed)',
   },
   {
@@ -866,7 +866,7 @@ const projections: readonly Mutation[] = [
   {
     name: 'the owner gives up a killed rebuild whose end was lost with the log',
     file: 'recovery/replay/open-replay.js',
-    line: 'if (isIncomplete && request.isStrict && isRebuild(request))',
+    line: "if (isIncomplete && request.mode === 'strict rebuild')",
     becomes: 'if (false)',
   },
   {

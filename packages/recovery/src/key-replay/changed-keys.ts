@@ -66,7 +66,7 @@ async function* keysAfter(
   for (const omission of await uncheckedAmong(timeline, stretches)) omissions.judge(omission);
   for (const stretch of stretches) {
     if (stretch.step !== null) yield* inHistory(timeline, stretch);
-    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions.isStrict));
+    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions.mode));
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Offset } from '@strandline/core';
+import type { Offset, OffsetSeed, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, isRetryable, PipelineError, type AnyHandler } from '@strandline/delivery';
 import { DryRunWork } from '../replay/dry-run-work.js';
@@ -6,6 +6,7 @@ import { HandlerWork } from '../replay/handler-work.js';
 import { Handover, selectionOf } from '../replay/handover.js';
 import type { LiveHold } from '../replay/live-hold.js';
 import type { EventSelection } from '../replay/log-slice.js';
+import { clearsKeys, isStrict } from '../replay/mode.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
 import { announceHolds, keysHeldIn } from '../replay/operator-holds.js';
 import { obeysHolds } from '../replay/options.js';
@@ -36,9 +37,7 @@ export interface KeyGroupOptions extends OpenReplayRequest {
   readonly hold: LiveHold | null;
   readonly tally: Tally;
   /** Gives the replay's offset a new range. */
-  readonly claim: (
-    range: Pick<GroupRange, 'reader' | 'until'>,
-  ) => Promise<{ offset: Offset; range: ReplayRange }>;
+  readonly claim: (start: OffsetSeed, until: Position) => Promise<{ offset: Offset; range: ReplayRange }>;
   /** Saves the plan's progress. */
   readonly save: () => Promise<void>;
 }
@@ -91,7 +90,7 @@ export class KeyGroup implements Unit {
     this.#until = until;
     try {
       await this.#leaveOut(opened);
-      if (request.clears && this.#wanted.size > 0) await hold?.begin();
+      if (clearsKeys(request.mode) && this.#wanted.size > 0) await hold?.begin();
       this.handover = await Handover.open({ ...this.#options, reader, until });
       const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
       if (this.#interruption !== null) throw this.#interruption as unknown;
@@ -114,8 +113,8 @@ export class KeyGroup implements Unit {
     const { config, request, plan, ranges, keys, inherited } = this.#options;
     const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
     // A key that may be half rebuilt has to be finished, however long it waits.
-    const refused = new Set(held.filter((key) => request.isStrict && request.clears && !inherited.has(key)));
-    if (!request.isStrict && !request.dryRun) announceHolds(this.#options, held);
+    const refused = new Set(held.filter((key) => request.mode === 'strict rebuild' && !inherited.has(key)));
+    if (!isStrict(request.mode) && !request.dryRun) announceHolds(this.#options, held);
     for (const key of keys) {
       // An earlier attempt has reported it as left alone, and has ended before it could release it.
       if (plan.incomplete.has(key) && !request.allowIncomplete) {
@@ -126,7 +125,7 @@ export class KeyGroup implements Unit {
       if (reason === undefined) continue;
       const isLeftOut = !request.allowIncomplete || refused.has(key);
       if (isLeftOut) this.#wanted.delete(key);
-      if (isLeftOut && inherited.has(key) && request.isStrict)
+      if (isLeftOut && inherited.has(key) && isStrict(request.mode))
         this.#stuck.set(
           key,
           new PipelineError(
@@ -145,26 +144,27 @@ export class KeyGroup implements Unit {
 
   get #selection(): EventSelection {
     const hasKey = (key: string): boolean => this.#wanted.has(key) && this.#seen.add(key).size > 0;
-    return { ...selectionOf(this.#options.config, this.handover), hasKey };
+    return { ...selectionOf(this.#options.config, this.handover), hasKey, tally: this.#options.tally };
   }
 
-  async #count({ reader, until }: GroupRange): Promise<ReplayWork> {
-    const range = { asked: '', after: reader.start, until, before: null };
-    const work = new DryRunWork(reader, range, this.#selection, this.#options.tally);
+  async #runWork(work: ReplayWork): Promise<ReplayWork> {
     this.work = work;
     if (this.#stopping.signal.aborted) work.stop();
     await work.run();
     return work;
   }
 
-  async #handle(opened: GroupRange): Promise<ReplayWork> {
+  #count({ reader, until }: GroupRange): Promise<ReplayWork> {
+    return this.#runWork(
+      new DryRunWork(reader, { until, before: null }, this.#selection, this.#options.tally),
+    );
+  }
+
+  async #handle({ reader, until }: GroupRange): Promise<ReplayWork> {
     const { hold, claim, plan } = this.#options;
     const { starts, handover } = this;
-    const stream = new ReplayStream({
-      reader: opened.reader,
-      ...(await claim(opened)),
-      filter: this.#selection,
-    });
+    const claimed = await claim({ watermark: reader.start, identity: reader.identity }, until);
+    const stream = new ReplayStream({ ...claimed, reader, filter: this.#selection });
     const guard = (handle: AnyHandler): AnyHandler =>
       hold?.guard(starts.guard(handle)) ?? starts.guard(handle);
     const failed = (key: string, error: Error): void => {
@@ -172,12 +172,10 @@ export class KeyGroup implements Unit {
       if (starts.isTouched(key)) plan.failed.add(key);
     };
     const work = new HandlerWork({ ...this.#options, stream, handover, group: { guard, failed } });
-    this.work = work;
-    if (this.#stopping.signal.aborted) work.stop();
     const ended = new AbortController();
     const releasing = this.#releaseFinished(work, ended.signal);
     try {
-      await work.run();
+      await this.#runWork(work);
     } finally {
       ended.abort();
       await releasing;

@@ -9,9 +9,7 @@ export class KeyStarts {
   /** The first error of a hook or a handler. */
   failure: Error | null = null;
   /** Keys whose hook has returned, so that their projection may be incomplete until they are finished. */
-  readonly begun = new Set<string>();
-  /** Keys whose handler has failed. */
-  readonly failed = new Set<string>();
+  readonly #begun = new Set<string>();
   readonly #hook: (key: string) => Promise<void>;
   readonly #running = new Map<string, Promise<void>>();
   readonly #dropped = new Set<string>();
@@ -29,17 +27,16 @@ export class KeyStarts {
 
   /** Whether the key has begun, and none of its events was dropped. */
   isIntact(key: string): boolean {
-    return this.begun.has(key) && !this.#dropped.has(key);
+    return this.#begun.has(key) && !this.#dropped.has(key);
   }
 
   /** Whether the key's projection may have been changed. */
   isTouched(key: string): boolean {
-    return this.begun.has(key) || this.#running.has(key);
+    return this.#begun.has(key) || this.#running.has(key);
   }
 
   fail(key: string, error: Error): void {
     this.failure ??= error;
-    this.failed.add(key);
     this.#dropped.add(key);
   }
 
@@ -48,7 +45,7 @@ export class KeyStarts {
       this.#lastCallAt = performance.now();
       this.#firstCallAt ??= this.#lastCallAt;
       const events = eventsIn(input).filter(({ key }) => !this.#dropped.has(key));
-      const waiting = new Set(events.map(({ key }) => key).filter((key) => !this.begun.has(key)));
+      const waiting = new Set(events.map(({ key }) => key).filter((key) => !this.#begun.has(key)));
       if (waiting.size > 0)
         return this.begin(waiting).then(() => (ctx.signal.aborted ? NOT_CALLED : guarded(input, ctx)));
       return handleOnly(handle, events, [input, ctx]);
@@ -59,7 +56,7 @@ export class KeyStarts {
   /** Never rejects. */
   async begin(keys: Iterable<string>): Promise<void> {
     for (const key of keys) {
-      if (this.begun.has(key) || this.#dropped.has(key)) continue;
+      if (this.#begun.has(key) || this.#dropped.has(key)) continue;
       if (this.failure !== null) this.#dropped.add(key);
       else await (this.#running.get(key) ?? this.#callHook(key));
     }
@@ -68,10 +65,9 @@ export class KeyStarts {
   #callHook(key: string): Promise<void> {
     const running = this.#hook(key)
       .then(
-        () => void this.begun.add(key),
+        () => void this.#begun.add(key),
         (error: unknown) => {
-          this.failure ??= error as Error;
-          this.#dropped.add(key);
+          this.fail(key, error as Error);
         },
       )
       .finally(() => this.#running.delete(key));

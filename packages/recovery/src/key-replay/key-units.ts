@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import type { LogReader, Offset, Position, SourceIdentity } from '@strandline/core';
+import type { Offset, Position } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import { pinWhileUnfinished } from '../history/pin.js';
 import { MAX_READ_KEYS } from '../history/stretches.js';
 import { forgetOffset, taken } from '../replay/open-replay.js';
-import { withRange, type ReplayRange } from '../replay/range.js';
+import { withRange } from '../replay/range.js';
 import type { IncompleteKey, KeyCounts } from '../replay/replay.js';
 import type { Units, UnitsRequest } from '../replay/unit-loop.js';
 import { KeyGroup, type KeyGroupOptions } from './key-group.js';
@@ -44,7 +44,7 @@ export class KeyUnits implements Units {
   /** Takes the replay from any other process, which stops at its next commit. */
   async claim(): Promise<void> {
     const { after, identity } = this.#options.plan.settings.start;
-    await this.#claim({ reader: { start: after, identity }, until: after });
+    await this.#claim({ watermark: after, identity }, after);
   }
 
   async next(stopping: AbortSignal): Promise<KeyGroup | null> {
@@ -137,18 +137,11 @@ export class KeyUnits implements Units {
     this.#isSaved = true;
   };
 
-  readonly #claim = async ({
-    reader,
-    until,
-  }: {
-    readonly reader: Pick<LogReader, 'start' | 'identity'>;
-    readonly until: Position;
-  }): Promise<{ offset: Offset; range: ReplayRange }> => {
+  readonly #claim: KeyGroupOptions['claim'] = async ({ watermark, identity }, until) => {
     const { config, request, plan } = this.#options;
     const { asked, server } = plan.settings;
-    const range = { asked, server, after: reader.start, until, before: null, run: randomUUID() };
-    const identity: SourceIdentity = withRange(reader.identity, range);
-    const seed = { identity, watermark: range.after };
+    const range = { asked, server, after: watermark, until, before: null, run: randomUUID() };
+    const seed = { identity: withRange(identity, range), watermark };
     const saved = await this.#loadOwnOffset();
     if (
       saved !== null &&

@@ -3,8 +3,9 @@ import { PipelineError } from '@strandline/delivery';
 import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
-import { heartbeats, keysLeftHeld, type LivePipeline } from '../replay/hold-store.js';
+import { heartbeats, keysLeftHeld } from '../replay/hold-store.js';
 import { inSnapshotError } from '../replay/incomplete.js';
+import { isStrict } from '../replay/mode.js';
 import { taken } from '../replay/open-replay.js';
 import { tableStart } from '../replay/recorded-log.js';
 import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
@@ -18,12 +19,8 @@ const POLL_INTERVAL = 250;
 
 const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt. Rebuild it again.';
 
-interface KeyReplayRequest extends UnitsRequest {
-  readonly live: LivePipeline;
-}
-
 /** Opens a replay of several keys. Its units must be closed. */
-export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnits> {
+export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
   const { config, request, signal, log } = replay;
   const { history } = config;
   const lists = config.partitioned === undefined ? listsOf(config) : undefined;
@@ -36,17 +33,16 @@ export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnit
   const holdsLiveEvents = request.isLive && !request.dryRun;
   // The holds of a named handler also say which keys are half rebuilt.
   const inherits =
-    holdsLiveEvents || (request.isStrict && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
+    holdsLiveEvents ||
+    (isStrict(request.mode) && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
   const inherited = inherits ? await inheritedKeys(replay) : new Set<string>();
   const pin = new Pin(history, config.name, request.name, log);
   const release = (): Promise<void> => pin.release();
   try {
     await pin.take(signal);
     const opening = { pipeline: config.name, signal, log };
-    const timeline = await Timeline.read(
-      { ...config, history, opening },
-      await config.source.inspect(opening),
-    );
+    const state = await config.source.inspect(opening);
+    const timeline = await Timeline.read({ ...config, history, opening }, state);
     if (timeline.steps.length === 0)
       throw timeline.offset === null ? neverRan(config.name) : inSnapshotError();
     const plan = await openPlan(replay, timeline, lists);
@@ -62,7 +58,8 @@ export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnit
       start: { after: first.position, identity: timeline.state.identity },
       isOrigin: first.isOrigin,
     };
-    const ranges = await KeyRanges.check(replay, timeline, { ...plan.settings, ...start }, plan.remaining());
+    const ranges = new KeyRanges(replay, timeline, { ...plan.settings, ...start });
+    await ranges.check(plan.remaining());
     // The owner knows an unfinished replay only by its hold, which does not say how its keys were chosen.
     const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
     const resumed = isNamed ? { ...request, keys: plan.keys } : request;
@@ -85,7 +82,7 @@ export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnit
 }
 
 /** Throws `REPLAY_TAKEN` while the replay runs elsewhere: its keys change too fast to be taken over. */
-async function inheritedKeys({ live, request, signal }: KeyReplayRequest): Promise<Set<string>> {
+async function inheritedKeys({ live, request, signal }: UnitsRequest): Promise<Set<string>> {
   if (!(await live.mayStoreKeys()))
     throw new PipelineError(
       'REPLAY_CONFIG',

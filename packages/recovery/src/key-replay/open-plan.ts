@@ -3,12 +3,14 @@ import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
 import { Omissions } from '../replay/incomplete.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
+import type { LogTarget } from '../replay/options.js';
 import { rangeOf, savedRange } from '../replay/range.js';
 import { startIn, tableStart } from '../replay/recorded-log.js';
+import type { FirstPosition } from '../replay/replay-start.js';
 import { resolveRange } from '../replay/requested-range.js';
 import { resolveTarget, startOf, targetText } from '../replay/targets.js';
 import { backlogAt } from './backlog.js';
-import { changedKeys } from './changed-keys.js';
+import { changedKeys, type ChangePoint } from './changed-keys.js';
 import { digestOf, KeyPlan } from './plan.js';
 
 /** The list is kept in memory. */
@@ -39,7 +41,7 @@ export async function openPlan(
     );
     return KeyPlan.create(name, stored.keys, { ...stored.settings, server });
   }
-  const omissions = new Omissions(request.allowIncomplete, request.isStrict);
+  const omissions = new Omissions(request.mode, request.allowIncomplete);
   const keys = await listKeys(replay, timeline, lists, omissions);
   const { position: after, isOrigin } = await firstPosition(replay, timeline);
   const start = { after, identity: timeline.state.identity };
@@ -71,17 +73,11 @@ async function listKeys(
     omissions.sentences.push('The list of keys is lost, so only the held keys are replayed.');
     return [];
   }
-  const pages =
-    'since' in keys
-      ? changedKeys(
-          timeline,
-          {
-            from: startOf(await resolveTarget(keys.since, config), timeline.state),
-            backlog: await backlogAt(keys.since, config, lists),
-          },
-          omissions,
-        )
-      : [keys];
+  const point = async (since: LogTarget): Promise<ChangePoint> => ({
+    from: startOf(await resolveTarget(since, config), timeline.state),
+    backlog: await backlogAt(since, config, lists),
+  });
+  const pages = 'since' in keys ? changedKeys(timeline, await point(keys.since), omissions) : [keys];
   const distinct = new Set<string>();
   for await (const page of pages) {
     for (const key of page) distinct.add(key);
@@ -99,7 +95,7 @@ async function listKeys(
 async function firstPosition(
   { config, request }: OpenReplayRequest,
   timeline: Timeline,
-): ReturnType<typeof startIn> {
+): Promise<FirstPosition> {
   if (request.fromTable) return tableStart(timeline);
   if (request.from === 'earliest') return timeline.oldest(Date.now() - timeline.request.history.retention);
   return startIn(timeline, startOf(await resolveTarget(request.from, config), timeline.state));

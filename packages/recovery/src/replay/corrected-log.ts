@@ -1,4 +1,5 @@
 import type { LogReader, ReadOptions, SourceBatch } from '@strandline/core';
+import { overlay } from '@strandline/delivery';
 import type { Restorer } from '../history/restore.js';
 
 /**
@@ -9,16 +10,9 @@ export function withCorrections(reader: LogReader, restorer: Restorer): LogReade
   const close = async (): Promise<void> => {
     await Promise.all([reader.close(), restorer.close()]);
   };
-  return {
-    identity: reader.identity,
-    start: reader.start,
-    async *read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
-      for await (const { events, passed } of reader.read(options))
-        yield { events: await restorer.corrected(events), passed };
-    },
-    compare: (a, b) => reader.compare(a, b),
-    bytesBetween: (a, b) => reader.bytesBetween(a, b),
-    close,
-    [Symbol.asyncDispose]: close,
-  };
+  async function* read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    for await (const { events, passed } of reader.read(options))
+      yield { events: await restorer.corrected(events), passed };
+  }
+  return overlay(reader, { read, close, [Symbol.asyncDispose]: close });
 }

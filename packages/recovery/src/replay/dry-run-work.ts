@@ -1,23 +1,17 @@
 import { isUndeliverable, type LogReader, type Position } from '@strandline/core';
-import { LogSlice, type EventSelection } from './log-slice.js';
-import type { ReplayRange } from './range.js';
+import { LogSlice, type EventSelection, type LogEnd } from './log-slice.js';
 import type { Tally } from './tally.js';
 import type { ReplayWork } from './replay.js';
 
 /** A dry run: counts the events that a replay would handle. */
 export class DryRunWork implements ReplayWork {
-  readonly retries = 0;
-  /** Undeliverable events, which a replay passes over or stops at. */
-  passedOver = 0;
-  readonly heldKeys = 0;
-  readonly insideHandler = false;
   readonly #reader: LogReader;
-  readonly #range: ReplayRange;
+  readonly #range: LogEnd;
   readonly #slice: LogSlice;
   readonly #tally: Tally;
   #isStopped = false;
 
-  constructor(reader: LogReader, range: ReplayRange, filter: EventSelection, tally: Tally) {
+  constructor(reader: LogReader, range: LogEnd, filter: EventSelection, tally: Tally) {
     this.#reader = reader;
     this.#range = range;
     this.#slice = new LogSlice(reader, filter, range);
@@ -29,7 +23,8 @@ export class DryRunWork implements ReplayWork {
       if (this.isDone) return;
       for await (const { events } of this.#slice.read()) {
         for (const event of events) {
-          if (isUndeliverable(event)) this.passedOver += 1;
+          // A replay passes over such an event, or stops at it.
+          if (isUndeliverable(event)) this.#tally.passedOver += 1;
           else this.#tally.add(event);
         }
       }
@@ -38,11 +33,6 @@ export class DryRunWork implements ReplayWork {
     } finally {
       await this.#reader.close();
     }
-  }
-
-  /** A dry run saves no offset. */
-  forget(): Promise<void> {
-    return Promise.resolve();
   }
 
   stop(): void {
@@ -56,9 +46,5 @@ export class DryRunWork implements ReplayWork {
 
   get position(): Position {
     return this.#slice.position;
-  }
-
-  get skipped(): number {
-    return this.#slice.skipped;
   }
 }

@@ -20,9 +20,10 @@ import {
   type AnyHandler,
 } from '@strandline/delivery';
 import type { Handover } from './handover.js';
+import { clearsKeys } from './mode.js';
 import { forgetOffset, type OpenReplayRequest } from './open-replay.js';
 import { OperatorHolds } from './operator-holds.js';
-import { isRebuild, obeysHolds } from './options.js';
+import { obeysHolds } from './options.js';
 import { savedRange } from './range.js';
 import type { ReplayStream } from './replay-stream.js';
 import type { ReplayWork } from './replay.js';
@@ -51,15 +52,13 @@ export class HandlerWork implements ReplayWork {
   readonly #session: Session;
   readonly #skippedLive: SkippedLive;
   readonly #holds: OperatorHolds | null;
-  #retries = 0;
-  #passedOver = 0;
 
   constructor(options: HandlerWorkOptions) {
     this.#options = options;
     const { config, request, stream, log, shared, group, handover } = options;
     const { run } = savedRange(stream.offset, request.name);
-    const rebuilds = request.isLive && request.clears ? config.name : null;
-    const ofRebuild = request.isStrict && isRebuild(request) && { isRebuild: true as const };
+    const rebuilds = request.isLive && clearsKeys(request.mode) ? config.name : null;
+    const ofRebuild = request.mode === 'strict rebuild' && { isRebuild: true as const };
     this.#skippedLive = new SkippedLive(config, log);
     const counted = handover?.guard(this.#counted()) ?? this.#counted();
     const handle = group?.guard(counted) ?? counted;
@@ -136,20 +135,8 @@ export class HandlerWork implements ReplayWork {
     return this.#session.executor.progress.watermark;
   }
 
-  get skipped(): number {
-    return this.#options.stream.slice.skipped;
-  }
-
-  get passedOver(): number {
-    return this.#passedOver;
-  }
-
   get heldKeys(): number {
     return this.#session.executor.counts().held;
-  }
-
-  get retries(): number {
-    return this.#retries;
   }
 
   get insideHandler(): boolean {
@@ -172,7 +159,7 @@ export class HandlerWork implements ReplayWork {
     const { request, tally } = this.#options;
     const handle = request.handle as AnyHandler;
     return async (input, ctx) => {
-      if (ctx.attempt > 1) this.#retries += 1;
+      if (ctx.attempt > 1) tally.retries += 1;
       // A wrapper may pass on only a part of a batch.
       const given = 'key' in input ? null : new Set(input);
       if ((await succeeded(handle(input, ctx), ctx)) === NOT_CALLED) return NOT_CALLED;
@@ -182,7 +169,7 @@ export class HandlerWork implements ReplayWork {
   }
 
   #passOver(strand: Strand, error: unknown): 'skip' {
-    this.#passedOver += 1;
+    this.#options.tally.passedOver += 1;
     this.#options.log.warn(
       { ...failureFields(strand, error), id: strand.head.event.id },
       isUndeliverable(strand.head.event)

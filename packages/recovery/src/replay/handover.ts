@@ -13,8 +13,8 @@ import { LEFT, marksOf, RebuiltEvents } from '../history/rebuilt-events.js';
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from './live-hold.js';
 import { readOptionsOf, type EventSelection } from './log-slice.js';
+import { isRebuild } from './mode.js';
 import type { OpenReplayRequest } from './open-replay.js';
-import { isRebuild } from './options.js';
 import { Repeats } from './repeats.js';
 import { afterFailures } from './skipped-live.js';
 
@@ -27,9 +27,26 @@ interface HandoverOptions extends OpenReplayRequest {
 }
 
 /**
- * Divides the parked and pending events of a unit between its rebuild and the live pipeline, so that each takes effect once.
- * The rebuild delivers them, and tells the live pipeline so. If one fails, it leaves that one and the key's later ones to the
- * live pipeline, which can park them.
+ * Where the live pipeline stands with an event that a rebuild delivers through the live handler.
+ *
+ * | standing     | the live pipeline                                      | `ctx.replay` | marked once delivered |
+ * | ------------ | ------------------------------------------------------ | ------------ | --------------------- |
+ * | `done`       | has handled it, or has a mark from an earlier rebuild  | true         | no                    |
+ * | `repeatable` | has handled it after its checkpoint, and may repeat it | true         | yes                   |
+ * | `owed`       | has yet to deliver it: it is parked or pending         | false        | yes                   |
+ */
+type Standing = 'done' | 'repeatable' | 'owed';
+
+/**
+ * Divides the parked and pending events of a unit between its rebuild and the live pipeline. The rebuild delivers them, and stores
+ * a mark for each, which makes the live pipeline settle it without a call. If one fails, the rebuild leaves that one and the key's
+ * later ones to the live pipeline, which can park them.
+ *
+ * Invariant: without a crash, each event takes effect once after its key was cleared, and has `ctx.replay` false once. So an event's
+ * standing is read only after the owner has saved its progress, and a key's marks are stored before the key is released.
+ *
+ * For example, the live handler has had event 1 of a key, 2 is parked, and 3 waits behind it. The rebuild delivers 1 as a replay, and
+ * 2 as new, and marks 2. Event 3 fails, so the key is left there. After a retry, the live pipeline passes 2 and delivers 3.
  */
 export class Handover {
   /** Keys that have ended at an event that the live pipeline has not handled either. */
@@ -50,11 +67,11 @@ export class Handover {
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
   static async open(options: HandoverOptions): Promise<Handover | null> {
     const { config, request, reader, keys } = options;
-    const lists = isRebuild(request) && config.partitioned === undefined ? listsOf(config) : undefined;
+    const lists = isRebuild(request.mode) && config.partitioned === undefined ? listsOf(config) : undefined;
     if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
     const rebuilt = new RebuiltEvents(lists, config.name, (a, b) => reader.compare(a, b));
     await rebuilt.load();
-    const repeats = request.isStrict ? await Repeats.read(config, keys) : null;
+    const repeats = request.mode === 'strict rebuild' ? await Repeats.read(config, keys) : null;
     // What it has seen is only in memory.
     if (repeats?.arePossible === true && request.keys === undefined) await options.hold?.spoil();
     if (request.isLive) await options.hold?.liveProgressSaved();
@@ -80,7 +97,7 @@ export class Handover {
     const kept = new Set(await this.#backlog.withoutDiscarded(events));
     // A repair can repeat a discarded event, which would then follow the later events of its key.
     for (const event of kept.size === events.length || this.#options.request.dryRun ? [] : events)
-      if (!kept.has(event) && (this.#isOwed(event) || this.#mayRepeat(event))) this.#mark(event);
+      if (!kept.has(event) && this.#standingOf(event) !== 'done') this.#mark(event);
     return [...kept].filter((event) => this.#repeats?.isCopy(event) !== true);
   };
 
@@ -88,11 +105,11 @@ export class Handover {
   guard(handle: AnyHandler): AnyHandler {
     return async (input, ctx) => {
       const events = eventsIn(input);
-      const mayBeOwed = events.filter((event) => this.#isOwed(event) || this.#mayRepeat(event));
+      const mayBeOwed = events.filter((event) => this.#standingOf(event) !== 'done');
       if (mayBeOwed.length === 0) return handleOnly(handle, events.filter(this.#isWanted), [input, ctx]);
       await this.#forbidResuming();
       if (!(await this.#catchUp(mayBeOwed, ctx.signal))) return NOT_CALLED;
-      const owed = new Set(mayBeOwed.filter((event) => this.#isOwed(event)));
+      const owed = new Set(mayBeOwed.filter((event) => this.#standingOf(event) === 'owed'));
       return callInParts(handle, [input, ctx], {
         events: events.filter(this.#isWanted),
         kindOf: (event) => owed.has(event),
@@ -100,7 +117,7 @@ export class Handover {
           if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
         },
         succeeded: (event, isOwed) => {
-          if (isOwed || this.#mayRepeat(event)) this.#mark(event);
+          if (isOwed || this.#standingOf(event) !== 'done') this.#mark(event);
         },
       });
     };
@@ -111,12 +128,14 @@ export class Handover {
    * events, because only its records can be continued by the live pipeline's inbox.
    */
   watch(handle: AnyHandler): AnyHandler {
-    if (!this.#options.request.isStrict) return handle;
+    if (this.#options.request.mode !== 'strict rebuild') return handle;
     return afterFailures(handle, async (failed) => {
       try {
         // `leave` ends the key there, which a resumed attempt would not know.
         if (!this.#options.request.isLive && failed.some(isUndeliverable)) await this.#forbidResuming();
-        const unknown = failed.filter((event) => this.#isOwed(event) && !this.#leavable.has(event));
+        const unknown = failed.filter(
+          (event) => this.#standingOf(event) === 'owed' && !this.#leavable.has(event),
+        );
         if (unknown.length === 0) return;
         await this.#forbidResuming();
         if (!(await this.#catchUp(unknown))) return;
@@ -144,7 +163,11 @@ export class Handover {
   leave(event: OutboxEvent, run: string | undefined): boolean {
     const { request, log } = this.#options;
     // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
-    if (!(request.isLive ? this.#leavable.has(event) : request.isStrict && isUndeliverable(event)))
+    if (
+      !(request.isLive
+        ? this.#leavable.has(event)
+        : request.mode === 'strict rebuild' && isUndeliverable(event))
+    )
       return false;
     if (!this.leftKeys.has(event.key))
       log.warn(
@@ -153,8 +176,7 @@ export class Handover {
       );
     this.leftKeys.add(event.key);
     this.#run = run;
-    if (request.isLive)
-      this.#marks.set(event.key, (this.#marks.get(event.key) ?? new Set<string>()).add(LEFT));
+    if (request.isLive) this.#addMark(event.key, LEFT);
     return true;
   }
 
@@ -174,24 +196,24 @@ export class Handover {
 
   #mark(event: OutboxEvent): void {
     const { key, transaction } = event;
-    for (const mark of marksOf(event))
-      this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(mark));
+    for (const mark of marksOf(event)) this.#addMark(key, mark);
     if (transaction.commitTime > this.#committedBy) this.#committedBy = transaction.commitTime;
   }
 
-  /** Whether the live pipeline would call the same handler with the event. */
-  #isOwed(event: OutboxEvent): boolean {
-    return this.#options.request.isLive && this.#backlog.has(event) && !this.#rebuilt.has(event);
+  #addMark(key: string, mark: string): void {
+    this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(mark));
   }
 
-  /** The live pipeline has handled such an event, so it is delivered as a replay, but must not follow the rebuild once more. */
-  #mayRepeat(event: OutboxEvent): boolean {
-    return this.#options.request.isLive && this.#backlog.mayRepeat(event) && !this.#rebuilt.has(event);
+  #standingOf(event: OutboxEvent): Standing {
+    if (!this.#options.request.isLive) return 'done';
+    const isOwed = this.#backlog.has(event);
+    if (!(isOwed || this.#backlog.mayRepeat(event)) || this.#rebuilt.has(event)) return 'done';
+    return isOwed ? 'owed' : 'repeatable';
   }
 
   /** A skipped dead letter that is retried waits behind events that were handled, and those still belong to the rebuild. */
   readonly #isWanted = (event: OutboxEvent): boolean =>
-    !this.leftKeys.has(event.key) || (this.#options.request.isLive && !this.#isOwed(event));
+    !this.leftKeys.has(event.key) || (this.#options.request.isLive && this.#standingOf(event) !== 'owed');
 
   /** The marks and the left keys are only in memory, so an interrupted unit cannot resume from here on. */
   async #forbidResuming(): Promise<void> {
@@ -213,9 +235,6 @@ export class Handover {
 
 /** What a unit reads. A rebuild leaves out discarded events, and must not stop at an undeliverable one after its hook. */
 export function selectionOf(config: PipelineConfig, handover: Handover | null): EventSelection {
-  const ofRebuild = handover && {
-    undeliverable: 'include' as const,
-    narrow: handover.narrow,
-  };
+  const ofRebuild = handover && { undeliverable: 'include' as const, narrow: handover.narrow };
   return { ...readOptionsOf(config), pipelineFilter: config.filter, ...ofRebuild };
 }

@@ -8,6 +8,7 @@ import {
   type Session,
 } from '@strandline/delivery';
 import { z } from 'zod';
+import { isStrict } from './mode.js';
 import { endSchema, startSchema, type ReplayRequest } from './options.js';
 
 /** The parts of a pipeline that a replay through the live handler coordinates with. */
@@ -30,7 +31,7 @@ const noteSchema = z.object({
   fromTable: z.boolean().default(false),
   /** It is a replay of several keys, whose list is in the SQL store. */
   several: z.literal(true).optional(),
-  /** As `ReplayRequest.isStrict`. */
+  /** Its mode is a strict one, which the config alone does not show for `rebuild`. */
   strict: z.literal(true).optional(),
   /**
    * The saved progress no longer matches the projection, so the next attempt starts over. It names the process that has
@@ -44,7 +45,7 @@ const noteSchema = z.object({
 });
 
 /** The note of a replay hold, as JSON: with the entry's name and key, all that is needed to resume the replay. */
-type HoldNote = z.infer<typeof noteSchema>;
+export type HoldNote = z.infer<typeof noteSchema>;
 
 /** The thousands of entries of a group have the same note. */
 let lastNote: { readonly text: string; readonly parsed: HoldNote } | undefined;
@@ -102,7 +103,7 @@ export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat
  */
 export async function keysLeftHeld(
   live: LivePipeline,
-  { name, isStrict, isLive, handlerName }: ReplayRequest,
+  { name, mode, isLive, handlerName }: ReplayRequest,
   covers: (key: string | undefined) => boolean,
 ): Promise<Set<string>> {
   const holds = replayHolds(await live.offsets.controls.load((isLive ? live : apartFrom(live)).name)).filter(
@@ -110,7 +111,7 @@ export async function keysLeftHeld(
   );
   const isCovered = ({ key, entry }: ReplayHold): boolean =>
     covers(key) && (isLive || noteOf(entry)?.handler === handlerName);
-  if (isStrict && !holds.every(isCovered))
+  if (isStrict(mode) && !holds.every(isCovered))
     throw new PipelineError(
       'REPLAY_UNFINISHED',
       `The unfinished replay ${name} holds other keys, which may be half rebuilt.`,

@@ -2,7 +2,7 @@ import { PipelineError, problemOf, recordedPosition } from '@strandline/delivery
 import { REFORMATTED, type Unrestorable } from '../history/restore.js';
 import type { Stretch } from '../history/stretches.js';
 import { isDoubt, type Omission } from '../coverage/coverage.js';
-import type { ReplayRequest } from './options.js';
+import { isStrict, type ReplayMode } from './mode.js';
 
 /** The hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs. */
 const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to replay what there is.';
@@ -13,27 +13,31 @@ export const LAST_RESORT =
 const REPAIR_FIRST =
   'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair, and then this command again.';
 
+function lastAdvice(mode: ReplayMode, lenient = ANYWAY): string {
+  return isStrict(mode) ? LAST_RESORT : lenient;
+}
+
+/** Whether the omission stands for missing events. A doubt does only in a strict mode, and is otherwise just reported. */
+export function isMissing(omission: Omission, mode: ReplayMode): boolean {
+  return isStrict(mode) || !isDoubt(omission);
+}
+
 /** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
 export class Omissions {
   readonly sentences: string[] = [];
-  readonly #areAllowed: boolean;
 
-  /** @param isStrict for the advice of the errors that are added */
   constructor(
-    areAllowed: boolean,
-    readonly isStrict = false,
-  ) {
-    this.#areAllowed = areAllowed;
-  }
+    readonly mode: ReplayMode,
+    readonly areAllowed: boolean,
+  ) {}
 
   add(error: PipelineError): void {
-    if (!this.#areAllowed) throw error;
+    if (!this.areAllowed) throw error;
     this.sentences.push(problemOf(error));
   }
 
-  /** A doubt refuses only a strict replay. Any other one reports it. */
   judge(omission: Omission): void {
-    if (this.isStrict || !isDoubt(omission)) this.add(omissionError(omission, this.isStrict));
+    if (isMissing(omission, this.mode)) this.add(omissionError(omission, this.mode));
     else this.sentences.push(sentenceOf(omission));
   }
 }
@@ -49,9 +53,9 @@ const OLDER_EVENTS = {
     'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
 } as const;
 
-export function omissionError(omission: Omission, isStrict = false): PipelineError {
-  if (omission.cause === 'gap') return gapError(omission.stretch, isStrict);
-  return new PipelineError('REPLAY_INCOMPLETE', sentenceOf(omission), isStrict ? LAST_RESORT : ANYWAY);
+export function omissionError(omission: Omission, mode: ReplayMode = 'resend'): PipelineError {
+  if (omission.cause === 'gap') return gapError(omission.stretch, mode);
+  return new PipelineError('REPLAY_INCOMPLETE', sentenceOf(omission), lastAdvice(mode));
 }
 
 export function sentenceOf(omission: Omission): string {
@@ -64,23 +68,21 @@ export function sentenceOf(omission: Omission): string {
   return OLDER_EVENTS[omission.cause];
 }
 
-export function gapError({ after, through }: Stretch, isStrict = false): PipelineError {
-  const otherwise = isStrict
-    ? LAST_RESORT
-    : `If the config has no onReplayStart, use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
+export function gapError({ after, through }: Stretch, mode: ReplayMode = 'resend'): PipelineError {
+  const around = `If the config has no onReplayStart, use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
-    `${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${otherwise}`,
+    `${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${lastAdvice(mode, around)}`,
     { position: after },
   );
 }
 
-export function rowError(id: string, isStrict: boolean): PipelineError {
+export function rowError(id: string, mode: ReplayMode = 'resend'): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,
-    `Correct the row. ${isStrict ? LAST_RESORT : ANYWAY}`,
+    `Correct the row. ${lastAdvice(mode)}`,
   );
 }
 
@@ -107,21 +109,18 @@ export function rangeChangedError(problem: string): PipelineError {
 }
 
 /** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */
-export function adviseRestart(error: unknown, isStrict = false): never {
+export function adviseRestart(error: unknown, mode: ReplayMode = 'resend'): never {
   if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;
   throw new PipelineError(
     'REPLAY_INCOMPLETE',
     `The interrupted replay cannot continue. ${problemOf(error)}`,
-    `Start it from the beginning with restart (--restart). ${isStrict ? LAST_RESORT : ANYWAY}`,
+    `Start it from the beginning with restart (--restart). ${lastAdvice(mode)}`,
     { cause: error, key: error.key, position: error.position },
   );
 }
 
 /** The error for a range that has no gap, but may not begin with the pipeline's first event. */
-export function partialRebuildError(
-  omissions: readonly string[],
-  { fromTable }: Pick<ReplayRequest, 'fromTable'>,
-): PipelineError {
+export function partialRebuildError(omissions: readonly string[], fromTable: boolean): PipelineError {
   const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table. ';
   return new PipelineError(
     'REPLAY_INCOMPLETE',
@@ -140,7 +139,7 @@ const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
 export function unrestorableError(
   { entry: { id, key, position }, why }: Unrestorable,
   others = 0,
-  isStrict = false,
+  mode: ReplayMode = 'resend',
 ): PipelineError {
   const future = 'To replay such events in future, set history: { payloads: true }.';
   return new PipelineError(
@@ -149,7 +148,7 @@ export function unrestorableError(
       (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`) +
       // A replay of several keys shows only the problem.
       (why === 'changed' ? ` ${REFORMATTED}` : ''),
-    `Restore the row if you can. ${future} ${isStrict ? LAST_RESORT : ANYWAY}`,
+    `Restore the row if you can. ${future} ${lastAdvice(mode)}`,
     { key, position },
   );
 }

@@ -18,6 +18,8 @@ type Counters = Pick<
   'settled' | 'unsaved' | 'releasing' | 'overflowing' | 'lettersAvailable'
 >;
 
+type Seen = { readonly first: Counters; readonly last: InstanceDetails; readonly reports: number };
+
 /**
  * Whether an owner of version 0.4.0 has saved what it had handled at its first report. It does not say so, but counts its settled
  * and unsaved events. It marks the handled dead letters of a held key at once, and only reports whether that has failed.
@@ -41,12 +43,10 @@ export class LiveHandlers {
   readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
   readonly #receipts: readonly string[];
   readonly #timeout: number;
-  /** By process, the times of its reports while it owned nothing. */
-  readonly #idleReports = new Map<string, Set<string>>();
   /** By key digest. Once the hold is confirmed, this only shrinks. */
   #busy = new Map<string, Process>();
-  /** By process, epoch and number of busy keys: the reports of an owner of version 0.4.0. */
-  readonly #oldReports = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
+  /** By process and state: the first report in that state, and the times of all. */
+  readonly #seen = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
   #unconfirmed: Process | undefined;
   #unsaved: Process | undefined;
   #polling: Promise<void> | null = null;
@@ -128,30 +128,22 @@ export class LiveHandlers {
     const receipts = new Map(holds?.replayHolds.map(({ hold, busy }) => [hold, busy]));
     const own = this.#receipts.filter((hold) => receipts.has(hold));
     const busy = own.flatMap((hold) => receipts.get(hold) ?? []);
-    const isIdle = report !== undefined && this.#isIdle(report);
+    const seen = report && this.#see(report, own.length === 0 ? null : busy.length);
+    const isIdle = seen?.last.source === null && seen.reports >= REPORTS;
     if (own.length < this.#receipts.length && !isIdle) this.#unconfirmed = one;
     for (const digest of busy) this.#busy.set(digest, one);
-    if (
-      own.length > 0 &&
-      !(holds?.replayHoldsSaved ?? (report && this.#hasOldOwnerSaved(report, busy.length)))
-    )
-      this.#unsaved = one;
+    const isSaved = holds?.replayHoldsSaved ?? (seen && hasSavedSince(seen.first, seen.last, seen.reports));
+    if (own.length > 0 && isSaved !== true) this.#unsaved = one;
   }
 
-  #hasOldOwnerSaved({ id, epoch, reportedAt, details }: InstanceReport, busy: number): boolean {
+  /** @param busy how many of its keys are busy; null before it has confirmed the hold */
+  #see({ id, epoch, reportedAt, details }: InstanceReport, busy: number | null): Seen | undefined {
     const last = readInstanceDetails(details);
-    if (last === null) return false;
-    const name = JSON.stringify([id, epoch, busy]);
-    const { first, times } = this.#oldReports.get(name) ?? { first: last, times: new Set<string>() };
-    this.#oldReports.set(name, { first, times: times.add(reportedAt) });
-    return hasSavedSince(first, last, times.size);
-  }
-
-  #isIdle({ id, reportedAt, details }: InstanceReport): boolean {
-    if (readInstanceDetails(details)?.source !== null) return false;
-    const times = this.#idleReports.get(id) ?? new Set();
-    if (times.size < REPORTS) this.#idleReports.set(id, times.add(reportedAt));
-    return times.size >= REPORTS;
+    if (last === null) return undefined;
+    const state = JSON.stringify(last.source === null ? [id] : [id, epoch, busy]);
+    const { first, times } = this.#seen.get(state) ?? { first: last, times: new Set<string>() };
+    this.#seen.set(state, { first, times: times.size < REPORTS ? times.add(reportedAt) : times });
+    return { first, last, reports: times.size };
   }
 }
 

@@ -10,13 +10,12 @@ import {
   NOT_CALLED,
   PipelineError,
   REPLAY_PROCESS,
-  replayHoldOf,
-  replayHolds,
   type AnyHandler,
-  type ReplayHold,
 } from '@strandline/delivery';
+import { beginTurn, joinQueue, type Holder } from './hold-queue.js';
 import { editHolds, heartbeatName, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
+import { isStrict } from './mode.js';
 import type { ReplayRequest } from './options.js';
 
 /** Milliseconds between polls while waiting, and between checks of the hold while the replay runs. */
@@ -39,12 +38,17 @@ interface LiveHoldOptions {
 }
 
 /**
- * Keeps live events waiting while their key is replayed through the live handler.
+ * Keeps live events waiting while their key is replayed through the live handler, and other replays of the key too. `hold-queue.ts`
+ * has the stored states. The methods are called in this order:
  *
  *     place ──► (the replay fixes its end and claims its offset) ──► own ──► begin ──► release   (finished, or never begun)
  *                                                                                 └──► keep      (unfinished)
  *
- * The hold outlasts an unfinished replay: a live event in between would be a gap, and the rest would overwrite it.
+ * Invariant: from the moment that a key is cleared until all its events are applied again, only this replay handles it. So the hold
+ * outlasts an unfinished replay: a live event in between would be a gap, and the rest would overwrite it.
+ *
+ * For example, rebuild A of all keys is interrupted, and keeps its hold. Rebuild B of one key queues, finds no heartbeat of A, and
+ * begins, which spoils A. When A runs again it starts over, because its remaining events of that key are applied by now.
  */
 export class LiveHold {
   /** False if an earlier attempt at this replay had left the hold. */
@@ -73,7 +77,7 @@ export class LiveHold {
     const handler = handlerName === '' ? undefined : handlerName;
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
     const several = request.keys && true;
-    const strict = request.isStrict || undefined;
+    const strict = isStrict(request.mode) || undefined;
     const note = JSON.stringify({ ...range, several, strict, automatic: automatic && this.#isResumable });
     const at = new Date().toISOString();
     for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
@@ -172,49 +176,28 @@ export class LiveHold {
 
   /** Takes the hold from any earlier attempt, which then stops. Throws `REPLAY_TAKEN`. */
   async own(): Promise<void> {
-    const { live, request } = this.#options;
-    const isSameReplay = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === request.name;
-    await editHolds(live, (held) => {
-      const placedAt = new Map(held.map(({ key, at }) => [key, at]));
-      const spoiledBy = spoilerOf(held.filter(isSameReplay));
-      const own = [...this.#entries.values()].map((entry) => withNote(entry, { queued: true, spoiledBy }));
-      if (own.some(({ key, at }) => placedAt.get(key) !== at)) throw this.#lost();
-      // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
-      const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
-      // An earlier run of this edit was stored.
-      if (queue.some(({ entry }) => entry.by === this.#by)) return null;
-      const earlier = queue.filter((hold) => isSameReplay(hold.entry) || this.#overlaps(hold));
-      this.#earlier = earlier.map(({ entry }) => entry.by).filter((by) => by !== this.#by);
-      return [...held.filter((entry) => !isSameReplay(entry)), ...own];
+    await editHolds(this.#options.live, (held) => {
+      const joined = joinQueue(held, this.#holder);
+      if (joined === 'lost') throw this.#lost();
+      this.#earlier = joined?.earlier ?? this.#earlier;
+      return joined?.held ?? null;
     });
   }
 
   /**
-   * Call it when the replay's turn has come and its end is fixed, before it clears anything. It spoils the other replays of its
-   * keys: one that is unfinished would apply its remaining events twice, and one that waits has fixed an end that is too early.
+   * Call it when the replay's turn has come and its end is fixed, before it clears anything.
    *
    * @param known the result of the previous call
    * @returns who has spoiled this replay. It must then be opened again from its start. Undefined if it may begin.
    */
   async begin(known?: string): Promise<string | undefined> {
-    const { live, request } = this.#options;
-    // A group of keys never resumes, and fixes its end only when its turn has come.
-    const resumes = request.keys === undefined;
-    let found: string | undefined;
-    await editHolds(live, (held) => {
-      found = resumes ? spoilerOf(held.filter(({ by }) => by === this.#by)) : undefined;
-      if (found === known || found === this.#by) found = undefined;
-      if (found !== undefined) return null;
-      const next = held.map((entry) => {
-        // After a crash, the last events would be repeated. A strict replay therefore resumes only after a clean stop.
-        if (entry.by === this.#by)
-          return resumes ? withNote(entry, { spoiledBy: request.isStrict ? this.#by : undefined }) : entry;
-        const hold = replayHoldOf(entry);
-        return hold !== null && this.#overlaps(hold) ? withNote(entry, { spoiledBy: this.#by }) : entry;
-      });
-      return next.every(({ note }, index) => note === held[index]?.note) ? null : next;
+    let spoiler: string | undefined;
+    await editHolds(this.#options.live, (held) => {
+      const turn = beginTurn(held, this.#holder, known);
+      spoiler = typeof turn === 'string' ? turn : undefined;
+      return typeof turn === 'string' ? null : turn;
     });
-    return found;
+    return spoiler;
   }
 
   /** Makes the next attempt start over. */
@@ -312,10 +295,8 @@ export class LiveHold {
     return [...this.#entries.values()].every(({ key }) => own.has(key));
   }
 
-  #overlaps({ key, entry }: ReplayHold): boolean {
-    const { isLive, handlerName } = this.#options.request;
-    if (!isLive && noteOf(entry)?.handler !== handlerName) return false;
-    return key === undefined || this.#entries.has(key) || this.#entries.has(undefined);
+  get #holder(): Holder {
+    return { by: this.#by, request: this.#options.request, entries: this.#entries };
   }
 
   async #end(replace: (entry: HeldKey) => readonly HeldKey[]): Promise<boolean> {
@@ -345,8 +326,4 @@ export class LiveHold {
       'strandline keys list shows who holds them now. If they were released, it can only start over, with restart (--restart).',
     );
   }
-}
-
-function spoilerOf(entries: readonly HeldKey[]): string | undefined {
-  return entries.map((entry) => noteOf(entry)?.spoiledBy).find((by) => by !== undefined);
 }

@@ -15,6 +15,8 @@ export interface EventSelection extends EventFilter, ReadOptions {
   readonly pipelineFilter?: PipelineFilter | undefined;
   /** Replaces the key and type filters. It is asked before the pipeline's `filter`. */
   readonly hasKey?: (key: string) => boolean;
+  /** Counts the events that do not match. */
+  readonly tally?: { skipped: number };
   /** Leaves out further events, after all other filters. */
   readonly narrow?: ((events: readonly OutboxEvent[]) => Promise<readonly OutboxEvent[]>) | undefined;
 }
@@ -28,8 +30,6 @@ export type LogEnd = Pick<ReplayRange, 'until' | 'before'>;
 
 /** Reads the events of a log that match a filter, up to an end. Events that do not match count as passed. */
 export class LogSlice {
-  /** Events that did not match. */
-  skipped = 0;
   readonly #reader: LogReader;
   readonly #filter: EventSelection;
   readonly #end: LogEnd | null;
@@ -57,10 +57,11 @@ export class LogSlice {
 
   /** Yields the matching events. The last batch passes the last position that was read. Call it only once. */
   async *read(): AsyncGenerator<SourceBatch> {
-    for await (const batch of this.#reader.read({ undeliverable: this.#filter.undeliverable ?? 'throw' })) {
+    const { undeliverable = 'throw', narrow, tally } = this.#filter;
+    for await (const batch of this.#reader.read({ undeliverable })) {
       const { events, passed } = this.#select(batch);
-      const wanted = this.#filter.narrow === undefined ? events : await this.#filter.narrow(events);
-      this.skipped += events.length - wanted.length;
+      const wanted = narrow === undefined ? events : await narrow(events);
+      if (tally) tally.skipped += events.length - wanted.length;
       yield { events: wanted, passed };
       if (this.#isOver) return;
     }
@@ -76,7 +77,7 @@ export class LogSlice {
       }
       this.#position = event.position;
       if (this.#matches(event) && this.#filter.pipelineFilter?.rejects(event) !== true) events.push(event);
-      else this.skipped += 1;
+      else if (this.#filter.tally) this.#filter.tally.skipped += 1;
     }
     if (batch.passed !== null) this.#position = batch.passed;
     if (reach === 'end' && this.#end !== null)

@@ -13,7 +13,7 @@ import {
 } from '@strandline/delivery';
 import { openWork, type OpenedWork, type OpenWork } from './open-work.js';
 import type { LogTarget } from './options.js';
-import { PartitionedWork } from './partitioned-work.js';
+import type { ReplayWork } from './replay.js';
 import { resolveTarget } from './targets.js';
 
 /**
@@ -68,14 +68,54 @@ async function splitTarget<End extends 'earliest' | 'now'>(
 
 function aggregate(partitions: ReadonlyMap<number, OpenedWork>): OpenedWork {
   const joined = (of: (opened: OpenedWork) => Position): Position => joinPositions(mapValues(partitions, of));
+  const all = [...partitions.values()];
   return {
     range: { after: joined(({ range }) => range.after), until: joined(({ range }) => range.until) },
     start: joined(({ start }) => start),
-    isNew: [...partitions.values()].every(({ isNew }) => isNew),
-    repeats: [...partitions.values()].some(({ repeats }) => repeats),
-    omissions: [...new Set([...partitions.values()].flatMap(({ omissions }) => omissions))],
+    isNew: all.every(({ isNew }) => isNew),
+    repeats: all.some(({ repeats }) => repeats),
+    omissions: [...new Set(all.flatMap(({ omissions }) => omissions))],
     tableOrder: null,
     reader: new AggregateReader(mapValues(partitions, ({ reader }) => reader)),
-    work: (tally) => new PartitionedWork(mapValues(partitions, (opened) => opened.work(tally))),
+    work: (tally) => together(mapValues(partitions, (opened) => opened.work(tally))),
+  };
+}
+
+/** Runs the replays of several partitions concurrently. It is done when all are, and an error in one stops all. */
+function together(works: ReadonlyMap<number, ReplayWork>): ReplayWork {
+  const all = [...works.values()];
+  const errors: unknown[] = [];
+  const stop = (): void => {
+    for (const work of all) work.stop();
+  };
+  const fail = (error: unknown): void => {
+    errors.push(error);
+    stop();
+  };
+  return {
+    stop,
+    async run() {
+      await Promise.all(all.map((work) => work.run().catch(fail)));
+      if (errors.length > 0) throw errors[0];
+    },
+    // Called only when all are done: a resumed replay would start over in a partition whose offset was removed.
+    async forget() {
+      for (const work of all) await work.forget?.();
+    },
+    get isDone() {
+      return all.every(({ isDone }) => isDone);
+    },
+    get isSaved() {
+      return all.every(({ isSaved }) => isSaved === true);
+    },
+    get position() {
+      return joinPositions(mapValues(works, ({ position }) => position));
+    },
+    get heldKeys() {
+      return all.reduce((sum, { heldKeys = 0 }) => sum + heldKeys, 0);
+    },
+    get insideHandler() {
+      return all.some(({ insideHandler }) => insideHandler === true);
+    },
   };
 }

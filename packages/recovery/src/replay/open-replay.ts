@@ -24,7 +24,8 @@ import { Restorer } from '../history/restore.js';
 import { withCorrections } from './corrected-log.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from './incomplete.js';
-import { isRebuild, type ReplayRequest } from './options.js';
+import { clearsKeys } from './mode.js';
+import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
 import { RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
@@ -39,7 +40,7 @@ export interface OpenReplayRequest {
   readonly shared?: SharedLimits;
 }
 
-interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {
+export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {
   readonly range: ReplayRange;
   /** The claimed offset; null for a dry run. */
   readonly offset: Offset | null;
@@ -90,7 +91,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const end = await endOf(asked, state, recorded);
   const from = startOf(asked.from, state);
   const opened = await (recorded?.open({ ...request, ...end, from }) ?? openLog(replay, from, state));
-  const { reader, omissions, tableOrder } = opened;
+  const { reader, omissions } = opened;
   return closeOnError(reader, async () => {
     if (asked.to !== 'now' && !('time' in asked.to) && state.compare(reader.start, end.until) > 0)
       throw invalidRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
@@ -104,15 +105,10 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       server,
     };
     // The plan of a rebuild is a dry run, and refuses what the rebuild would.
-    if (
-      opened.isPartialRebuild &&
-      request.clears &&
-      !request.allowIncomplete &&
-      (request.isStrict || !request.dryRun)
-    )
-      throw partialRebuildError(omissions, request);
-    if (request.dryRun)
-      return { reader, range, omissions, tableOrder, offset: null, isNew: true, repeats: false };
+    const mustBeWhole = request.dryRun ? request.mode === 'strict rebuild' : clearsKeys(request.mode);
+    if (opened.isPartialRebuild && mustBeWhole && !request.allowIncomplete)
+      throw partialRebuildError(omissions, request.fromTable);
+    if (request.dryRun) return { ...opened, range, offset: null, isNew: true, repeats: false };
     if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
       throw taken(request.name);
     return claimOffset(replay, opened, range, false);
@@ -126,7 +122,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
 function unlessStartsOver(request: ReplayRequest): (error: unknown) => null {
   return (error) => {
     const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
-    if (isIncomplete && request.isStrict && isRebuild(request)) return null;
+    if (isIncomplete && request.mode === 'strict rebuild') return null;
     throw error;
   };
 }
@@ -143,7 +139,7 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     : range.until;
   const opened = await (
     recorded?.open({ ...request, from, until, before: range.before }) ?? openLog(replay, from, null)
-  ).catch((error: unknown) => adviseRestart(error, request.isStrict));
+  ).catch((error: unknown) => adviseRestart(error, request.mode));
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return closeOnError(opened.reader, async () => {
     const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
@@ -151,13 +147,12 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     // cannot order its positions would never find that watermark, and pass over every event.
     const { watermark } = found.offset;
     const isSame = watermark === opened.reader.start || (watermark !== saved.watermark && opened.isOrdered);
-    return isSame
-      ? found
-      : {
-          ...found,
-          repeats: true,
-          offset: { ...found.offset, watermark: opened.reader.start, completed: [] },
-        };
+    if (isSame) return found;
+    return {
+      ...found,
+      repeats: true,
+      offset: { ...found.offset, watermark: opened.reader.start, completed: [] },
+    };
   });
 }
 
@@ -235,11 +230,11 @@ async function closeOnError<T>(reader: LogReader, work: () => Promise<T>): Promi
 
 async function claimOffset(
   replay: OpenReplayRequest,
-  { reader, omissions, tableOrder, isOrdered }: OpenedRange,
+  opened: OpenedRange,
   range: ReplayRange,
   isResuming: boolean,
 ): Promise<OpenedReplay & { readonly offset: Offset }> {
-  const seed = { identity: withRange(reader.identity, range), watermark: range.after };
+  const seed = { identity: withRange(opened.reader.identity, range), watermark: range.after };
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
   await pinWhileUnfinished(replay.config, replay.request.name);
@@ -247,16 +242,9 @@ async function claimOffset(
   if (isResuming === isNew) throw taken(replay.request.name);
   // Rows of the table and events of an earlier log have no order, so those that were settled above the watermark are
   // handled again. So is everything after them: a key must not end with such a row when it has later events.
-  const isKept = isOrdered && !offset.completed.some(({ first }) => !isLogPosition(first));
-  return {
-    reader,
-    range,
-    omissions,
-    tableOrder,
-    offset: { ...offset, completed: isKept ? offset.completed : [] },
-    isNew,
-    repeats: !isKept && offset.completed.length > 0,
-  };
+  const isKept = opened.isOrdered && !offset.completed.some(({ first }) => !isLogPosition(first));
+  const repeats = !isKept && offset.completed.length > 0;
+  return { ...opened, range, isNew, repeats, offset: isKept ? offset : { ...offset, completed: [] } };
 }
 
 function isUntouched(offset: Offset, { after }: ReplayRange): boolean {

@@ -1,27 +1,18 @@
-import type { LogReader, Position } from '@strandline/core';
+import type { Position } from '@strandline/core';
 import { DryRunWork } from './dry-run-work.js';
 import { HandlerWork } from './handler-work.js';
 import { selectionOf, type Handover } from './handover.js';
-import { openReplay, type OpenReplayRequest } from './open-replay.js';
+import { openReplay, type OpenedReplay, type OpenReplayRequest } from './open-replay.js';
 import type { ReplayRange } from './range.js';
 import { ReplayStream } from './replay-stream.js';
 import type { Tally } from './tally.js';
 import type { ReplayWork } from './replay.js';
 
 /** A replay of one log or of several partitions that is ready to start or resume. */
-export interface OpenedWork {
+export interface OpenedWork extends Omit<OpenedReplay, 'range' | 'offset'> {
   readonly range: Pick<ReplayRange, 'after' | 'until'>;
   /** Where this attempt starts. For a resumed replay that is inside the range. */
   readonly start: Position;
-  /** The replay has no saved progress. */
-  readonly isNew: boolean;
-  /** It resumes before events that it has handled already. */
-  readonly repeats: boolean;
-  /** Sentences that say which events the range lacks. Empty if it is complete. */
-  readonly omissions: readonly string[];
-  /** The order in which rows of the table are replayed; null if none are. */
-  readonly tableOrder: string | null;
-  readonly reader: LogReader;
   /** @param tally counts the events that are handled, or that a dry run finds */
   work(tally: Tally, handover?: Handover | null): ReplayWork;
 }
@@ -31,17 +22,13 @@ export type OpenWork = (replay: OpenReplayRequest) => Promise<OpenedWork>;
 
 /** For a single log. */
 export const openWork: OpenWork = async (replay) => {
-  const { reader, range, offset, isNew, repeats, omissions, tableOrder } = await openReplay(replay);
+  const opened = await openReplay(replay);
+  const { reader, range, offset } = opened;
   return {
-    reader,
-    range,
-    isNew,
-    repeats,
-    omissions,
-    tableOrder,
+    ...opened,
     start: offset?.watermark ?? range.after,
     work: (tally, handover = null) => {
-      const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover) };
+      const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover), tally };
       if (offset === null) return new DryRunWork(reader, range, filter, tally);
       const stream = new ReplayStream({ reader, offset, range, filter });
       return new HandlerWork({ ...replay, stream, tally, handover });

@@ -24,7 +24,7 @@ export async function keysHeldIn({ name, offsets }: PipelineConfig): Promise<str
 export function announceHolds({ request, log }: OpenReplayRequest, keys: readonly string[]): void {
   if (keys.length === 0) return;
   const shown = keys.slice(0, NAMED);
-  if (!request.isStrict || !request.clears) {
+  if (request.mode !== 'strict rebuild') {
     log.warn(
       { keys: shown, held: keys.length },
       'An operator holds these keys. The replay cannot finish until they are released.',

@@ -11,6 +11,7 @@ import {
 } from '@strandline/delivery';
 import { z } from 'zod';
 import { listsOf } from '../history/notes.js';
+import { modeOf, type ReplayMode } from './mode.js';
 import { requireTime } from './time.js';
 
 /** A point in a pipeline's log. */
@@ -88,17 +89,7 @@ export interface ReplayRequest {
   readonly dryRun: boolean;
   readonly allowIncomplete: boolean;
   readonly fromTable: boolean;
-  /** `onReplayStart` may clear a key only if its whole sequence is known to follow, in order. Any doubt refuses the key. */
-  readonly isStrict: boolean;
-  /** Whether it calls `onReplayStart`. */
-  readonly clears: boolean;
-  /** The range or the type leaves out events of its keys. */
-  readonly isPartial: boolean;
-}
-
-/** Whether the request clears keys and then gives them their whole sequence, as a rebuild or a replay. */
-export function isRebuild({ clears, isPartial }: ReplayRequest): boolean {
-  return clears && !isPartial;
+  readonly mode: ReplayMode;
 }
 
 /** An operator's hold stops the live handler, unless the operator has named the key in the request. */
@@ -150,11 +141,15 @@ const schema = z.strictObject({
   fromTable: z.boolean().default(false),
 });
 
-/** Throws `REPLAY_CONFIG` with field, value and rule. The handlers must be loaded, except for a dry run. */
+/**
+ * Throws `REPLAY_CONFIG` with field, value and rule. The handlers must be loaded, except for a dry run.
+ *
+ * @param known facts of the mode that do not come from the config
+ */
 export function parseReplayOptions(
   options: ReplayOptions,
   config: PipelineConfig,
-  hasHook = config.code.current?.onReplayStart !== undefined,
+  known: { readonly hasHook?: true; readonly isStrict?: true | undefined } = {},
 ): ReplayRequest {
   const remedy = 'Correct the replay options.';
   const parsed = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
@@ -175,7 +170,8 @@ export function parseReplayOptions(
     );
   }
   const isPartial = rest.from !== 'earliest' || rest.to !== 'now' || type !== undefined;
-  const isStrict = hasHook && config.onPartialReplay === 'refuse';
+  const hasHook = known.hasHook ?? config.code.current?.onReplayStart !== undefined;
+  const isStrict = known.isStrict ?? (hasHook && config.onPartialReplay === 'refuse');
   if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
   const { current } = config.code;
   const chosen = typeof handler === 'string' ? current?.handlers[handler] : handler;
@@ -183,9 +179,7 @@ export function parseReplayOptions(
     ...rest,
     filter: { key, type },
     ...(keys && { keys }),
-    isStrict,
-    isPartial,
-    clears: hasHook && !(isStrict && isPartial),
+    mode: modeOf({ hasHook, isPartial, isStrict }),
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     handlerName: typeof handler === 'string' ? handler : '',
@@ -205,12 +199,13 @@ const rebuildSchema = schema.pick({
 
 /** A rebuild is a strict replay of everything that the table, the history and the log have. Throws `REPLAY_CONFIG`. */
 export function parseRebuildOptions(options: RebuildOptions, config: PipelineConfig): ReplayRequest {
+  const remedy = 'Correct the rebuild options.';
   const { key, keys, keysChangedSince } = validated(
     rebuildSchema,
     options,
     'rebuild',
     'REPLAY_CONFIG',
-    'Correct the rebuild options.',
+    remedy,
   );
   if ([key, keys, keysChangedSince].filter((one) => one !== undefined).length > 1)
     throw new PipelineError(
@@ -234,7 +229,7 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
   if (keys?.length === 0) throw noKeys();
   const selection = key === undefined ? {} : { key: undefined, keys: [key] };
   const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
-  return { ...parseReplayOptions(replay, config, true), isStrict: true };
+  return parseReplayOptions(replay, config, { hasHook: true, isStrict: true });
 }
 
 function noKeys(): PipelineError {

@@ -1,10 +1,11 @@
-import type { OutboxEvent, Position } from '@strandline/core';
-import { olderRowPosition, type OlderRowPosition } from '@strandline/delivery';
+import { isUndeliverable, type OutboxEvent, type Position, type RowReference } from '@strandline/core';
+import { olderRowPosition, PipelineError, referenceOf, type OlderRowPosition } from '@strandline/delivery';
+import { ROWS_PER_QUERY } from '../history/restore.js';
 import type { Timeline } from '../history/timeline.js';
-import { isDoubt, type Omission } from '../coverage/coverage.js';
 import { judgeOlderEvents, type OlderEvents } from '../coverage/older-events.js';
-import { noTable, rowError, sentenceOf, type Omissions } from './incomplete.js';
-import { checkUnchanged, readOlderRows } from './older-rows.js';
+import type { IdJoin } from '../support/id-join.js';
+import { isMissing, noTable, rowError, sentenceOf, type Omissions } from './incomplete.js';
+import { isStrict } from './mode.js';
 
 /** The part of a range that precedes the history. */
 export interface RangeStart {
@@ -26,14 +27,14 @@ interface StartRequest {
   readonly after: Position;
   readonly isOrigin: boolean;
   readonly key: string | undefined;
-  readonly isStrict: boolean;
   /** Receives a row that cannot be replayed. */
   readonly omissions: Omissions;
 }
 
 /** For a replay of all keys or of one. */
 export async function openStart(timeline: Timeline, request: StartRequest): Promise<RangeStart> {
-  const { row, after, isOrigin, key, isStrict } = request;
+  const { row, after, isOrigin, key, omissions } = request;
+  const { mode } = omissions;
   const { source, opening } = timeline.request;
   const fromTable = row !== null;
   const needsTable = fromTable || (!isOrigin && key !== undefined);
@@ -44,28 +45,36 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
   try {
     const keys = key === undefined ? undefined : new Set([key]);
     const keptUntil = fromTable ? after : timeline.state.head;
-    older = await judgeOlderEvents(timeline, {
-      after,
-      isOrigin,
-      outbox,
-      fromTable,
-      isStrict,
-      keys,
-      keptUntil,
-    });
+    const range = { after, isOrigin, outbox, fromTable, keys, keptUntil };
+    older = await judgeOlderEvents(timeline, { ...range, isStrict: isStrict(mode) });
     const found = older.rows;
     const lacking = older.omissionsOf(key);
-    const isPartialRebuild = lacking.some((omission) => isStrict || refuses(omission, fromTable));
+    // Without the table's rows, a history that began late gives no reason to think that a key is whole.
+    const isPartialRebuild = lacking.some(
+      (one) => isMissing(one, mode) || (!fromTable && one.cause === 'rows unknown'),
+    );
     const verdict = { omissions: lacking.map(sentenceOf), isPartialRebuild, close };
     if (row !== null && found !== null) await checkUnchanged(found.join, row);
     const failed = found?.undeliverable ?? (key === undefined ? found?.deleted : undefined);
     // Without rows, the range has only positions of the history, in which an interrupted replay resumes exactly.
-    if (row === null || outbox === null || found === null || (isStrict && found.count === 0 && row.row === 0))
+    if (
+      row === null ||
+      outbox === null ||
+      found === null ||
+      (isStrict(mode) && found.count === 0 && row.row === 0)
+    )
       return { ...verdict, position: after, rows: null, tableOrder: null };
-    if (failed !== undefined) request.omissions.add(rowError(failed, isStrict));
+    if (failed !== undefined) omissions.add(rowError(failed, mode));
     const only = key === undefined ? undefined : new Set(found.ofKeys.get(key));
-    const reading = { outbox, join: found.join, after: row, only, isLenient: failed !== undefined, isStrict };
-    const rows = (): AsyncIterable<readonly OutboxEvent[]> => readOlderRows(reading);
+    const rows = async function* (): AsyncGenerator<readonly OutboxEvent[]> {
+      for await (const references of rowsAfter(row, found.join, only)) {
+        const read = references.length === 0 ? [] : await outbox.read(references);
+        const gone = references[read.findIndex((one) => !isEvent(one))];
+        // If `failed` is set, the operator has allowed such rows.
+        if (gone !== undefined && failed === undefined) throw rowError(gone.id, mode);
+        yield read.filter(isEvent);
+      }
+    };
     return { ...verdict, position: olderRowPosition(row), rows, tableOrder: outbox.order };
   } catch (error) {
     await close();
@@ -73,7 +82,44 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
   }
 }
 
-/** Outside strict mode. Without the table's rows, a history that began late gives no reason to think that a key is whole. */
-function refuses(omission: Omission, fromTable: boolean): boolean {
-  return !isDoubt(omission) || (!fromTable && omission.cause === 'rows unknown');
+/**
+ * The outbox rows that precede the history, after one of them, in pages.
+ *
+ * @param join has the ids that `findOlderRows` has left unmatched
+ * @param only if the replay is of one key: its rows. The others only keep their places in the list.
+ */
+async function* rowsAfter(
+  after: OlderRowPosition,
+  join: IdJoin,
+  only: ReadonlySet<string> | undefined,
+): AsyncGenerator<RowReference[]> {
+  let count = 0;
+  for await (const ids of join.unmatched(ROWS_PER_QUERY)) {
+    const rows = ids.map((id, index) => ({ ...after, id, row: count + index + 1 }));
+    count += ids.length;
+    yield referencesAt(rows.filter(({ row, id }) => row > after.row && only?.has(id) !== false));
+  }
+}
+
+/** Throws unless the row at which a replay resumes still has its place in the list. */
+async function checkUnchanged(join: IdJoin, after: OlderRowPosition): Promise<void> {
+  if (after.row === 0) return;
+  let count = 0;
+  for await (const ids of join.unmatched(ROWS_PER_QUERY)) {
+    if (ids[after.row - count - 1] === after.id) return;
+    count += ids.length;
+  }
+  throw new PipelineError(
+    'REPLAY_INCOMPLETE',
+    'The older rows of the outbox have changed since the replay was interrupted.',
+    'Start it from the beginning with restart (--restart).',
+  );
+}
+
+export function referencesAt(rows: readonly OlderRowPosition[]): RowReference[] {
+  return rows.map((at) => referenceOf(at.id, olderRowPosition(at), at.row));
+}
+
+export function isEvent(row: OutboxEvent | null): row is OutboxEvent {
+  return row !== null && !isUndeliverable(row);
 }

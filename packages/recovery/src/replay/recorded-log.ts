@@ -15,18 +15,20 @@ import { Restorer } from '../history/restore.js';
 import { hasFinished } from '../history/spans.js';
 import type { Stretch } from '../history/stretches.js';
 import { Timeline, type TimelineRequest } from '../history/timeline.js';
-import { coverage, isDoubt } from '../coverage/coverage.js';
+import { coverage } from '../coverage/coverage.js';
 import { stretchesOf } from '../coverage/divide.js';
 import {
   inSnapshotError,
+  isMissing,
   omissionError,
   Omissions,
   rangeChangedError,
   unrestorableError,
 } from './incomplete.js';
+import { isStrict, type ReplayMode } from './mode.js';
 import type { ReplayRequest } from './options.js';
 import { isReleased, keepLog, skippingTo } from './released-log.js';
-import { earliestOf, positionAt, timelinePosition } from './replay-start.js';
+import { earliestOf, positionAt, timelinePosition, type FirstPosition } from './replay-start.js';
 import { openStart, type RangeStart } from './range-start.js';
 import { RouteReader } from './route-reader.js';
 import { planRoute } from './route.js';
@@ -46,12 +48,14 @@ const ATTEMPTS = 3;
 /** The events of a group of keys that are kept from the planning. Its keys are held while the history is read. */
 const KEPT_BYTES = 32 * 1_024 * 1_024;
 
+const NOTHING_OLDER = { omissions: [], isPartialRebuild: false, tableOrder: null };
+
 export interface RangeRequest extends Pick<
   ReplayRequest,
   'name' | 'filter' | 'allowIncomplete' | 'fromTable'
 > {
-  /** Default false. */
-  readonly isStrict?: boolean;
+  /** Default `resend`. */
+  readonly mode?: ReplayMode;
   readonly from: LogStart;
   readonly until: Position;
   /** The time that the range ends at, if it has one. */
@@ -70,19 +74,18 @@ interface KeyGroupRange {
 
 export interface OpenedRange {
   readonly reader: LogReader;
-  /** Sentences that say which events the range lacks. */
+  /** Sentences that say which events the range lacks. Empty if it is complete. */
   readonly omissions: readonly string[];
   /** Unless the operator allows the omissions, `onReplayStart` must not run. */
   readonly isPartialRebuild: boolean;
   /** Whether the reader can order the ranges that an interrupted replay had settled. */
   readonly isOrdered: boolean;
+  /** The order in which rows of the table are replayed; null if none are. */
   readonly tableOrder: string | null;
 }
 
 /** A source's log together with the pipeline's history of it. */
 export class RecordedLog {
-  readonly timeline: Timeline;
-
   /** Null if the pipeline has no history. */
   static async of(config: Config, opening: Opening, state: LogState): Promise<RecordedLog | null> {
     const { history } = config;
@@ -90,9 +93,7 @@ export class RecordedLog {
     return timeline === undefined || timeline.steps.length === 0 ? null : new RecordedLog(timeline);
   }
 
-  private constructor(timeline: Timeline) {
-    this.timeline = timeline;
-  }
+  private constructor(readonly timeline: Timeline) {}
 
   /** Throws `REPLAY_INCOMPLETE` for a gap or a missing row, unless the request allows those. */
   open(range: RangeRequest): Promise<OpenedRange> {
@@ -131,11 +132,7 @@ export async function openPinned(
       if (attempt === 1) await pin.take(request.opening.signal);
       else kept = await keepLog(request);
       const state = attempt === 1 ? inspected : await request.source.inspect(request.opening);
-      return await openRange(await Timeline.read(request, state), range, {
-        pin,
-        kept,
-        prefersLog: attempt === 1,
-      });
+      return await openRange(await Timeline.read(request, state), range, pin, kept, attempt === 1);
     } catch (error) {
       await kept?.close();
       if (attempt < ATTEMPTS && isReleased(error)) continue;
@@ -148,14 +145,12 @@ export async function openPinned(
 async function openRange(
   timeline: Timeline,
   range: RangeRequest,
-  {
-    pin,
-    kept,
-    prefersLog,
-  }: { readonly pin: Pin; readonly kept: LogReader | null; readonly prefersLog: boolean },
+  pin: Pin,
+  kept: LogReader | null,
+  prefersLog: boolean,
 ): Promise<OpenedRange> {
   const { source, opening, history, name } = timeline.request;
-  const { from, until, before, allowIncomplete, filter, group, isStrict = false } = range;
+  const { from, until, before, allowIncomplete, filter, group, mode = 'resend' } = range;
   const wanted = group?.keys ?? (filter.key === undefined ? undefined : [filter.key]);
   // An event that was recorded without a key may have got one of these since.
   const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
@@ -166,18 +161,12 @@ async function openRange(
   const after = row?.history ?? first.position;
   refuseDuringRepair(timeline, after, until);
   // Rows may have been deleted while a replay of them was interrupted.
-  const { isOrigin } = isStrict && row !== null && row.row > 0 ? await tableStart(timeline) : first;
-  const omissions = new Omissions(allowIncomplete || group !== undefined, isStrict);
+  const { isOrigin } = isStrict(mode) && row !== null && row.row > 0 ? await tableStart(timeline) : first;
+  const omissions = new Omissions(mode, allowIncomplete || group !== undefined);
   const start: RangeStart =
     group === undefined
-      ? await openStart(timeline, { row, after, isOrigin, key: filter.key, isStrict, omissions })
-      : {
-          position: first.position,
-          rows: group.rows,
-          omissions: [],
-          isPartialRebuild: false,
-          tableOrder: null,
-        };
+      ? await openStart(timeline, { row, after, isOrigin, key: filter.key, omissions })
+      : { ...NOTHING_OLDER, position: first.position, rows: group.rows };
   const recordedBy = { store: history.store, pipeline: name };
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
   const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
@@ -194,14 +183,13 @@ async function openRange(
       throw rangeChangedError('A failover has discarded the end of the range.');
     };
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
-    const route = { timeline, restorer, openLog, keys, isStrict };
+    const route = { timeline, restorer, openLog, keys, omissions };
     const covered = await coverage(timeline, { after, until, since, before });
     // `KeyRanges` reports the doubts of a group once, for all its keys.
     for (const omission of covered.omissions)
-      if (group === undefined || isStrict || !isDoubt(omission)) omissions.judge(omission);
+      if (group === undefined || isMissing(omission, mode)) omissions.judge(omission);
     const legs = await planRoute(covered.stretches, {
       ...route,
-      omissions,
       prefersLog: prefersLog && keys === undefined,
       room: group && { bytes: KEPT_BYTES },
       onUnrestorable:
@@ -240,11 +228,7 @@ async function openRange(
   }
 }
 
-/** `isOrigin` is false if `earliest` is not the pipeline's first event, and true for any explicit start. */
-export async function startIn(
-  timeline: Timeline,
-  from: LogStart,
-): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+export async function startIn(timeline: Timeline, from: LogStart): Promise<FirstPosition> {
   if (from === 'earliest') return earliestOf(timeline);
   if (from === 'now') return { position: timeline.state.head, isOrigin: true };
   const position = await ('time' in from
@@ -257,9 +241,7 @@ export async function startIn(
  * The table serves everything before the last gap of the history, so that its rows need not be sorted in between. Entries count also
  * past the retention: the pin of an unfinished rebuild has kept them, and those with payloads may have no row.
  */
-export async function tableStart(
-  timeline: Timeline,
-): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+export async function tableStart(timeline: Timeline): Promise<FirstPosition> {
   const oldest = await timeline.oldest(0);
   const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
   const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
@@ -273,13 +255,7 @@ export function refuseDuringRepair(
   until: Position,
 ): void {
   const repair = repairOf(offset?.watermark);
-  if (
-    repair === null ||
-    hasFinished(
-      steps.map(({ span }) => span),
-      repair.plan,
-    )
-  )
-    return;
+  const spans = steps.map(({ span }) => span);
+  if (repair === null || hasFinished(spans, repair.plan)) return;
   if (compare(after, repair.log) <= 0 && compare(repair.log, until) <= 0) throw inSnapshotError();
 }

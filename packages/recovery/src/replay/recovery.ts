@@ -7,8 +7,8 @@ import {
   replayHolds,
   type ReplayHold,
 } from '@strandline/delivery';
-import { editHolds, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
-import type { ReplayOptions, ReplayRequest } from './options.js';
+import { editHolds, heartbeats, noteOf, withNote, type HoldNote, type LivePipeline } from './hold-store.js';
+import type { ReplayOptions } from './options.js';
 
 /** Milliseconds between checks. */
 const CHECK = 5_000;
@@ -16,7 +16,7 @@ const CHECK = 5_000;
 const MISSED = 3;
 
 /** Resolves when the replay runs. */
-type Resume = (options: ReplayOptions, more: Partial<ReplayRequest>) => Promise<void>;
+type Resume = (options: ReplayOptions, note: HoldNote) => Promise<void>;
 
 /**
  * Lets the pipeline's owner finish the replays whose process has disappeared, so that their keys do not wait for ever.
@@ -74,20 +74,19 @@ export class ReplayRecovery {
   async #takeOver({ entry, replay, key }: ReplayHold): Promise<void> {
     const note = noteOf(entry);
     if (note === null || !(await this.#setAutomatic(replay, false))) return;
-    const { from, to, type, handler, allowIncomplete, fromTable, several = false } = note;
+    const { from, to, type, handler, allowIncomplete, fromTable, several } = note;
     const options = {
       as: replay,
       from,
       to,
-      key: several ? undefined : key,
       type,
       allowIncomplete,
       fromTable,
+      key: several ? undefined : key,
     };
-    const more = { ...(several && { keys: 'stored' as const }), ...(note.strict && { isStrict: true }) };
     this.#log.warn({ replay }, 'The process of an unfinished replay is gone; finishing the replay here.');
     try {
-      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) }, more);
+      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) }, note);
     } catch (error) {
       if (isRetryable(error) || this.#closed) await this.#setAutomatic(replay, true);
       throw error;

@@ -1,4 +1,11 @@
-import { StrandlineError, type LogReader, type Position, type SourceBatch } from '@strandline/core';
+import {
+  StrandlineError,
+  type LogReader,
+  type LogStart,
+  type Position,
+  type SourceBatch,
+} from '@strandline/core';
+import { overlay } from '@strandline/delivery';
 import type { TimelineRequest } from '../history/timeline.js';
 
 /*
@@ -13,8 +20,11 @@ export function isReleased(error: unknown): boolean {
 }
 
 /** Call it before the log is inspected and the timeline is read. Null if no log is left, which the timeline shows as a gap. */
-export function keepLog({ source, opening }: TimelineRequest): Promise<LogReader | null> {
-  return source.reader({ ...opening, from: 'earliest' }).catch((error: unknown) => {
+export function keepLog(
+  { source, opening }: TimelineRequest,
+  from: LogStart = 'earliest',
+): Promise<LogReader | null> {
+  return source.reader({ ...opening, from }).catch((error: unknown) => {
     if (isReleased(error)) return null;
     throw error;
   });
@@ -23,8 +33,7 @@ export function keepLog({ source, opening }: TimelineRequest): Promise<LogReader
 /** A reader that is already open, as if it had been opened at a later position. */
 export function skippingTo(start: Position, reader: LogReader): LogReader {
   const isAfter = (position: Position): boolean => reader.compare(position, start) > 0;
-  return {
-    identity: reader.identity,
+  return overlay(reader, {
     start,
     async *read(options): AsyncGenerator<SourceBatch> {
       for await (const { events, passed } of reader.read(options))
@@ -33,9 +42,5 @@ export function skippingTo(start: Position, reader: LogReader): LogReader {
           passed: passed !== null && isAfter(passed) ? passed : null,
         };
     },
-    compare: (a, b) => reader.compare(a, b),
-    bytesBetween: (a, b) => reader.bytesBetween(a, b),
-    close: () => reader.close(),
-    [Symbol.asyncDispose]: () => reader.close(),
-  };
+  });
 }

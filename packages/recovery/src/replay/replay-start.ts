@@ -1,27 +1,21 @@
-import {
-  StrandlineError,
-  type LogReader,
-  type LogRelation,
-  type LogStart,
-  type OffsetSeed,
-  type Position,
-} from '@strandline/core';
+import type { LogReader, LogRelation, OffsetSeed, Position } from '@strandline/core';
 import { earlierPosition, isLogPosition, isSameLog, precedesLog, relationTo } from '@strandline/delivery';
 import type { Step } from '../history/sequence.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf } from '../coverage/divide.js';
 import { tooEarlyError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
+import { keepLog } from './released-log.js';
 import { isReadable } from './route.js';
 
-/** The oldest position that a replay can start at, and whether every event of the pipeline follows it. */
-interface Earliest {
+/** Where a range begins. `isOrigin` is false if `earliest` is not the pipeline's first event, and true for any explicit start. */
+export interface FirstPosition {
   readonly position: Position;
   readonly isOrigin: boolean;
 }
 
 /** The start of the history or of the log, whichever is older. */
-export async function earliestOf(timeline: Timeline): Promise<Earliest> {
+export async function earliestOf(timeline: Timeline): Promise<FirstPosition> {
   const { request, state, notes, compare } = timeline;
   const oldest = await timeline.oldest(Date.now() - request.history.retention);
   const { earliest, identity } = state;
@@ -107,7 +101,7 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Posi
   // The present log says nothing about the time of an earlier one.
   const log = [after, beforeEntry].some((known) => precedesLog(known ?? ''))
     ? null
-    : await unlessGone(timeline, { time });
+    : await keepLog(timeline.request, { time });
   await log?.close();
   // A time before the log's first event may lie in an earlier log whose history has expired.
   const isBeforeLog = after === null && timeline.mayHaveMoved && log?.start === state.earliest;
@@ -141,13 +135,6 @@ async function skipEarlier(
     position = passed ?? events.at(-1)?.position ?? position;
   }
   return timeline.compare(position, next.through) < 0 ? position : next.through;
-}
-
-function unlessGone({ request }: Timeline, from: LogStart): Promise<LogReader | null> {
-  return request.source.reader({ ...request.opening, from }).catch((error: unknown) => {
-    if (error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE')) return null;
-    throw error;
-  });
 }
 
 /** MySQL logs whole seconds, so its reader includes the whole second of the time. The history does the same. */

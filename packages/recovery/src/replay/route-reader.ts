@@ -16,7 +16,7 @@ import type { Leg, RouteRequest } from './route.js';
 
 interface RouteReaderOptions extends Pick<
   RouteRequest,
-  'timeline' | 'restorer' | 'openLog' | 'keys' | 'isStrict'
+  'timeline' | 'restorer' | 'openLog' | 'keys' | 'omissions'
 > {
   readonly start: Position;
   readonly until: Position;
@@ -97,7 +97,7 @@ export class RouteReader implements LogReader {
   }
 
   async *#fromHistory(leg: Leg): AsyncGenerator<SourceBatch> {
-    const { timeline, restorer, keys, isLenient, isStrict } = this.#options;
+    const { timeline, restorer, keys, isLenient, omissions } = this.#options;
     const { step } = leg;
     if (step === null) return;
     const pages =
@@ -108,7 +108,7 @@ export class RouteReader implements LogReader {
     for await (const { events, failed } of pages) {
       if (!isChecked) await this.#checkNotExpired(leg, step);
       isChecked = leg.restored !== undefined;
-      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, isStrict);
+      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, omissions.mode);
       yield {
         events: events.map((event) => at(event, timeline.positionIn(step, event.position))),
         passed: null,
@@ -143,7 +143,7 @@ export class RouteReader implements LogReader {
     const isKept =
       after === span.after ||
       (after !== undefined && !isTable && compare(after, recordedPosition(leg.after)) <= 0);
-    if (!isKept) throw gapError(leg, this.#options.isStrict);
+    if (!isKept) throw gapError(leg, this.#options.omissions.mode);
   }
 }
 

@@ -13,6 +13,7 @@ import type { Timeline } from '../history/timeline.js';
 import { isUnchecked, mayHaveChangedServer } from '../coverage/unchecked-log.js';
 import { unrestorableError, type Omissions } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
+import { isStrict } from './mode.js';
 
 /** A stretch of a replay, and where its events come from. */
 export interface Leg extends Stretch {
@@ -37,7 +38,6 @@ export interface RouteRequest {
   /** The log needs no outbox rows, but has no index. */
   readonly prefersLog: boolean;
   readonly omissions: Omissions;
-  readonly isStrict: boolean;
 }
 
 /**
@@ -122,14 +122,14 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     if (isWhole || isDoubted)
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
-  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, request.isStrict));
+  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, omissions.mode));
   else for (const failed of ofKeys) onUnrestorable(failed);
   return [{ ...stretch, source: 'history' }];
 }
 
 async function unrestorableIn(
   stretch: Stretch,
-  { timeline, restorer, keys, isStrict, omissions, room = { bytes: -1 } }: RouteRequest,
+  { timeline, restorer, keys, omissions, room = { bytes: -1 } }: RouteRequest,
 ): Promise<{
   readonly first: Unrestorable | undefined;
   readonly count: number;
@@ -145,12 +145,12 @@ async function unrestorableIn(
   )) {
     timeline.request.opening.signal.throwIfAborted();
     const lost =
-      isStrict && timeline.request.partition === undefined
+      isStrict(omissions.mode) && timeline.request.partition === undefined
         ? await handledAmong(events.filter(isUndeliverable), timeline)
         : [];
     // Nothing shows which key it was given.
     const keyless = lost.find(({ entry }) => entry.key === UNKNOWN_KEY);
-    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, isStrict));
+    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, omissions.mode));
     const failed = [...gone, ...lost];
     for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
     if (room.bytes >= 0) pages.push(events);

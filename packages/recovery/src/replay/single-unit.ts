@@ -2,28 +2,26 @@ import { unlessAborted } from '@strandline/core/timing';
 import { loadAnyOffset, PipelineError, type AnyHandler } from '@strandline/delivery';
 import { unpin } from '../history/pin.js';
 import { Handover } from './handover.js';
-import { keysLeftHeld, type LivePipeline } from './hold-store.js';
-import type { OpenedWork, OpenWork } from './open-work.js';
+import { keysLeftHeld } from './hold-store.js';
+import type { LiveHold } from './live-hold.js';
+import { clearsKeys, isRebuild, isStrict } from './mode.js';
+import type { OpenedWork } from './open-work.js';
 import { announceHolds, keysHeldIn } from './operator-holds.js';
-import { isRebuild, obeysHolds } from './options.js';
+import { obeysHolds } from './options.js';
 import { savedRange } from './range.js';
-import { shareOf, type ReplayWork } from './replay.js';
+import type { ReplayWork } from './replay.js';
 import { callStartHook } from './start-hook.js';
 import { Tally } from './tally.js';
 import { resolveTarget } from './targets.js';
 import type { OpenedUnits, Unit, Units, UnitsRequest } from './unit-loop.js';
 
-interface RangeRequest extends UnitsRequest {
-  readonly live: LivePipeline;
-  readonly openWork: OpenWork;
-}
-
 /** Opens a replay of all keys or of one. It is a single unit, which resumes at its saved offset. */
-export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits> {
+export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits> {
   const { config, request, signal, log, tally, isDeployment } = replay;
-  if (obeysHolds(request) && (request.isStrict || !request.dryRun))
+  const { mode } = request;
+  if (obeysHolds(request) && (isStrict(mode) || !request.dryRun))
     announceHolds(replay, await keysHeldIn(config));
-  const clears = request.clears && (await hasEvents(replay));
+  const clears = clearsKeys(mode) && (await hasEvents(replay));
   const hold = replay.holdOf?.([await keyToHold(replay)], signal) ?? null;
   let opened: OpenedWork | undefined;
   let [isClearing, isAbandoned] = [false, false];
@@ -40,7 +38,7 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
       spoiler = await hold?.begin(spoiler);
       // A handler that is given as a function has no hold, which alone shows that the last attempt ended cleanly.
       const mayRepeat = opened.repeats || (hold === null && !opened.isNew);
-      if (!isRebuild(request) || (spoiler === undefined && !(request.isStrict && mayRepeat))) break;
+      if (!isRebuild(mode) || (spoiler === undefined && !(isStrict(mode) && mayRepeat))) break;
       if (!opened.isNew) log.warn({}, 'Resuming could repeat events, so the replay starts over.');
       await opened.reader.close();
       opened = await replay.openWork({ ...replay, request: { ...request, handle, restart: true } });
@@ -56,8 +54,8 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
     }
     log.info({ from: opened.start, to: range.until, dryRun: request.dryRun }, 'replaying');
     const work = opened.work(tally, handover);
-    const units = new SingleUnit({ hold, work, handover }, opened);
-    return { units, range, omissions, tableOrder, progress: () => shareOf(reader, range, work.position) };
+    const units = new SingleUnit(opened, hold, work, handover);
+    return { units, range, omissions, tableOrder, progress: () => shareOf({ reader, range }, work) };
   } catch (error) {
     await opened?.reader.close();
     // A hook that was interrupted may have cleared the keys.
@@ -69,56 +67,63 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
   }
 }
 
-type Parts = Pick<Unit, 'hold'> & { readonly work: ReplayWork; readonly handover: Handover | null };
-
-class SingleUnit implements Units {
+/** Its own only unit. */
+class SingleUnit implements Units, Unit {
   isDone = false;
   readonly start: string;
-  readonly #parts: Parts;
   readonly #reader: OpenedWork['reader'];
   #isTaken = false;
 
-  constructor(parts: Parts, { start, reader }: OpenedWork) {
-    this.#parts = parts;
+  constructor(
+    { start, reader }: OpenedWork,
+    readonly hold: LiveHold | null,
+    readonly work: ReplayWork,
+    readonly handover: Handover | null,
+  ) {
     this.start = start;
     this.#reader = reader;
   }
 
   next(): Promise<Unit | null> {
-    const { work, handover } = this.#parts;
-    const unit: Unit = {
-      ...this.#parts,
-      prepare: () => Promise.resolve(),
-      run: async () => {
-        await work.run();
-        if (work.isDone) await handover?.save();
-        this.isDone = work.isDone;
-      },
-      stop: () => {
-        work.stop();
-      },
-    };
-    const isFirst = !this.#isTaken;
+    const unit = this.#isTaken ? null : this;
     this.#isTaken = true;
-    return Promise.resolve(isFirst ? unit : null);
+    return Promise.resolve(unit);
+  }
+
+  async run(): Promise<void> {
+    await this.work.run();
+    if (this.work.isDone) await this.handover?.save();
+    this.isDone = this.work.isDone;
+  }
+
+  stop(): void {
+    this.work.stop();
   }
 
   get leftKeys(): readonly string[] {
-    return [...(this.#parts.handover?.leftKeys ?? [])];
+    return [...(this.handover?.leftKeys ?? [])];
   }
 
   async close(): Promise<void> {
-    await this.#parts.handover?.save().catch(() => undefined);
+    await this.handover?.save().catch(() => undefined);
     await this.#reader.close().catch(() => undefined);
   }
 
-  forget(): Promise<void> {
-    return this.#parts.work.forget();
+  async forget(): Promise<void> {
+    await this.work.forget?.();
   }
 }
 
+/** The fraction of the range that is done; null if it is unknown. */
+function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: ReplayWork): number | null {
+  const all = reader.bytesBetween(range.after, range.until);
+  const done = reader.bytesBetween(range.after, work.position);
+  if (all === null || done === null) return null;
+  return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
+}
+
 /** Undefined for all keys. */
-async function keyToHold({ config, request, live, log }: RangeRequest): Promise<string | undefined> {
+async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<string | undefined> {
   const { from, to, filter } = request;
   // A mistyped bookmark is refused before live events wait.
   for (const target of [from, to]) if (typeof target !== 'string') await resolveTarget(target, config);
@@ -128,7 +133,7 @@ async function keyToHold({ config, request, live, log }: RangeRequest): Promise<
       'This replay leaves out events that the live handler may have handled, so older state can win.',
     );
   const key = (await live.mayStoreKeys()) ? filter.key : undefined;
-  if (request.isStrict)
+  if (isStrict(request.mode))
     await keysLeftHeld(live, request, (held) => held === (filter.key ?? held) || held === key);
   return key;
 }
@@ -137,18 +142,18 @@ async function keyToHold({ config, request, live, log }: RangeRequest): Promise<
  * False for a key without any event. It is mistyped, and the hook's statement may still match the real one, as with a UUID in
  * capitals. A strict replay throws `REPLAY_INCOMPLETE`.
  */
-async function hasEvents(replay: RangeRequest): Promise<boolean> {
+async function hasEvents(replay: UnitsRequest): Promise<boolean> {
   const { config, request, log } = replay;
   const { key } = request.filter;
-  if (key === undefined || request.isPartial || request.allowIncomplete) return true;
+  if (key === undefined || !isRebuild(request.mode) || request.allowIncomplete) return true;
   const dry = { ...request, dryRun: true, allowIncomplete: true };
   const opened = await replay.openWork({ ...replay, config: { ...config, filter: undefined }, request: dry });
   const tally = new Tally();
   await opened.work(tally).run();
   // An incomplete range has a refusal of its own.
-  if (tally.events > 0 || (request.isStrict && opened.omissions.length > 0)) return true;
+  if (tally.events > 0 || (isStrict(request.mode) && opened.omissions.length > 0)) return true;
   const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so onReplayStart did not run.`;
-  if (request.isStrict)
+  if (isStrict(request.mode))
     throw new PipelineError('REPLAY_INCOMPLETE', problem, 'Write the key exactly as its events have it.', {
       key,
     });
@@ -157,7 +162,7 @@ async function hasEvents(replay: RangeRequest): Promise<boolean> {
 }
 
 /** For a replay that resumes without the hold of its first attempt. Throws `REPLAY_UNFINISHED`. */
-async function checkStillHeld({ live, request: { name }, log }: RangeRequest): Promise<void> {
+async function checkStillHeld({ live, request: { name }, log }: UnitsRequest): Promise<void> {
   const saved = await loadAnyOffset(live.offsets, name);
   if (saved === null || savedRange(saved, name).run === undefined) {
     log.warn({}, 'An older release began this replay without holding its keys, so older state can win.');

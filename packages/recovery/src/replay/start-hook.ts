@@ -1,4 +1,5 @@
 import { PipelineError, type PipelineConfig, type ReplayStart } from '@strandline/delivery';
+import { clearsKeys } from './mode.js';
 import type { ReplayRequest } from './options.js';
 
 type Call = Pick<ReplayStart, 'from' | 'to' | 'complete' | 'key' | 'signal' | 'log'>;
@@ -8,8 +9,8 @@ const USE_REBUILD =
   'To restore a projection, use strandline rebuild, for all keys or with --key, --keys-file or --keys-changed-since.';
 
 /** Throws `REPLAY_INCOMPLETE` if a strict replay would repeat some of the effects that its hook is there to clear. */
-export function refusePartial({ isStrict, isPartial, allowIncomplete }: ReplayRequest): void {
-  if (isStrict && isPartial && !allowIncomplete)
+export function refusePartial({ mode, allowIncomplete }: ReplayRequest): void {
+  if (mode === 'strict resend' && !allowIncomplete)
     throw new PipelineError(
       'REPLAY_INCOMPLETE',
       `${PARTIAL}, so the replay could not restore what onReplayStart clears. Nothing was changed.`,
@@ -18,9 +19,9 @@ export function refusePartial({ isStrict, isPartial, allowIncomplete }: ReplayRe
 }
 
 /** Sentences about a request that is allowed, but may not do what the operator expects. */
-export function warningsOf({ clears, isPartial, keys }: ReplayRequest): string[] {
+export function warningsOf({ mode, keys }: ReplayRequest): string[] {
   return [
-    ...(clears && isPartial
+    ...(mode === 'partial clear'
       ? [`${PARTIAL}, and onReplayStart runs all the same. What it clears is not restored. ${USE_REBUILD}`]
       : []),
     ...(Array.isArray(keys) && keys.length === 0 ? ['The list of keys is empty.'] : []),
@@ -34,11 +35,11 @@ export function warningsOf({ clears, isPartial, keys }: ReplayRequest): string[]
  */
 export async function callStartHook(
   { code, origin }: PipelineConfig,
-  { name, filter, handlerName, isLive, keys, clears }: ReplayRequest,
+  { name, filter, handlerName, isLive, keys, mode }: ReplayRequest,
   call: Call,
   wait: (hook: Promise<unknown>) => Promise<unknown> = (hook) => hook,
 ): Promise<void> {
-  if (!clears) return;
+  if (!clearsKeys(mode)) return;
   const start = {
     replay: name,
     handler: handlerName === '' ? null : handlerName,

@@ -31,31 +31,18 @@ class Counts {
   }
 }
 
+/** The counts of a replay in this process, over all its units and partitions. `ReplayStatus` describes them. */
 export class Tally {
-  readonly #keys = new Counts();
-  readonly #types = new Counts();
-  #events = 0;
+  events = 0;
+  skipped = 0;
+  passedOver = 0;
+  retries = 0;
+  readonly keys = new Counts();
+  readonly types = new Counts();
 
   add({ key, type }: OutboxEvent): void {
-    this.#events += 1;
-    this.#keys.add(key);
-    if (type !== null) this.#types.add(type);
-  }
-
-  get events(): number {
-    return this.#events;
-  }
-
-  /** Distinct keys, up to 100,000. */
-  get keys(): number {
-    return this.#keys.size;
-  }
-
-  topKeys(): NamedCount[] {
-    return this.#keys.top();
-  }
-
-  topTypes(): NamedCount[] {
-    return this.#types.top();
+    this.events += 1;
+    this.keys.add(key);
+    if (type !== null) this.types.add(type);
   }
 }

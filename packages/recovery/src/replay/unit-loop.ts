@@ -1,8 +1,11 @@
 import type { Position } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
+import type { LivePipeline } from './hold-store.js';
 import type { LiveHold } from './live-hold.js';
 import type { OpenReplayRequest } from './open-replay.js';
-import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork, RunningReplayOptions } from './replay.js';
+import type { OpenWork } from './open-work.js';
+import type { ReplayRange } from './range.js';
+import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork } from './replay.js';
 import type { Tally } from './tally.js';
 
 /** The part of a replay that runs in one session, under one hold: its whole range, or a group of its keys. */
@@ -10,8 +13,8 @@ export interface Unit {
   readonly hold: LiveHold | null;
   /** Null until it has begun. */
   readonly work: ReplayWork | null;
-  /** Places and owns the hold. The previous one is released only then, so that a crash always leaves a hold to find. */
-  prepare(releasePrevious: () => Promise<void>): Promise<void>;
+  /** Places and owns the hold, if opening has not. The previous one is released only then, so that a crash always leaves a hold to find. */
+  prepare?(releasePrevious: () => Promise<void>): Promise<void>;
   /** @param lost aborts when the hold is lost. Live events may come between the replayed ones from then on. */
   run(lost: AbortSignal): Promise<void>;
   stop(): void;
@@ -33,13 +36,17 @@ export interface Units {
   readonly incompleteKeys?: readonly IncompleteKey[];
 }
 
-export interface OpenedUnits
-  extends Pick<RunningReplayOptions, 'range' | 'progress'>, Pick<ReplayPreview, 'omissions' | 'tableOrder'> {
+export interface OpenedUnits extends Pick<ReplayPreview, 'omissions' | 'tableOrder'> {
   readonly units: Units;
+  readonly range: Pick<ReplayRange, 'after' | 'until'>;
+  /** The completed fraction; null if it is unknown. */
+  readonly progress: () => number | null;
 }
 
 /** What the units of a replay are opened with. */
 export interface UnitsRequest extends OpenReplayRequest {
+  readonly live: LivePipeline;
+  readonly openWork: OpenWork;
   readonly tally: Tally;
   /** Null if the replay holds no keys. An undefined key stands for all. */
   readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;
@@ -47,16 +54,11 @@ export interface UnitsRequest extends OpenReplayRequest {
   readonly isDeployment: () => boolean;
 }
 
-const COUNTS = ['skipped', 'passedOver', 'retries'] as const;
-
 /** Runs the units of a replay one after the other. A hold is released only when its unit has finished. */
-export class UnitLoop implements ReplayWork {
-  isDone = false;
+export class UnitLoop {
   readonly #units: Units;
   readonly #replay: UnitsRequest;
   readonly #stopping = new AbortController();
-  /** Of the units that have ended. */
-  readonly #counts = { skipped: 0, passedOver: 0, retries: 0 };
   #position: Position;
   #unit: Unit | null = null;
 
@@ -66,25 +68,24 @@ export class UnitLoop implements ReplayWork {
     this.#position = units.start;
   }
 
-  async run(): Promise<void> {
+  async run(): Promise<'completed' | 'interrupted'> {
     const { signal } = this.#stopping;
+    let isDone = false;
     let failure: { readonly error: unknown } | null = null;
     try {
       for (let unit = await this.#units.next(signal); unit !== null; unit = await this.#units.next(signal))
         await this.#run(unit);
       if (this.#units.isDone) await this.#unit?.hold?.release();
-      this.isDone = this.#units.isDone;
+      isDone = this.#units.isDone;
     } catch (error) {
       // A stop aborts whatever the unit was waiting for.
       if (!signal.aborted || error instanceof PipelineError) failure = { error };
     }
     await this.#units.close();
-    if (!this.isDone) await this.#keepHold(failure?.error);
+    if (!isDone) await this.#keepHold(failure?.error);
     if (failure !== null) throw failure.error;
-  }
-
-  forget(): Promise<void> {
-    return this.#units.forget();
+    if (isDone) await this.#units.forget();
+    return isDone ? 'completed' : 'interrupted';
   }
 
   stop(): void {
@@ -96,50 +97,18 @@ export class UnitLoop implements ReplayWork {
     return this.#unit?.work?.position ?? this.#position;
   }
 
-  get skipped(): number {
-    return this.#count('skipped');
-  }
-
-  get passedOver(): number {
-    return this.#count('passedOver');
-  }
-
-  get retries(): number {
-    return this.#count('retries');
-  }
-
-  get heldKeys(): number {
-    return this.#unit?.work?.heldKeys ?? 0;
-  }
-
-  get insideHandler(): boolean {
-    return this.#unit?.work?.insideHandler ?? false;
-  }
-
-  get leftKeys(): readonly string[] {
-    return this.#units.leftKeys;
-  }
-
-  get keyCounts(): KeyCounts | undefined {
-    return this.#units.keyCounts;
-  }
-
-  get incompleteKeys(): readonly IncompleteKey[] | undefined {
-    return this.#units.incompleteKeys;
-  }
-
-  #count(name: (typeof COUNTS)[number]): number {
-    return this.#counts[name] + (this.#unit?.work?.[name] ?? 0);
+  /** Of the present unit. */
+  get work(): ReplayWork | null {
+    return this.#unit?.work ?? null;
   }
 
   async #run(unit: Unit): Promise<void> {
     const previous = this.#unit?.hold;
-    for (const name of COUNTS) this.#counts[name] = this.#count(name);
     this.#position = this.position;
     this.#unit = unit;
     if (this.#stopping.signal.aborted) this.#stopUnit();
     try {
-      await unit.prepare(async () => previous?.release());
+      await unit.prepare?.(async () => previous?.release());
     } catch (error) {
       await previous?.release().catch(() => undefined);
       throw error;

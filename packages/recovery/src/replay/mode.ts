@@ -1,0 +1,38 @@
+/**
+ * What a replay does to the projection of its keys. Three facts decide it: whether the config has `onReplayStart`, whether the range
+ * or the type leaves out events, and whether the request is strict. `rebuild` is always strict, and `replay` is with a hook and
+ * `onPartialReplay: 'refuse'`.
+ *
+ * | mode             | hook | range   | clears the keys | a doubt about a key's events |
+ * | ---------------- | ---- | ------- | --------------- | ---------------------------- |
+ * | `resend`         | no   | any     | no              | is reported                  |
+ * | `partial clear`  | yes  | partial | yes, and warns  | is reported                  |
+ * | `rebuild`        | yes  | whole   | yes             | is reported                  |
+ * | `strict resend`  | yes  | partial | no              | counts as a missing event    |
+ * | `strict rebuild` | yes  | whole   | yes             | counts as a missing event    |
+ *
+ * `strict resend` runs only with `allowIncomplete`. That option, `fromTable`, `dryRun` and the choice of the handler go with any mode.
+ */
+export type ReplayMode = 'resend' | 'partial clear' | 'rebuild' | 'strict resend' | 'strict rebuild';
+
+export function modeOf(facts: Readonly<Record<'hasHook' | 'isPartial' | 'isStrict', boolean>>): ReplayMode {
+  // The owner may finish a strict replay with a config that has lost its hook since.
+  if (facts.isStrict) return facts.hasHook && !facts.isPartial ? 'strict rebuild' : 'strict resend';
+  if (!facts.hasHook) return 'resend';
+  return facts.isPartial ? 'partial clear' : 'rebuild';
+}
+
+/** Whether it calls `onReplayStart`. */
+export function clearsKeys(mode: ReplayMode): boolean {
+  return mode !== 'resend' && mode !== 'strict resend';
+}
+
+/** Whether it clears keys and then gives them their whole sequence. */
+export function isRebuild(mode: ReplayMode): boolean {
+  return mode === 'rebuild' || mode === 'strict rebuild';
+}
+
+/** Whether it refuses what it cannot show to be safe, where another replay warns. */
+export function isStrict(mode: ReplayMode): boolean {
+  return mode === 'strict resend' || mode === 'strict rebuild';
+}

@@ -1,0 +1,114 @@
+import { errorFields } from '@strandline/delivery';
+import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './replay.js';
+import { UnitLoop, type OpenedUnits, type UnitsRequest } from './unit-loop.js';
+
+export class RunningReplay implements Replay {
+  readonly finished: Promise<ReplaySummary>;
+  readonly #replay: UnitsRequest;
+  readonly #opened: OpenedUnits;
+  readonly #preview: ReplayPreview;
+  readonly #loop: UnitLoop;
+  readonly #startedAt = performance.now();
+  /** The fraction that earlier attempts have completed. */
+  readonly #resumedAt: number | null;
+  #state: ReplayState = 'running';
+  #endedAt: number | null = null;
+
+  constructor(replay: UnitsRequest, opened: OpenedUnits, preview: ReplayPreview) {
+    this.#replay = replay;
+    this.#opened = opened;
+    this.#preview = preview;
+    this.#loop = new UnitLoop(opened.units, replay);
+    this.#resumedAt = opened.progress();
+    this.finished = this.#run();
+  }
+
+  get name(): string {
+    return this.#replay.request.name;
+  }
+
+  /** Whether the caller is a replay's handler, before its first await. */
+  get insideHandler(): boolean {
+    return this.#loop.work?.insideHandler === true;
+  }
+
+  async stop(): Promise<void> {
+    this.#loop.stop();
+    if (this.insideHandler) return;
+    // `finished` reports the error.
+    await this.finished.catch(() => undefined);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+  }
+
+  status(): ReplayStatus {
+    const { request, tally } = this.#replay;
+    const { range, units } = this.#opened;
+    const duration = (this.#endedAt ?? performance.now()) - this.#startedAt;
+    const progress = this.#state === 'completed' ? 1 : this.#opened.progress();
+    const { keyCounts } = units;
+    return {
+      name: request.name,
+      state: this.#state,
+      dryRun: request.dryRun,
+      from: range.after,
+      to: range.until,
+      ...this.#preview,
+      ...(keyCounts && { keyCounts, complete: this.#preview.complete && keyCounts.incomplete === 0 }),
+      // No live pipeline delivers the rest to another handler.
+      ...(!request.isLive && units.leftKeys.length > 0 && { complete: false }),
+      position: this.#loop.position,
+      events: tally.events,
+      skipped: tally.skipped,
+      passedOver: tally.passedOver,
+      heldKeys: this.#loop.work?.heldKeys ?? 0,
+      retries: tally.retries,
+      progress,
+      rate: duration === 0 ? 0 : (tally.events * 1_000) / duration,
+      remaining: this.#remaining(progress, duration),
+      duration,
+    };
+  }
+
+  summary(): ReplaySummary {
+    const { keys, types } = this.#replay.tally;
+    const { leftKeys, incompleteKeys } = this.#opened.units;
+    const counts = { keys: keys.size, topKeys: keys.top(), topTypes: types.top() };
+    return {
+      ...this.status(),
+      ...counts,
+      ...(leftKeys.length > 0 && { unsettledKeys: leftKeys }),
+      ...(incompleteKeys && { incompleteKeys }),
+    };
+  }
+
+  async #run(): Promise<ReplaySummary> {
+    const { log } = this.#replay;
+    try {
+      this.#end(await this.#loop.run());
+      log.info({ state: this.#state, position: this.#loop.position }, 'the replay has ended');
+    } catch (error) {
+      this.#end('failed');
+      log.error(
+        { err: errorFields(error), position: this.#loop.position },
+        'the replay was stopped by an error',
+      );
+      throw error;
+    }
+    return this.summary();
+  }
+
+  #end(state: ReplayState): void {
+    this.#state = state;
+    this.#endedAt = performance.now();
+  }
+
+  #remaining(progress: number | null, duration: number): number | null {
+    if (this.#state === 'completed') return 0;
+    const before = this.#resumedAt;
+    if (progress === null || before === null || progress <= before) return null;
+    return (duration * (1 - progress)) / (progress - before);
+  }
+}
