@@ -109,11 +109,8 @@ export class Replays {
     try {
       const replay = await opening;
       this.#running.set(name, replay);
-      const ended = replay.finished.then(
-        () => this.#running.delete(name),
-        () => this.#running.delete(name),
-      );
-      this.#tasks.add(ended);
+      const forget = (): boolean => this.#running.delete(name);
+      this.#tasks.add(replay.finished.then(forget, forget));
       // `close` may have been called while the replay was opening.
       if (this.#isClosing()) void replay.stop();
       return replay;

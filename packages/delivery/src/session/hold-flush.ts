@@ -1,16 +1,7 @@
 import type { Executor } from '@strandline/core';
-import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
-import type { Committer } from '../engine/committer.js';
-import type { Dispatcher } from '../engine/dispatcher.js';
-import type { ControlSync } from './control-sync.js';
+import type { Components } from './shutdown.js';
 
-interface Parts {
-  readonly executor: Executor;
-  readonly dispatcher: Dispatcher;
-  readonly committer: Committer;
-  readonly deadLetters: DeadLetterQueue | null;
-  readonly controls: ControlSync | null;
-}
+type Parts = Components & { readonly executor: Executor };
 
 /**
  * Saves a session's progress for a rebuild, which learns from the offset and the dead letters what the live handler has handled.

@@ -16,7 +16,7 @@ import type { OffsetKeeper } from './offset-keeper.js';
 const ABORT_GRACE = 5_000;
 const NOT_ENDED = 'handlers did not end in time; their events will be delivered again';
 
-interface Components {
+export interface Components {
   readonly backpressure: Backpressure;
   readonly dispatcher: Dispatcher;
   readonly committer: Committer;

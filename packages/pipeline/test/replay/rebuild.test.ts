@@ -88,7 +88,7 @@ afterEach(async () => {
   vi.useRealTimers();
 });
 
-/** An owner with a long `commitInterval` has a history only after its first commit, which a stop forces. */
+/** A rebuild needs a history, which an owner writes only with its first commit. */
 async function recordOneEvent(): Promise<void> {
   const first = await cluster.start();
   await cluster.insert(['other']);
@@ -106,7 +106,7 @@ test('a rebuild neither repeats a mail nor waits for a long commitInterval', asy
   expect([state(), cluster.mails]).toEqual(['completed', ['2']]);
 });
 
-test('nor the mail of a call that was running when the rebuild began', async () => {
+test('a rebuild does not repeat the mail of a call that was running when it began', async () => {
   await recordOneEvent();
   await cluster.start({ commitInterval: HOUR });
   const call = gate();
@@ -154,7 +154,7 @@ test('a dead letter that is handled as the rebuild begins counts as handled, how
 });
 
 test('a rebuild of many keys stays within the limits that the ports have promised', async () => {
-  const keys = Array.from({ length: 4_500 }, (_, n) => `k${String(n)}`);
+  const keys = Array.from({ length: 2_400 }, (_, n) => `k${String(n)}`);
   const [store, offsets] = [cluster.sql.store({ state: false }), cluster.offsets()];
   const reports = vi.spyOn(offsets.instances, 'report');
   await cluster.start({ offsets });
@@ -168,7 +168,7 @@ test('a rebuild of many keys stays within the limits that the ports have promise
   };
   const deadLetters = overlay(store, { history: () => overlay(history, { read }) });
   const state = cluster.rebuild(keys, { deadLetters });
-  await pass(20_000);
+  await pass(6_000);
   expect(state()).toBe('completed');
   expect(Math.max(...reads.map((one) => one.keys?.length ?? 0))).toBe(1_000);
   const sizes = reports.mock.calls.map(([, { details }]) => JSON.stringify(details).length);

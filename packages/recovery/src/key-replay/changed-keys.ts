@@ -7,7 +7,7 @@ import { uncheckedAmong } from '../coverage/coverage.js';
 import { stretchesOf, type Range } from '../coverage/divide.js';
 import { withCorrections } from '../replay/corrected-log.js';
 import { gapError, type Omissions } from '../replay/incomplete.js';
-import { LogSlice } from '../replay/log-slice.js';
+import { readThrough } from '../replay/log-slice.js';
 import { refuseDuringRepair, startIn } from '../replay/recorded-log.js';
 import { isReleased, keepLog, skippingTo } from '../replay/released-log.js';
 import { timelinePosition } from '../replay/replay-start.js';
@@ -136,8 +136,7 @@ async function* inLog(
     kept === null ? await source.reader({ ...opening, from }) : skippingTo(after, kept),
     new Restorer(source, opening, ''),
   );
-  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: state.head, before: null });
-  for await (const { events } of slice.read()) yield withoutUnknown(events);
+  for await (const { events } of readThrough(reader, state.head)) yield withoutUnknown(events);
   opening.signal.throwIfAborted();
 }
 

@@ -1,4 +1,11 @@
-import { eventsIn, isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
+import {
+  eventsIn,
+  isUndeliverable,
+  type IdListStore,
+  type LogReader,
+  type OutboxEvent,
+  type Position,
+} from '@strandline/core';
 import {
   CallContext,
   callInParts,
@@ -54,42 +61,41 @@ export class Handover {
   readonly #options: HandoverOptions;
   readonly #backlog: LiveBacklog;
   readonly #rebuilt: RebuiltEvents;
-  readonly #repeats: Repeats | null;
+  #repeats: Repeats | null = null;
   readonly #marks = new Map<string, Set<string>>();
   /** Failed events that the live pipeline is certain to deliver. */
   readonly #leavable = new WeakMap<OutboxEvent, 'parked' | 'pending'>();
   /** Keys whose live handler was still running when the backlog was read. */
-  readonly #busy: Set<string>;
+  #busy = new Set<string>();
   /** The latest commit time of a marked event. */
   #committedBy = '';
   #run: string | undefined;
 
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
   static async open(options: HandoverOptions): Promise<Handover | null> {
-    const { config, request, reader, keys } = options;
+    const { config, request } = options;
     const lists = isRebuild(request.mode) && config.partitioned === undefined ? listsOf(config) : undefined;
     if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
-    const rebuilt = new RebuiltEvents(lists, config.name, (a, b) => reader.compare(a, b));
-    await rebuilt.load();
-    const repeats = request.mode === 'strict rebuild' ? await Repeats.read(config, keys) : null;
-    // What it has seen is only in memory.
-    if (repeats?.arePossible === true && request.keys === undefined) await options.hold?.spoil();
-    if (request.isLive) await options.hold?.liveProgressSaved();
-    options.signal.throwIfAborted();
-    return new Handover(options, await LiveBacklog.read(options, reader, keys), rebuilt, repeats);
+    const handover = new Handover(options, lists);
+    await handover.#load();
+    return handover;
   }
 
-  private constructor(
-    options: HandoverOptions,
-    backlog: LiveBacklog,
-    rebuilt: RebuiltEvents,
-    repeats: Repeats | null,
-  ) {
-    this.#repeats = repeats;
+  private constructor(options: HandoverOptions, lists: IdListStore) {
     this.#options = options;
-    this.#backlog = backlog;
-    this.#rebuilt = rebuilt;
-    this.#busy = new Set(options.keys?.filter((key) => options.hold?.isRunning(key)));
+    this.#backlog = new LiveBacklog(options, options.reader);
+    this.#rebuilt = new RebuiltEvents(lists, options.config.name, (a, b) => options.reader.compare(a, b));
+  }
+
+  async #load(): Promise<void> {
+    const { config, request, keys, hold, signal } = this.#options;
+    await this.#rebuilt.load();
+    if (request.mode === 'strict rebuild') this.#repeats = await Repeats.read(config, keys);
+    if (this.#repeats?.arePossible === true) await this.#forbidResuming();
+    if (request.isLive) await hold?.liveProgressSaved();
+    signal.throwIfAborted();
+    this.#busy = new Set(keys?.filter((key) => hold?.isRunning(key)));
+    await this.#backlog.open(keys);
   }
 
   /** Leaves out the events that were discarded, and those that the rebuild has had. */
@@ -163,12 +169,8 @@ export class Handover {
   leave(event: OutboxEvent, run: string | undefined): boolean {
     const { request, log } = this.#options;
     // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
-    if (
-      !(request.isLive
-        ? this.#leavable.has(event)
-        : request.mode === 'strict rebuild' && isUndeliverable(event))
-    )
-      return false;
+    const endsKey = request.mode === 'strict rebuild' && isUndeliverable(event);
+    if (!(request.isLive ? this.#leavable.has(event) : endsKey)) return false;
     if (!this.leftKeys.has(event.key))
       log.warn(
         { key: event.key, id: event.id },
@@ -186,11 +188,8 @@ export class Handover {
    */
   async save(isFinished: (key: string) => boolean = () => true): Promise<void> {
     const marks = new Map([...this.#marks].filter(([key]) => isFinished(key)));
-    await this.#rebuilt.add(marks, {
-      until: this.#options.until,
-      committedBy: this.#committedBy,
-      run: this.#run,
-    });
+    const { until } = this.#options;
+    await this.#rebuilt.add(marks, { until, committedBy: this.#committedBy, run: this.#run });
     for (const key of marks.keys()) this.#marks.delete(key);
   }
 
@@ -215,7 +214,7 @@ export class Handover {
   readonly #isWanted = (event: OutboxEvent): boolean =>
     !this.leftKeys.has(event.key) || (this.#options.request.isLive && this.#standingOf(event) !== 'owed');
 
-  /** The marks and the left keys are only in memory, so an interrupted unit cannot resume from here on. */
+  /** The marks, the left keys and the repeats are only in memory, so an interrupted unit cannot resume from here on. */
   async #forbidResuming(): Promise<void> {
     if (this.#options.request.keys === undefined) await this.#options.hold?.spoil();
   }

@@ -18,7 +18,7 @@ import {
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { LogSlice } from './log-slice.js';
+import { readThrough } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { plannedIds } from './planned-rows.js';
 import { isReleased } from './released-log.js';
@@ -29,11 +29,13 @@ const ATTEMPTS = 3;
 /** With more dead letters than this for each key, they are listed key by key. */
 const LETTERS_PER_QUERY = 20;
 
+type Reader = Pick<LogReader, 'compare' | 'identity' | 'start'>;
+
 /** What the live pipeline has yet to deliver, and what an operator has discarded, according to its stores. */
 export class LiveBacklog {
   readonly #config: PipelineConfig;
   readonly #opening: Omit<LogReaderRequest, 'from'>;
-  readonly #reader: Pick<LogReader, 'compare' | 'identity'>;
+  readonly #reader: Reader;
   /** By name, the keys of the dead letters that wait. */
   readonly #waiting = new Map<string, string>();
   readonly #discarded = new Set<string>();
@@ -45,27 +47,17 @@ export class LiveBacklog {
   #isUnread: (position: string) => boolean = () => false;
   #isAfterCheckpoint: (position: string) => boolean = () => false;
 
-  /** @param keys undefined for all */
-  static async read(
-    replay: OpenReplayRequest,
-    reader: Pick<LogReader, 'compare' | 'identity' | 'start'>,
-    keys: readonly string[] | undefined,
-  ): Promise<LiveBacklog> {
-    const backlog = new LiveBacklog(replay, reader);
-    const start = decodePosition(reader.start);
-    if (start.kind === 'older row' && isLogPosition(start.history))
-      await backlog.#locate(replay, start.history, keys);
-    await backlog.refresh(keys);
-    return backlog;
-  }
-
-  private constructor(
-    { config, signal, log }: OpenReplayRequest,
-    reader: Pick<LogReader, 'compare' | 'identity'>,
-  ) {
+  constructor({ config, signal, log }: OpenReplayRequest, reader: Reader) {
     this.#config = config;
     this.#opening = { pipeline: config.name, signal, log };
     this.#reader = reader;
+  }
+
+  /** @param keys undefined for all */
+  async open(keys: readonly string[] | undefined): Promise<void> {
+    const start = decodePosition(this.#reader.start);
+    if (start.kind === 'older row' && isLogPosition(start.history)) await this.#locate(start.history, keys);
+    await this.refresh(keys);
   }
 
   /** One at a time, or a slow read would replace a newer offset with its own. */
@@ -159,29 +151,18 @@ export class LiveBacklog {
   }
 
   /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
-  async #locate(
-    { config, signal, log }: OpenReplayRequest,
-    until: Position,
-    keys: readonly string[] | undefined,
-  ): Promise<void> {
+  async #locate(until: Position, keys: readonly string[] | undefined): Promise<void> {
+    const config = this.#config;
     const wanted = keys && new Set([...keys, UNKNOWN_KEY]);
-    const selection = {
-      undeliverable: 'include',
-      hasKey: (key: string) => wanted?.has(key) ?? true,
-    } as const;
+    const hasKey = (key: string): boolean => wanted?.has(key) ?? true;
     for (let attempt = 1; ; attempt += 1) {
       const { offset } = await loadProgress(config);
       if (offset === null) return;
       const { watermark: after, identity } = inLog(offset);
       if (!isLogPosition(after) || this.#reader.compare(after, until) >= 0) return;
       try {
-        await using reader = await config.source.reader({
-          pipeline: config.name,
-          signal,
-          log,
-          from: { after, identity },
-        });
-        for await (const { events } of new LogSlice(reader, selection, { until, before: null }).read())
+        await using reader = await config.source.reader({ ...this.#opening, from: { after, identity } });
+        for await (const { events } of readThrough(reader, until, hasKey))
           for (const event of events) this.#positions.set(nameOf(event), event.position);
         return;
       } catch (error) {

@@ -50,6 +50,7 @@ export class LiveHandlers {
   #unconfirmed: Process | undefined;
   #unsaved: Process | undefined;
   #polling: Promise<void> | null = null;
+  #nextPoll: Promise<void> | null = null;
 
   /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
   constructor(live: LivePipeline, entries: ReadonlyMap<string | undefined, HeldKey>, timeout: number) {
@@ -88,12 +89,10 @@ export class LiveHandlers {
   async keyEnded(key: string, signal: AbortSignal): Promise<void> {
     while (this.isRunning(key) && !signal.aborted) {
       // While the reports cannot be read, the handler counts as running.
-      await (this.#polling ??= pause(POLL_INTERVAL)
+      await (this.#nextPoll ??= pause(POLL_INTERVAL)
         .then(() => this.#poll())
         .catch(() => undefined)
-        .finally(() => {
-          this.#polling = null;
-        }));
+        .finally(() => (this.#nextPoll = null)));
     }
   }
 
@@ -109,7 +108,12 @@ export class LiveHandlers {
     }
   }
 
-  async #poll(): Promise<void> {
+  /** One at a time, or a slow answer would replace a newer one. */
+  #poll(): Promise<void> {
+    return (this.#polling ??= this.#read().finally(() => (this.#polling = null)));
+  }
+
+  async #read(): Promise<void> {
     const live = this.#live;
     const reports = await live.offsets.instances.list(live.name);
     const sessions = live.sessions();

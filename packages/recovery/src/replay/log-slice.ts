@@ -14,7 +14,7 @@ import type { ReplayRange } from './range.js';
 export interface EventSelection extends EventFilter, ReadOptions {
   readonly pipelineFilter?: PipelineFilter | undefined;
   /** Replaces the key and type filters. It is asked before the pipeline's `filter`. */
-  readonly hasKey?: (key: string) => boolean;
+  readonly hasKey?: ((key: string) => boolean) | undefined;
   /** Counts the events that do not match. */
   readonly tally?: { skipped: number };
   /** Leaves out further events, after all other filters. */
@@ -27,6 +27,15 @@ export function readOptionsOf({ onUndeliverable }: Pick<PipelineConfig, 'onUndel
 }
 
 export type LogEnd = Pick<ReplayRange, 'until' | 'before'>;
+
+/** Reads a log up to a position, with its undeliverable events. */
+export function readThrough(
+  reader: LogReader,
+  until: Position,
+  hasKey?: (key: string) => boolean,
+): AsyncGenerator<SourceBatch> {
+  return new LogSlice(reader, { undeliverable: 'include', hasKey }, { until, before: null }).read();
+}
 
 /** Reads the events of a log that match a filter, up to an end. Events that do not match count as passed. */
 export class LogSlice {

@@ -4,7 +4,7 @@ import type { Step } from '../history/sequence.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf } from '../coverage/divide.js';
 import { tooEarlyError } from './incomplete.js';
-import { LogSlice } from './log-slice.js';
+import { readThrough } from './log-slice.js';
 import { keepLog } from './released-log.js';
 import { isReadable } from './route.js';
 
@@ -125,11 +125,7 @@ async function skipEarlier(
     from: { after: start, identity },
   });
   let position = start;
-  for await (const { events, passed } of new LogSlice(
-    reader,
-    { undeliverable: 'include' },
-    { until: next.through, before: null },
-  ).read()) {
+  for await (const { events, passed } of readThrough(reader, next.through)) {
     const index = events.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));
     if (index >= 0) return events[index - 1]?.position ?? position;
     position = passed ?? events.at(-1)?.position ?? position;

@@ -105,7 +105,8 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   )
     return [{ ...stretch, source: 'log' }];
   if (step === null) return [];
-  const { first, count, ofKeys, restored } = await unrestorableIn(stretch, request);
+  const { failures, count, restored } = await unrestorableIn(stretch, request);
+  const [first] = failures;
   if (first === undefined) return [{ ...stretch, source: 'history', restored }];
   const { earliest } = timeline.state;
   if (
@@ -123,21 +124,16 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
   if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, omissions.mode));
-  else for (const failed of ofKeys) onUnrestorable(failed);
+  else for (const failed of failures) onUnrestorable(failed);
   return [{ ...stretch, source: 'history' }];
 }
 
 async function unrestorableIn(
   stretch: Stretch,
   { timeline, restorer, keys, omissions, room = { bytes: -1 } }: RouteRequest,
-): Promise<{
-  readonly first: Unrestorable | undefined;
-  readonly count: number;
-  readonly ofKeys: Iterable<Unrestorable>;
-  readonly restored: Leg['restored'];
-}> {
-  let first: Unrestorable | undefined;
+): Promise<{ failures: readonly Unrestorable[]; count: number; restored: Leg['restored'] }> {
   let count = 0;
+  // The first of each key, or only the very first if all keys are read.
   const ofKeys = new Map<string, Unrestorable>();
   const pages: (readonly OutboxEvent[])[] = [];
   for await (const { events, failed: gone } of restorer.restore(
@@ -154,12 +150,11 @@ async function unrestorableIn(
     const failed = [...gone, ...lost];
     for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
     if (room.bytes >= 0) pages.push(events);
-    first ??= failed[0];
     count += failed.length;
-    for (const one of keys === undefined ? [] : failed)
-      if (!ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
+    for (const one of failed)
+      if (keys === undefined ? ofKeys.size === 0 : !ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
   }
-  return { first, count, ofKeys: ofKeys.values(), restored: room.bytes >= 0 ? pages : undefined };
+  return { failures: [...ofKeys.values()], count, restored: room.bytes >= 0 ? pages : undefined };
 }
 
 /**

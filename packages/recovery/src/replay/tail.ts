@@ -43,11 +43,8 @@ export async function* tail(
   signal.addEventListener('abort', close, { once: true });
   if (isOver()) close();
   try {
-    for await (const { events } of new LogSlice(
-      reader,
-      { key, type, ...readOptionsOf(config) },
-      null,
-    ).read()) {
+    const slice = new LogSlice(reader, { key, type, ...readOptionsOf(config) }, null);
+    for await (const { events } of slice.read()) {
       for (const event of events) {
         if (!isUndeliverable(event)) yield event;
         else log.warn({ err: errorFields(parkedError(event)) }, 'tail leaves out an undeliverable event');
