@@ -18,7 +18,11 @@ type Counters = Pick<
   'settled' | 'unsaved' | 'releasing' | 'overflowing' | 'lettersAvailable'
 >;
 
-type Seen = { readonly first: Counters; readonly last: InstanceDetails; readonly reports: number };
+interface Seen {
+  readonly first: Counters;
+  readonly last: InstanceDetails;
+  readonly reports: number;
+}
 
 /**
  * Whether an owner of version 0.4.0 has saved what it had handled at its first report. It does not say so, but counts its settled
