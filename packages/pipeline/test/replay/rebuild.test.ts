@@ -160,7 +160,7 @@ test('a rebuild of many keys stays within the limits that the ports have promise
   await cluster.start({ offsets });
   await cluster.insert(keys);
   await pass(1_000);
-  const history = store.history?.() ?? expect.fail('The store has no history.');
+  const history = cluster.sql.history.store();
   const reads: HistoryRead[] = [];
   const read: typeof history.read = (pipeline, request) => {
     reads.push(request);
