@@ -1,10 +1,17 @@
-import { eventsIn, isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
-import { pause } from '@strandline/core/timing';
+import {
+  eventsIn,
+  isUndeliverable,
+  type IdListStore,
+  type LogReader,
+  type OutboxEvent,
+  type Position,
+} from '@strandline/core';
 import {
   CallContext,
   callInParts,
   errorFields,
   handleOnly,
+  NOT_CALLED,
   type AnyHandler,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -13,15 +20,10 @@ import { LEFT, marksOf, RebuiltEvents } from '../history/rebuilt-events.js';
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from './live-hold.js';
 import { readOptionsOf, type EventSelection } from './log-slice.js';
+import { isRebuild } from './mode.js';
 import type { OpenReplayRequest } from './open-replay.js';
-import { isRebuild } from './options.js';
 import { Repeats } from './repeats.js';
 import { afterFailures } from './skipped-live.js';
-
-/** The most milliseconds for which a unit waits for the owner's next commit. */
-const LONGEST_WAIT = 500;
-/** Milliseconds within which an owner has marked the dead letters that it handled before the hold. */
-const LETTERS_SAVED = 1_000;
 
 interface HandoverOptions extends OpenReplayRequest {
   readonly reader: Pick<LogReader, 'compare' | 'identity' | 'start'>;
@@ -32,9 +34,26 @@ interface HandoverOptions extends OpenReplayRequest {
 }
 
 /**
- * Divides the parked and pending events of a unit between its rebuild and the live pipeline, so that each takes effect once.
- * The rebuild delivers them, and tells the live pipeline so. If one fails, it leaves that one and the key's later ones to the
- * live pipeline, which can park them.
+ * Where the live pipeline stands with an event that a rebuild delivers through the live handler.
+ *
+ * | standing     | the live pipeline                                      | `ctx.replay` | marked once delivered |
+ * | ------------ | ------------------------------------------------------ | ------------ | --------------------- |
+ * | `done`       | has handled it, or has a mark from an earlier rebuild  | true         | no                    |
+ * | `repeatable` | has handled it after its checkpoint, and may repeat it | true         | yes                   |
+ * | `owed`       | has yet to deliver it: it is parked or pending         | false        | yes                   |
+ */
+type Standing = 'done' | 'repeatable' | 'owed';
+
+/**
+ * Divides the parked and pending events of a unit between its rebuild and the live pipeline. The rebuild delivers them, and stores
+ * a mark for each, which makes the live pipeline settle it without a call. If one fails, the rebuild leaves that one and the key's
+ * later ones to the live pipeline, which can park them.
+ *
+ * Invariant: without a crash, each event takes effect once after its key was cleared, and has `ctx.replay` false once. So an event's
+ * standing is read only after the owner has saved its progress, and a key's marks are stored before the key is released.
+ *
+ * For example, the live handler has had event 1 of a key, 2 is parked, and 3 waits behind it. The rebuild delivers 1 as a replay, and
+ * 2 as new, and marks 2. Event 3 fails, so the key is left there. After a retry, the live pipeline passes 2 and delivers 3.
  */
 export class Handover {
   /** Keys that have ended at an event that the live pipeline has not handled either. */
@@ -42,42 +61,41 @@ export class Handover {
   readonly #options: HandoverOptions;
   readonly #backlog: LiveBacklog;
   readonly #rebuilt: RebuiltEvents;
-  readonly #repeats: Repeats | null;
+  #repeats: Repeats | null = null;
   readonly #marks = new Map<string, Set<string>>();
   /** Failed events that the live pipeline is certain to deliver. */
   readonly #leavable = new WeakMap<OutboxEvent, 'parked' | 'pending'>();
   /** Keys whose live handler was still running when the backlog was read. */
-  readonly #busy: Set<string>;
-  readonly #openedAt = performance.now();
+  #busy = new Set<string>();
   /** The latest commit time of a marked event. */
   #committedBy = '';
   #run: string | undefined;
-  #first: Promise<void> | undefined;
 
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
   static async open(options: HandoverOptions): Promise<Handover | null> {
-    const { config, request, reader, keys } = options;
-    const lists = isRebuild(request) && config.partitioned === undefined ? listsOf(config) : undefined;
+    const { config, request } = options;
+    const lists = isRebuild(request.mode) && config.partitioned === undefined ? listsOf(config) : undefined;
     if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
-    const rebuilt = new RebuiltEvents(lists, config.name, (a, b) => reader.compare(a, b));
-    await rebuilt.load();
-    const repeats = request.isStrict ? await Repeats.read(config, keys) : null;
-    // What it has seen is only in memory.
-    if (repeats?.arePossible === true && request.keys === undefined) await options.hold?.spoil();
-    return new Handover(options, await LiveBacklog.read(options, reader, keys), rebuilt, repeats);
+    const handover = new Handover(options, lists);
+    await handover.#load();
+    return handover;
   }
 
-  private constructor(
-    options: HandoverOptions,
-    backlog: LiveBacklog,
-    rebuilt: RebuiltEvents,
-    repeats: Repeats | null,
-  ) {
-    this.#repeats = repeats;
+  private constructor(options: HandoverOptions, lists: IdListStore) {
     this.#options = options;
-    this.#backlog = backlog;
-    this.#rebuilt = rebuilt;
-    this.#busy = new Set(options.keys?.filter((key) => options.hold?.isRunning(key)));
+    this.#backlog = new LiveBacklog(options, options.reader);
+    this.#rebuilt = new RebuiltEvents(lists, options.config.name, (a, b) => options.reader.compare(a, b));
+  }
+
+  async #load(): Promise<void> {
+    const { config, request, keys, hold, signal } = this.#options;
+    await this.#rebuilt.load();
+    if (request.mode === 'strict rebuild') this.#repeats = await Repeats.read(config, keys);
+    if (this.#repeats?.arePossible === true) await this.#forbidResuming();
+    if (request.isLive) await hold?.liveProgressSaved();
+    signal.throwIfAborted();
+    this.#busy = new Set(keys?.filter((key) => hold?.isRunning(key)));
+    await this.#backlog.open(keys);
   }
 
   /** Leaves out the events that were discarded, and those that the rebuild has had. */
@@ -85,7 +103,7 @@ export class Handover {
     const kept = new Set(await this.#backlog.withoutDiscarded(events));
     // A repair can repeat a discarded event, which would then follow the later events of its key.
     for (const event of kept.size === events.length || this.#options.request.dryRun ? [] : events)
-      if (!kept.has(event) && (this.#isOwed(event) || this.#mayRepeat(event))) this.#mark(event);
+      if (!kept.has(event) && this.#standingOf(event) !== 'done') this.#mark(event);
     return [...kept].filter((event) => this.#repeats?.isCopy(event) !== true);
   };
 
@@ -93,10 +111,11 @@ export class Handover {
   guard(handle: AnyHandler): AnyHandler {
     return async (input, ctx) => {
       const events = eventsIn(input);
-      const mayBeOwed = events.filter((event) => this.#isOwed(event) || this.#mayRepeat(event));
+      const mayBeOwed = events.filter((event) => this.#standingOf(event) !== 'done');
       if (mayBeOwed.length === 0) return handleOnly(handle, events.filter(this.#isWanted), [input, ctx]);
-      await this.#prepare(mayBeOwed);
-      const owed = new Set(mayBeOwed.filter((event) => this.#isOwed(event)));
+      await this.#forbidResuming();
+      if (!(await this.#catchUp(mayBeOwed, ctx.signal))) return NOT_CALLED;
+      const owed = new Set(mayBeOwed.filter((event) => this.#standingOf(event) === 'owed'));
       return callInParts(handle, [input, ctx], {
         events: events.filter(this.#isWanted),
         kindOf: (event) => owed.has(event),
@@ -104,7 +123,7 @@ export class Handover {
           if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
         },
         succeeded: (event, isOwed) => {
-          if (isOwed || this.#mayRepeat(event)) this.#mark(event);
+          if (isOwed || this.#standingOf(event) !== 'done') this.#mark(event);
         },
       });
     };
@@ -115,21 +134,19 @@ export class Handover {
    * events, because only its records can be continued by the live pipeline's inbox.
    */
   watch(handle: AnyHandler): AnyHandler {
-    if (!this.#options.request.isStrict) return handle;
+    if (this.#options.request.mode !== 'strict rebuild') return handle;
     return afterFailures(handle, async (failed) => {
       try {
         // `leave` ends the key there, which a resumed attempt would not know.
-        if (!this.#options.request.isLive && failed.some(isUndeliverable)) await this.#prepare([]);
-        const unknown = failed.filter((event) => this.#isOwed(event) && !this.#leavable.has(event));
-        if (unknown.length === 0) return;
-        await this.#prepare([]);
-        await this.#refresh(
-          [...new Set(unknown.map(({ key }) => key))],
-          Math.max(
-            2 * this.#options.config.commitInterval,
-            this.#openedAt + LETTERS_SAVED - performance.now(),
-          ),
+        if (!this.#options.request.isLive && failed.some(isUndeliverable)) await this.#forbidResuming();
+        const unknown = failed.filter(
+          (event) => this.#standingOf(event) === 'owed' && !this.#leavable.has(event),
         );
+        if (unknown.length === 0) return;
+        await this.#forbidResuming();
+        if (!(await this.#catchUp(unknown))) return;
+        // An operator may have skipped or discarded them since.
+        await this.#backlog.refresh([...new Set(unknown.map(({ key }) => key))]);
         for (const event of unknown) {
           const state = await this.#backlog.willDeliver(event);
           if (state !== null) this.#leavable.set(event, state);
@@ -152,8 +169,8 @@ export class Handover {
   leave(event: OutboxEvent, run: string | undefined): boolean {
     const { request, log } = this.#options;
     // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
-    if (!(request.isLive ? this.#leavable.has(event) : request.isStrict && isUndeliverable(event)))
-      return false;
+    const endsKey = request.mode === 'strict rebuild' && isUndeliverable(event);
+    if (!(request.isLive ? this.#leavable.has(event) : endsKey)) return false;
     if (!this.leftKeys.has(event.key))
       log.warn(
         { key: event.key, id: event.id },
@@ -161,8 +178,7 @@ export class Handover {
       );
     this.leftKeys.add(event.key);
     this.#run = run;
-    if (request.isLive)
-      this.#marks.set(event.key, (this.#marks.get(event.key) ?? new Set<string>()).add(LEFT));
+    if (request.isLive) this.#addMark(event.key, LEFT);
     return true;
   }
 
@@ -172,65 +188,52 @@ export class Handover {
    */
   async save(isFinished: (key: string) => boolean = () => true): Promise<void> {
     const marks = new Map([...this.#marks].filter(([key]) => isFinished(key)));
-    await this.#rebuilt.add(marks, {
-      until: this.#options.until,
-      committedBy: this.#committedBy,
-      run: this.#run,
-    });
+    const { until } = this.#options;
+    await this.#rebuilt.add(marks, { until, committedBy: this.#committedBy, run: this.#run });
     for (const key of marks.keys()) this.#marks.delete(key);
   }
 
   #mark(event: OutboxEvent): void {
     const { key, transaction } = event;
-    for (const mark of marksOf(event))
-      this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(mark));
+    for (const mark of marksOf(event)) this.#addMark(key, mark);
     if (transaction.commitTime > this.#committedBy) this.#committedBy = transaction.commitTime;
   }
 
-  /** Whether the live pipeline would call the same handler with the event. */
-  #isOwed(event: OutboxEvent): boolean {
-    return this.#options.request.isLive && this.#backlog.has(event) && !this.#rebuilt.has(event);
+  #addMark(key: string, mark: string): void {
+    this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(mark));
   }
 
-  /** The live pipeline has handled such an event, so it is delivered as a replay, but must not follow the rebuild once more. */
-  #mayRepeat(event: OutboxEvent): boolean {
-    return this.#options.request.isLive && this.#backlog.mayRepeat(event) && !this.#rebuilt.has(event);
+  #standingOf(event: OutboxEvent): Standing {
+    if (!this.#options.request.isLive) return 'done';
+    const isOwed = this.#backlog.has(event);
+    if (!(isOwed || this.#backlog.mayRepeat(event)) || this.#rebuilt.has(event)) return 'done';
+    return isOwed ? 'owed' : 'repeatable';
   }
 
   /** A skipped dead letter that is retried waits behind events that were handled, and those still belong to the rebuild. */
   readonly #isWanted = (event: OutboxEvent): boolean =>
-    !this.leftKeys.has(event.key) || (this.#options.request.isLive && !this.#isOwed(event));
+    !this.leftKeys.has(event.key) || (this.#options.request.isLive && this.#standingOf(event) !== 'owed');
 
-  /**
-   * The owner may have handled an event without having saved that yet, so the backlog is read again after its next commit.
-   * The marks and the left keys are only in memory, so an interrupted unit cannot resume from here on.
-   */
-  async #prepare(events: readonly OutboxEvent[]): Promise<void> {
-    const { config, request, keys, hold } = this.#options;
-    const wait = Math.min(LONGEST_WAIT, 2 * config.commitInterval);
-    const first = async (): Promise<void> => {
-      if (request.keys === undefined) await hold?.spoil();
-      await this.#refresh(keys, this.#openedAt + wait - performance.now());
-    };
-    await (this.#first ??= first().catch((error: unknown) => {
-      this.#first = undefined;
-      throw error;
-    }));
-    const busy = events.map(({ key }) => key).filter((key) => this.#busy.delete(key));
-    if (busy.length > 0) await this.#refresh(busy, wait);
+  /** The marks, the left keys and the repeats are only in memory, so an interrupted unit cannot resume from here on. */
+  async #forbidResuming(): Promise<void> {
+    if (this.#options.request.keys === undefined) await this.#options.hold?.spoil();
   }
 
-  async #refresh(keys: readonly string[] | undefined, delay: number): Promise<void> {
-    if (delay > 0) await pause(delay, this.#options.signal);
-    await this.#backlog.refresh(keys);
+  /** Reads the backlog again for keys whose live handler has ended since. Resolves with false if the replay stops first. */
+  async #catchUp(events: readonly OutboxEvent[], signal?: AbortSignal): Promise<boolean> {
+    const { hold } = this.#options;
+    const keys = new Set(events.map(({ key }) => key));
+    const ended = [...keys].filter((key) => this.#busy.has(key) && hold?.isRunning(key) === false);
+    if (ended.length === 0) return true;
+    if ((await hold?.liveProgressSaved(signal)) === false) return false;
+    await this.#backlog.refresh(ended);
+    for (const key of ended) this.#busy.delete(key);
+    return true;
   }
 }
 
 /** What a unit reads. A rebuild leaves out discarded events, and must not stop at an undeliverable one after its hook. */
 export function selectionOf(config: PipelineConfig, handover: Handover | null): EventSelection {
-  const ofRebuild = handover && {
-    undeliverable: 'include' as const,
-    narrow: handover.narrow,
-  };
+  const ofRebuild = handover && { undeliverable: 'include' as const, narrow: handover.narrow };
   return { ...readOptionsOf(config), pipelineFilter: config.filter, ...ofRebuild };
 }

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import type { HeldKey, InstanceReport } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { PipelineError, readInstanceDetails, receiptOf } from '@strandline/delivery';
-import { busyDigest, receiptsIn, receiptsOf } from './hold-receipts.js';
+import { PipelineError, readInstanceDetails, receiptOf, type InstanceDetails } from '@strandline/delivery';
+import { busyDigest, holdReportIn, holdReportOf, type HoldReport } from './hold-receipts.js';
 import type { LivePipeline } from './hold-store.js';
 
 /** Milliseconds. */
@@ -12,6 +12,29 @@ const ACTIVE: ReadonlySet<string> = new Set(['starting', 'standby', 'running', '
 const REPORTS = 3;
 
 type Process = Pick<InstanceReport, 'host' | 'pid'>;
+
+type Counters = Pick<
+  InstanceDetails,
+  'settled' | 'unsaved' | 'releasing' | 'overflowing' | 'lettersAvailable'
+>;
+
+interface Seen {
+  readonly first: Counters;
+  readonly last: InstanceDetails;
+  readonly reports: number;
+}
+
+/**
+ * Whether an owner of version 0.4.0 has saved what it had handled at its first report. It does not say so, but counts its settled
+ * and unsaved events. It marks the handled dead letters of a held key at once, and only reports whether that has failed.
+ *
+ * @param reports how many reports it has made, with these two
+ */
+export function hasSavedSince(first: Counters, last: Counters, reports: number): boolean {
+  const areLettersMarked =
+    first.releasing + first.overflowing === 0 || (reports >= REPORTS && last.lettersAvailable);
+  return last.settled - last.unsaved >= first.settled && areLettersMarked;
+}
 
 /**
  * Follows, in every process of the pipeline, the live handlers that a replay hold covers. An owner confirms the hold in
@@ -24,12 +47,14 @@ export class LiveHandlers {
   readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
   readonly #receipts: readonly string[];
   readonly #timeout: number;
-  /** By process, the times of its reports while it owned nothing. */
-  readonly #idleReports = new Map<string, Set<string>>();
   /** By key digest. Once the hold is confirmed, this only shrinks. */
   #busy = new Map<string, Process>();
+  /** By process and state: the first report in that state, and the times of all. */
+  readonly #seen = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
   #unconfirmed: Process | undefined;
+  #unsaved: Process | undefined;
   #polling: Promise<void> | null = null;
+  #nextPoll: Promise<void> | null = null;
 
   /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
   constructor(live: LivePipeline, entries: ReadonlyMap<string | undefined, HeldKey>, timeout: number) {
@@ -49,6 +74,15 @@ export class LiveHandlers {
     return this.#until(signal, () => this.#unconfirmed ?? [...this.#busy.values()][0]);
   }
 
+  /**
+   * A process that has yet to save what it has handled of the keys that are not running. One that has died or lost its ownership
+   * does not count: its unsaved events are delivered again in any case. Its successor has held the keys from its start.
+   */
+  async unsaved(): Promise<Process | undefined> {
+    await this.#poll();
+    return this.#unsaved;
+  }
+
   isRunning(key: string): boolean {
     if (this.#busy.size === 0) return false;
     const entry = this.#entries.get(key) ?? this.#entries.get(undefined);
@@ -59,12 +93,10 @@ export class LiveHandlers {
   async keyEnded(key: string, signal: AbortSignal): Promise<void> {
     while (this.isRunning(key) && !signal.aborted) {
       // While the reports cannot be read, the handler counts as running.
-      await (this.#polling ??= pause(POLL_INTERVAL)
+      await (this.#nextPoll ??= pause(POLL_INTERVAL)
         .then(() => this.#poll())
         .catch(() => undefined)
-        .finally(() => {
-          this.#polling = null;
-        }));
+        .finally(() => (this.#nextPoll = null)));
     }
   }
 
@@ -80,39 +112,46 @@ export class LiveHandlers {
     }
   }
 
-  async #poll(): Promise<void> {
+  /** One at a time, or a slow answer would replace a newer one. */
+  #poll(): Promise<void> {
+    return (this.#polling ??= this.#read().finally(() => (this.#polling = null)));
+  }
+
+  async #read(): Promise<void> {
     const live = this.#live;
     const reports = await live.offsets.instances.list(live.name);
     const sessions = live.sessions();
     const others = reports.filter(
       ({ id, state }) => ACTIVE.has(state) && (sessions.length === 0 || id !== live.instance),
     );
-    const processes = [
-      ...(sessions.length === 0
-        ? []
-        : [{ host: hostname(), pid: process.pid, receipts: receiptsOf(sessions), isIdle: false }]),
-      ...others.map((report) => ({
-        ...report,
-        receipts: receiptsIn(report.details),
-        isIdle: this.#isIdle(report),
-      })),
-    ];
     this.#busy = new Map();
     this.#unconfirmed = undefined;
-    for (const one of processes) {
-      const receipts = new Map(one.receipts.map(({ hold, busy }) => [hold, busy]));
-      for (const busy of this.#receipts.map((hold) => receipts.get(hold))) {
-        if (busy === undefined && !one.isIdle) this.#unconfirmed = one;
-        for (const digest of busy ?? []) this.#busy.set(digest, one);
-      }
-    }
+    this.#unsaved = undefined;
+    if (sessions.length > 0) this.#note({ host: hostname(), pid: process.pid }, holdReportOf(sessions));
+    for (const report of others) this.#note(report, holdReportIn(report.details), report);
   }
 
-  #isIdle({ id, reportedAt, details }: InstanceReport): boolean {
-    if (readInstanceDetails(details)?.source !== null) return false;
-    const times = this.#idleReports.get(id) ?? new Set();
-    if (times.size < REPORTS) this.#idleReports.set(id, times.add(reportedAt));
-    return times.size >= REPORTS;
+  /** @param report absent for this process */
+  #note(one: Process, holds: HoldReport | undefined, report?: InstanceReport): void {
+    const receipts = new Map(holds?.replayHolds.map(({ hold, busy }) => [hold, busy]));
+    const own = this.#receipts.filter((hold) => receipts.has(hold));
+    const busy = own.flatMap((hold) => receipts.get(hold) ?? []);
+    const seen = report && this.#see(report, own.length === 0 ? null : busy.length);
+    const isIdle = seen?.last.source === null && seen.reports >= REPORTS;
+    if (own.length < this.#receipts.length && !isIdle) this.#unconfirmed = one;
+    for (const digest of busy) this.#busy.set(digest, one);
+    const isSaved = holds?.replayHoldsSaved ?? (seen && hasSavedSince(seen.first, seen.last, seen.reports));
+    if (own.length > 0 && isSaved !== true) this.#unsaved = one;
+  }
+
+  /** @param busy how many of its keys are busy; null before it has confirmed the hold */
+  #see({ id, epoch, reportedAt, details }: InstanceReport, busy: number | null): Seen | undefined {
+    const last = readInstanceDetails(details);
+    if (last === null) return undefined;
+    const state = JSON.stringify(last.source === null ? [id] : [id, epoch, busy]);
+    const { first, times } = this.#seen.get(state) ?? { first: last, times: new Set<string>() };
+    this.#seen.set(state, { first, times: times.size < REPORTS ? times.add(reportedAt) : times });
+    return { first, last, reports: times.size };
   }
 }
 

@@ -13,6 +13,7 @@ import type { Timeline } from '../history/timeline.js';
 import { isUnchecked, mayHaveChangedServer } from '../coverage/unchecked-log.js';
 import { unrestorableError, type Omissions } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
+import { isStrict } from './mode.js';
 
 /** A stretch of a replay, and where its events come from. */
 export interface Leg extends Stretch {
@@ -37,7 +38,6 @@ export interface RouteRequest {
   /** The log needs no outbox rows, but has no index. */
   readonly prefersLog: boolean;
   readonly omissions: Omissions;
-  readonly isStrict: boolean;
 }
 
 /**
@@ -105,7 +105,8 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   )
     return [{ ...stretch, source: 'log' }];
   if (step === null) return [];
-  const { first, count, ofKeys, restored } = await unrestorableIn(stretch, request);
+  const { failures, count, restored } = await unrestorableIn(stretch, request);
+  const [first] = failures;
   if (first === undefined) return [{ ...stretch, source: 'history', restored }];
   const { earliest } = timeline.state;
   if (
@@ -122,22 +123,17 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     if (isWhole || isDoubted)
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
-  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, request.isStrict));
-  else for (const failed of ofKeys) onUnrestorable(failed);
+  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, omissions.mode));
+  else for (const failed of failures) onUnrestorable(failed);
   return [{ ...stretch, source: 'history' }];
 }
 
 async function unrestorableIn(
   stretch: Stretch,
-  { timeline, restorer, keys, isStrict, omissions, room = { bytes: -1 } }: RouteRequest,
-): Promise<{
-  readonly first: Unrestorable | undefined;
-  readonly count: number;
-  readonly ofKeys: Iterable<Unrestorable>;
-  readonly restored: Leg['restored'];
-}> {
-  let first: Unrestorable | undefined;
+  { timeline, restorer, keys, omissions, room = { bytes: -1 } }: RouteRequest,
+): Promise<{ failures: readonly Unrestorable[]; count: number; restored: Leg['restored'] }> {
   let count = 0;
+  // The first of each key, or only the very first if all keys are read.
   const ofKeys = new Map<string, Unrestorable>();
   const pages: (readonly OutboxEvent[])[] = [];
   for await (const { events, failed: gone } of restorer.restore(
@@ -145,21 +141,20 @@ async function unrestorableIn(
   )) {
     timeline.request.opening.signal.throwIfAborted();
     const lost =
-      isStrict && timeline.request.partition === undefined
+      isStrict(omissions.mode) && timeline.request.partition === undefined
         ? await handledAmong(events.filter(isUndeliverable), timeline)
         : [];
     // Nothing shows which key it was given.
     const keyless = lost.find(({ entry }) => entry.key === UNKNOWN_KEY);
-    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, isStrict));
+    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, omissions.mode));
     const failed = [...gone, ...lost];
     for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
     if (room.bytes >= 0) pages.push(events);
-    first ??= failed[0];
     count += failed.length;
-    for (const one of keys === undefined ? [] : failed)
-      if (!ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
+    for (const one of failed)
+      if (keys === undefined ? ofKeys.size === 0 : !ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
   }
-  return { first, count, ofKeys: ofKeys.values(), restored: room.bytes >= 0 ? pages : undefined };
+  return { failures: [...ofKeys.values()], count, restored: room.bytes >= 0 ? pages : undefined };
 }
 
 /**
