@@ -18,7 +18,7 @@ import {
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { LogSlice } from './log-slice.js';
+import { readThrough } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { plannedIds } from './planned-rows.js';
 import { isReleased } from './released-log.js';
@@ -29,47 +29,49 @@ const ATTEMPTS = 3;
 /** With more dead letters than this for each key, they are listed key by key. */
 const LETTERS_PER_QUERY = 20;
 
+type Reader = Pick<LogReader, 'compare' | 'identity' | 'start'>;
+
 /** What the live pipeline has yet to deliver, and what an operator has discarded, according to its stores. */
 export class LiveBacklog {
   readonly #config: PipelineConfig;
   readonly #opening: Omit<LogReaderRequest, 'from'>;
-  readonly #reader: Pick<LogReader, 'compare' | 'identity'>;
-  readonly #waiting = new Set<string>();
+  readonly #reader: Reader;
+  /** By name, the keys of the dead letters that wait. */
+  readonly #waiting = new Map<string, string>();
   readonly #discarded = new Set<string>();
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
   /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
   #planned: ReadonlySet<string> = new Set();
+  #refreshing: Promise<unknown> = Promise.resolve();
   #isUnread: (position: string) => boolean = () => false;
   #isAfterCheckpoint: (position: string) => boolean = () => false;
 
-  /** @param keys undefined for all */
-  static async read(
-    replay: OpenReplayRequest,
-    reader: Pick<LogReader, 'compare' | 'identity' | 'start'>,
-    keys: readonly string[] | undefined,
-  ): Promise<LiveBacklog> {
-    const backlog = new LiveBacklog(replay, reader);
-    const start = decodePosition(reader.start);
-    if (start.kind === 'older row' && isLogPosition(start.history))
-      await backlog.#locate(replay, start.history, keys);
-    await backlog.refresh(keys);
-    return backlog;
-  }
-
-  private constructor(
-    { config, signal, log }: OpenReplayRequest,
-    reader: Pick<LogReader, 'compare' | 'identity'>,
-  ) {
+  constructor({ config, signal, log }: OpenReplayRequest, reader: Reader) {
     this.#config = config;
     this.#opening = { pipeline: config.name, signal, log };
     this.#reader = reader;
   }
 
+  /** @param keys undefined for all */
+  async open(keys: readonly string[] | undefined): Promise<void> {
+    const start = decodePosition(this.#reader.start);
+    if (start.kind === 'older row' && isLogPosition(start.history)) await this.#locate(start.history, keys);
+    await this.refresh(keys);
+  }
+
+  /** One at a time, or a slow read would replace a newer offset with its own. */
+  refresh(keys: readonly string[] | undefined): Promise<void> {
+    const done = this.#refreshing.then(() => this.#load(keys));
+    this.#refreshing = done.catch(() => undefined);
+    return done;
+  }
+
   /** Reads the offset first: an event that is parked meanwhile is then in at least one of the two. */
-  async refresh(keys: readonly string[] | undefined): Promise<void> {
+  async #load(keys: readonly string[] | undefined): Promise<void> {
     const { name } = this.#config;
     const { offset, saved } = await loadProgress(this.#config);
+    const waiting = new Map<string, string>();
     await this.#withClient(async (client) => {
       const isByKey =
         keys !== undefined && (await client.counts(name)).waiting >= keys.length * LETTERS_PER_QUERY;
@@ -79,8 +81,13 @@ export class LiveBacklog {
             client.list(name, { ...filter, state }, { after, limit: PAGE }),
           ))
             for (const { event } of page)
-              (state === 'waiting' ? this.#waiting : this.#discarded).add(nameOf(event));
+              if (state === 'waiting') waiting.set(nameOf(event), event.key);
+              else this.#discarded.add(nameOf(event));
     });
+    // The live handler may have handled dead letters of these keys since the last read.
+    const read = new Set(keys);
+    for (const [letter, key] of this.#waiting) if (read.has(key)) this.#waiting.delete(letter);
+    for (const [letter, key] of waiting) this.#waiting.set(letter, key);
     if (offset === null) return;
     this.#planned = await plannedIds(this.#config, offset);
     const fork = await this.#forkOf(offset);
@@ -93,12 +100,12 @@ export class LiveBacklog {
     return this.#isAfterCheckpoint(position);
   }
 
-  /** Whether the event is parked or pending. It may also have been handled just before the stores were read. */
+  /** Whether the event is parked or pending. */
   has(event: OutboxEvent): boolean {
     return this.#isPending(event) || isAmong(this.#waiting, event);
   }
 
-  /** Whether the event comes again. Call it after the owner has had time to save what it has handled. */
+  /** Whether the event comes again. */
   async willDeliver(event: OutboxEvent): Promise<'parked' | 'pending' | null> {
     const outcomes = await this.#withClient(async (client) => client.outcomes?.(this.#config.name, [event]));
     const outcome = outcomes?.find((one) => nameOf(one) === nameOf(event))?.outcome;
@@ -144,29 +151,18 @@ export class LiveBacklog {
   }
 
   /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
-  async #locate(
-    { config, signal, log }: OpenReplayRequest,
-    until: Position,
-    keys: readonly string[] | undefined,
-  ): Promise<void> {
+  async #locate(until: Position, keys: readonly string[] | undefined): Promise<void> {
+    const config = this.#config;
     const wanted = keys && new Set([...keys, UNKNOWN_KEY]);
-    const selection = {
-      undeliverable: 'include',
-      hasKey: (key: string) => wanted?.has(key) ?? true,
-    } as const;
+    const hasKey = (key: string): boolean => wanted?.has(key) ?? true;
     for (let attempt = 1; ; attempt += 1) {
       const { offset } = await loadProgress(config);
       if (offset === null) return;
       const { watermark: after, identity } = inLog(offset);
       if (!isLogPosition(after) || this.#reader.compare(after, until) >= 0) return;
       try {
-        await using reader = await config.source.reader({
-          pipeline: config.name,
-          signal,
-          log,
-          from: { after, identity },
-        });
-        for await (const { events } of new LogSlice(reader, selection, { until, before: null }).read())
+        await using reader = await config.source.reader({ ...this.#opening, from: { after, identity } });
+        for await (const { events } of readThrough(reader, until, hasKey))
           for (const event of events) this.#positions.set(nameOf(event), event.position);
         return;
       } catch (error) {
@@ -186,7 +182,7 @@ export class LiveBacklog {
   }
 }
 
-function isAmong(letters: ReadonlySet<string>, event: OutboxEvent): boolean {
+function isAmong(letters: ReadonlySet<string> | ReadonlyMap<string, string>, event: OutboxEvent): boolean {
   return letters.size > 0 && namesOf(event).some((name) => letters.has(name));
 }
 
