@@ -90,6 +90,22 @@ describe.each(databaseKinds)('the outbox reader on %s', (kind) => {
     }
   });
 
+  it('scans an integer key in its order, whatever its values', async () => {
+    await using outbox = await testOutbox(kind);
+    const reader = await open(outbox.source());
+    expect(await scanned(reader.scan('insertion'))).toEqual([]);
+    // With these, the first page ends exactly at a row, and the next one has the last.
+    await outbox.insertInOneTransaction(rowsInTurn(4_998, 3));
+    const ordinary = await outbox.idsAbove('0');
+    const [lowest, highest] = ['-9223372036854775808', '9223372036854775807'];
+    const key = kind === 'postgres' ? 'key' : '`key`';
+    const values = [highest, '-1', lowest].map((id) => `(${id}, 'k', 'p')`).join();
+    const forced = kind === 'postgres' ? 'overriding system value' : '';
+    await run(outbox, `insert into outbox (id, ${key}, payload) ${forced} values ${values}`);
+    expect(await scanned(reader.scan('insertion'))).toEqual([lowest, '-1', ...ordinary, highest]);
+    await reader.close();
+  });
+
   it('scans one snapshot, reports deleted rows, and survives a lost connection', async () => {
     await using outbox = await testOutbox(kind);
     await outbox.insertInOneTransaction(rowsInTurn(12_000, 3));

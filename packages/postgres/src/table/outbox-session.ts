@@ -21,7 +21,15 @@ import {
   type OutboxSession,
   type OutboxTable,
 } from '@strandline/source-kit';
-import { codeOf, endClient, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
+import {
+  codeOf,
+  endClient,
+  mayPass,
+  postgresErrorKind,
+  postgresLiteral,
+  quoteName,
+  readAhead,
+} from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
 import { isTransactionStart, readColumnSupport } from '../catalog/insert-order.js';
@@ -131,10 +139,23 @@ export class PostgresOutboxSession implements OutboxSession {
     const id = quoteName(this.#outbox.id);
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
-    const select = `select ${id} from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}${order}`;
-    const size = hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE;
-    for await (const page of this.#pages(select, size))
-      yield page.map((cells) => this.#idOf(cells[0])).filter((text) => text !== null);
+    const from = `from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}`;
+    const hasLists = this.#hasIntegerKey() && (order === '' || this.#orderBy === id);
+    const pages = hasLists
+      ? this.#pages(idLists(id, from), 1)
+      : this.#pages(`select ${id} ${from}${order}`, hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE);
+    for await (const page of readAhead(pages)) {
+      const cells = hasLists ? (page[0]?.[0]?.split(',') ?? []) : page.map((row) => row[0]);
+      yield cells.map((cell) => this.#idOf(cell)).filter((text) => text !== null);
+    }
+  }
+
+  #hasIntegerKey(): boolean {
+    const { columns, primaryKey } = this.#facts;
+    const column = columns.find(({ name }) => name === this.#outbox.id && primaryKey.join() === name);
+    return (
+      column !== undefined && !hasIdPath(this.#outbox) && /serial|integer/.test(candidateOf(column).kind)
+    );
   }
 
   async *#pages(select: string, size: number): AsyncGenerator<(string | null)[][]> {
@@ -143,13 +164,7 @@ export class PostgresOutboxSession implements OutboxSession {
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
     const fetch = withoutTimeout(`fetch ${String(size)} from strandline_scan`);
-    for (let page = await textRows(this.#sql, fetch); page.length > 0;) {
-      // The server reads the next page while the caller works on this one. A caller that stops early never sees its error.
-      const next = textRows(this.#sql, fetch);
-      next.catch(() => undefined);
-      yield page;
-      page = await next;
-    }
+    for (let page; (page = await textRows(this.#sql, fetch)).length > 0;) yield page;
     await this.#sql.query('commit');
   }
 
@@ -274,6 +289,18 @@ export class PostgresOutboxSession implements OutboxSession {
     const context = { xid: Number(transaction.id), commitMicros: 0n, commitTime: transaction.commitTime };
     return this.#mapper.fromValues(cells, { position, context, ordinal: transaction.ordinal });
   }
+}
+
+/**
+ * A query for the values of an integer primary key, in order, with many in each row. The driver takes three times as long for a row
+ * for each id. As one statement it has one snapshot, and a cursor runs its recursion one row at a time.
+ */
+function idLists(id: string, from: string): string {
+  const list = (after: string): string => `select max(id), string_agg(id::text, ',' order by id)
+    from (select ${id} ${from} ${after} order by ${id} limit ${String(ID_PAGE)}) as page (id) having count(*) > 0`;
+  return `with recursive strandline_lists (last, ids) as ((${list('')}) union all
+    select next.* from strandline_lists, lateral (${list(`and ${id} > strandline_lists.last`)}) as next)
+    select ids from strandline_lists`;
 }
 
 function candidateOf({ name, typeName, isSerial }: TableFacts['columns'][number]): OrderCandidate {

@@ -11,11 +11,12 @@ let bytes = Buffer.from(record.buffer);
 export function recordOf(id: string, tag: number): Int32Array {
   if (HEAD_BYTES + 2 * id.length + 4 > bytes.length)
     bytes = Buffer.from((record = new Int32Array(id.length)).buffer);
-  const [words, out] = [record, bytes];
-  let [length, bits] = [id.length, 0];
+  const words = record;
+  let { length } = id;
+  let bits = 0;
   words[SIZE + 1 + (length >> 2)] = 0;
-  for (let index = 0; index < length; index += 1) bits |= out[HEAD_BYTES + index] = id.charCodeAt(index);
-  if (bits > 255) length = out.write(`${id}\0`, HEAD_BYTES, 'utf16le') - 2;
+  for (let index = 0; index < length; index += 1) bits |= bytes[HEAD_BYTES + index] = id.charCodeAt(index);
+  if (bits > 255) length = bytes.write(`${id}\0`, HEAD_BYTES, 'utf16le') - 2;
   words[TAG] = tag;
   words[SIZE] = 2 * length + Number(bits > 255);
   // Each word is mixed as MurmurHash3 ends. With less, the hashes of consecutive ids would have equal sums.
@@ -48,7 +49,8 @@ export class Records {
 
   /** Appends a copy of a record, and returns where it begins. */
   push(words: Int32Array, at: number): number {
-    const [start, length] = [this.length, endOf(words, at) - at];
+    const start = this.length;
+    const length = endOf(words, at) - at;
     if ((this.length += length) > this.buffer.length) {
       const larger = new Int32Array(2 * this.length);
       larger.set(this.buffer);

@@ -1,7 +1,7 @@
 /** With `outboxes`, an id begins with its table. Ids that contain colons themselves could have any number of prefixes. */
 const MAX_PREFIXES = 10_000;
 
-const INTEGER = /^-?\d+$/;
+const [INTEGER, UUID, OTHER] = [1, 2, 4];
 
 /** The forms of id that occur in each table, as bits. */
 export class IdTypes {
@@ -10,8 +10,9 @@ export class IdTypes {
   add(ids: readonly string[]): void {
     let [table, form] = ['', 0];
     for (const id of ids) {
-      const prefix = id.includes(':') ? id.slice(0, id.lastIndexOf(':') + 1) : '';
-      const own = formOf(prefix === '' ? id : id.slice(prefix.length));
+      const whole = formOf(id);
+      const prefix = whole !== INTEGER && id.includes(':') ? id.slice(0, id.lastIndexOf(':') + 1) : '';
+      const own = prefix === '' ? whole : formOf(id.slice(prefix.length));
       if (own === form && prefix === table) continue;
       [table, form] = [prefix, own];
       const known = this.#byTable.get(table);
@@ -28,6 +29,9 @@ export class IdTypes {
 
 /** A UUID is recognized by its hyphens, because testing its digits would take as long as joining it. */
 function formOf(id: string): number {
-  if (id.length === 36 && id[8] === '-' && id[13] === '-' && id[18] === '-' && id[23] === '-') return 2;
-  return INTEGER.test(id) ? 1 : 4;
+  if (id.length === 36 && id[8] === '-' && id[13] === '-' && id[18] === '-' && id[23] === '-') return UUID;
+  const first = id.startsWith('-') ? 1 : 0;
+  let end = first;
+  while (end < id.length && (id.charCodeAt(end) ^ 48) < 10) end += 1;
+  return end > first && end === id.length ? INTEGER : OTHER;
 }

@@ -12,6 +12,7 @@ import type {
   IdChecksum,
   RecordedId,
 } from '@strandline/core';
+import { readAhead } from '@strandline/sql';
 import type { SqlSession } from '../database/dialect.js';
 import { LettersError } from '../database/errors.js';
 import type { GroupAccess } from '../database/group-access.js';
@@ -24,7 +25,7 @@ import { holdersOf, saveHold } from './holds.js';
 import { IdMarks, idsOf, type IdMark } from './id-marks.js';
 import { lookUp, newestOfKey, readSpan } from './read.js';
 import { RememberedIds } from './remembered-ids.js';
-import { marksIn } from './rows.js';
+import { rowsOf, type EntryRow } from './rows.js';
 import { OWNERS, VERSIONS } from './schema.js';
 import { Scope } from './scope.js';
 import { nextSegment } from './segments.js';
@@ -122,10 +123,10 @@ export class SqlHistory implements HistoryStore {
     if (scope === null) return;
     const pending = new Set(await this.pendingIds(pipeline));
     const isSettled = (id: string): boolean => pending.size === 0 || !pending.has(id);
-    for (const { id: span } of (await readState(scope)).spans) {
-      let segment = await nextSegment(scope, span, 0);
-      for (; segment !== undefined; segment = await nextSegment(scope, span, segment.id))
-        yield idsOf(await marksIn(scope, segment)).filter(isSettled);
+    for await (const rows of readAhead(allRows(scope))) {
+      const ids: string[] = [];
+      for (const row of rows) row.forEach(({ id }) => isSettled(id) && ids.push(id));
+      yield ids;
     }
     // Read last, because expiry moves ids from the entries to the marks.
     for await (const page of new RememberedIds(scope).all()) yield idsOf(page).filter(isSettled);
@@ -260,4 +261,12 @@ export class SqlHistory implements HistoryStore {
 
 async function setVersion({ session, owners, pipeline }: Scope, version: number): Promise<void> {
   await session.run(`update ${owners} set version = ? where id = ?`, [version, pipeline]);
+}
+
+async function* allRows(scope: Scope): AsyncGenerator<readonly EntryRow[]> {
+  for (const { id: span } of (await readState(scope)).spans) {
+    let segment = await nextSegment(scope, span, 0);
+    for (; segment !== undefined; segment = await nextSegment(scope, span, segment.id))
+      yield rowsOf(scope, segment, false);
+  }
 }
