@@ -209,8 +209,9 @@ export class LivePipeline {
     return { config, context, runner, state, handled: this.#handled, instance: this.#reporter.id };
   }
 
-  /** Called just before the runner starts. */
-  protected starting(): void {}
+  protected starting(): void {
+    // A subclass starts its own work here, just before the runner starts.
+  }
 
   /** A stop that user code calls must not wait for that code. */
   protected insideHandler(): boolean {

@@ -164,15 +164,15 @@ export class OwnerRecovery implements RunnerRecovery {
   }
 
   /** Opening finds the gap and repairs it. A gap that only reading finds would recur. */
-  async reopensAfter(error: StrandlineError, { executor }: Session): Promise<boolean> {
-    if ((await this.#onGap?.mayRepair(error)) !== true) return false;
+  async reopensAfter(error: unknown, { executor }: Session): Promise<boolean> {
+    if (!isOwn(error) || (await this.#onGap?.mayRepair(error)) !== true) return false;
     const recurs = this.#gapAt === executor.progress.watermark;
     this.#gapAt = executor.progress.watermark;
     return !recurs;
   }
 
   async close(error: unknown, last: Session | null): Promise<void> {
-    if (error instanceof StrandlineError) await this.#onGap?.explain(error, last && readBy(last));
+    if (isOwn(error)) await this.#onGap?.explain(error, last && readBy(last));
     await this.#tasks.idle();
   }
 
@@ -190,8 +190,7 @@ export class OwnerRecovery implements RunnerRecovery {
 
   async #repair(error: unknown, failedAt: Offset | null): Promise<void> {
     const [onGap, { counters }] = [this.#onGap, this.#runner];
-    if (onGap === undefined || !(error instanceof StrandlineError) || !(await onGap.mayRepair(error)))
-      throw error;
+    if (onGap === undefined || !isOwn(error) || !(await onGap.mayRepair(error))) throw error;
     this.#isRepairing = true;
     try {
       const rows = await onGap.repair(error, failedAt);
@@ -203,4 +202,8 @@ export class OwnerRecovery implements RunnerRecovery {
       this.#isRepairing = false;
     }
   }
+}
+
+function isOwn(error: unknown): error is StrandlineError {
+  return error instanceof StrandlineError;
 }

@@ -230,8 +230,7 @@ export class LogRunner implements Runner {
       await session.run();
     } catch (error) {
       if (error instanceof OwnershipLostError) how = 'taken';
-      else if (!(error instanceof StrandlineError)) throw error;
-      else if (!error.transient && !(await this.#recovery.reopensAfter(error, session))) throw error;
+      else if (!isTransient(error) && !(await this.#recovery.reopensAfter(error, session))) throw error;
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
     } finally {
       lifecycle.signal.removeEventListener('abort', session.shutdown.stop);

@@ -1,12 +1,4 @@
-import type {
-  Logger,
-  LogRelation,
-  Offset,
-  OffsetSeed,
-  OpenRequest,
-  SourceStream,
-  StrandlineError,
-} from '@strandline/core';
+import type { Logger, LogRelation, Offset, OffsetSeed, OpenRequest, SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { HistoryMarker } from '../checkpoint/final-release.js';
 import type { SavedProgress } from '../checkpoint/progress.js';
@@ -63,7 +55,7 @@ export interface RunnerRecovery {
   continued(last: Session): void;
   workBeside(session: Session): readonly BackgroundWork[];
   /** Whether to open the source again after a session has ended with an error that is not transient. */
-  reopensAfter(error: StrandlineError, session: Session): Promise<boolean>;
+  reopensAfter(error: unknown, session: Session): Promise<boolean>;
   /** The runner ends. Adds the known facts about a gap to its error, if it has one. Never rejects. */
   close(error: unknown, last: Session | null): Promise<void>;
   status(session: Session | null): RecoveryStatus;
@@ -77,7 +69,7 @@ export const NO_RECOVERY: Recovery = {
   forRunner: ({ config }) => ({
     beforeOpen: no,
     open: (request) => config.source.open(request),
-    recover: (error) => Promise.reject(error as Error),
+    recover: (error) => Promise.reject(error),
     isStartPlan: no,
     keysChanged: nothing,
     record: () => Promise.resolve(null),
