@@ -45,6 +45,9 @@ export class Job {
   readonly #rows: readonly Row[];
   readonly #discarded: ReadonlySet<Row>;
   readonly #deleted: readonly Row[];
+  /** Whether the log had the only copy of a deleted row when the command began. */
+  #needsLog: boolean;
+  #wasCalled = false;
   #kind: Command['kind'];
   #selection: Selection;
   #restart = false;
@@ -64,8 +67,14 @@ export class Job {
     this.#rows = [...stage.rows];
     this.#discarded = new Set(stage.discarded);
     this.#deleted = stage.rows.filter((row) => !stage.world.isInTable(row) && !stage.lost.has(row));
+    this.#needsLog = this.#lacksPayloads();
     this.#kind = command.kind;
     this.#selection = command.selection;
+  }
+
+  #lacksPayloads(): boolean {
+    const { world } = this.#stage;
+    return this.#deleted.some((row) => !world.scenario.setup.payloads || !world.isRecorded(row));
   }
 
   async run(): Promise<void> {
@@ -119,6 +128,9 @@ export class Job {
     };
     const { process, pipeline } = application.define(this.#command.name, {
       called: () => {
+        // Entries can expire until the replay has pinned them, which it does before its first call. None may expire later.
+        if (!this.#wasCalled) this.#needsLog = this.#lacksPayloads();
+        this.#wasCalled = true;
         state.calls += 1;
         interrupt();
       },
@@ -236,8 +248,7 @@ export class Job {
 
   #takeLastResort(message: string): void {
     const stage = this.#stage;
-    const hasLostOnlyCopy =
-      this.#deleted.length > 0 && stage.losses.count > 0 && !stage.world.scenario.setup.payloads;
+    const hasLostOnlyCopy = this.#needsLog && stage.losses.count > 0;
     if (!exempt('onlyInLog', hasLostOnlyCopy)) stage.broken('a rebuild can only be given up', message);
     for (const row of this.#deleted) stage.skipped.add(row);
     [this.#kind, this.#fromTable, this.#allowIncomplete] = ['replay', true, true];
