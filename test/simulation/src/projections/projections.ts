@@ -20,6 +20,7 @@ export const projections = new Simulation<Scenario>({
       { name: 'the same, with a history that has no payloads', seed: 789 },
       { name: 'the owner released the log while the changed keys were listed', seed: 502 },
       { name: 'a resumed start from a history moved the first dead letter of a key', seed: 66000584 },
+      { name: 'a replay that was given up refused the next one, which had other options', seed: 651003570 },
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
   ],

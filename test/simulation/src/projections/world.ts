@@ -49,6 +49,8 @@ export class ProjectionWorld {
   #follower: Follower | null = null;
   /** The last bookmark, and the number of rows before it. */
   #bookmark: { readonly name: string; readonly rows: number } | null = null;
+  /** The requests that were given up since a replay last completed. The progress of one may still be saved, even after a release. */
+  readonly #givenUp = new Set<string>();
   /** The operator runs one command at a time. */
   #commands: Promise<unknown> = Promise.resolve();
 
@@ -173,6 +175,7 @@ export class ProjectionWorld {
     const bookmark = this.#bookmark;
     const selection = bookmark === null ? { keys: KEYS } : { keysChangedSince: { bookmark: bookmark.name } };
     const wanted = new Set(world.rows.slice(bookmark?.rows ?? 0).map(({ key }) => key));
+    const request = JSON.stringify({ fromTable, ...selection });
     let clearedBefore = projection.cleared.length;
     for (let attempt = 0, failures = 0, restart = false; attempt < 40; attempt += 1) {
       const timeout = (attempt === 0 ? killAfter : null) ?? COMMAND_TIMEOUT;
@@ -183,12 +186,21 @@ export class ProjectionWorld {
           (await pipeline.replay({ from: 'earliest', fromTable, restart, ...selection })).finished,
       );
       if (outcome.kind === 'done') {
+        this.#givenUp.clear();
         this.seen.resumed += Number(attempt > 0);
         this.#judgeReplay(outcome.value, wanted, projection.cleared.slice(clearedBefore), fromTable);
         return;
       }
       if (outcome.kind === 'killed') continue;
-      if (outcome.code === 'REPLAY_INCOMPLETE' && this.#scenario.setup.expires) return;
+      if (outcome.code === 'REPLAY_INCOMPLETE' && this.#scenario.setup.expires) {
+        this.#givenUp.add(request);
+        return;
+      }
+      const followsOther = [...this.#givenUp].some((other) => other !== request);
+      if (outcome.code === 'REPLAY_UNFINISHED' && followsOther && !restart) {
+        restart = true;
+        continue;
+      }
       if (outcome.code !== 'REPLAY_FAILED') this.#broken('a replay of keys fails', outcome.message);
       // A poison event can be skipped only once the live handler has parked it, which the replay's hold prevents.
       failures += 1;
