@@ -107,6 +107,7 @@ export {
   type ReplayHold,
   type ReplayHoldView,
 } from './state/replay-holds.js';
+export { StateRouter } from './state/state-router.js';
 export { mergeDetails } from './status/aggregate.js';
 export { errorText } from './status/error-text.js';
 export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';

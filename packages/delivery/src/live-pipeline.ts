@@ -83,7 +83,8 @@ export class LivePipeline {
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
-    const context = { ...parts, identity: new IdentityGuard(parts, config), sqlControls: state.sqlControls };
+    const { sqlControls, sqlInstances } = state;
+    const context = { ...parts, identity: new IdentityGuard(parts, config), sqlControls, sqlInstances };
     this.#state = state;
     this.#config = config;
     this.#recovery = recovery;
@@ -97,6 +98,7 @@ export class LivePipeline {
     this.#retryAll = new RetryAll(context, this.deadLetters);
     this.#reporter = new InstanceReporter({
       register: offsets.instances,
+      meanwhile: state.sqlInstances,
       pipeline: name,
       log,
       snapshot: this.#report,

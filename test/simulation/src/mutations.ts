@@ -822,6 +822,18 @@ const recovery: readonly Mutation[] = [
 /** The faults that each simulation has to find. */
 const projections: readonly Mutation[] = [
   {
+    name: 'a rebuild leaves a skipped event to the live pipeline',
+    file: 'recovery/replay/handler-work.js',
+    line: 'handover?.passOver(event);',
+    becomes: ';',
+  },
+  {
+    name: 'the process of a repair does not report itself',
+    file: 'pipeline/operations/deliver-repair.js',
+    line: 'reporter.start();',
+    becomes: '',
+  },
+  {
     name: 'waitFor takes a pending event for delivered',
     file: 'pipeline/operations/wait/event-states.js',
     line: 'if (recorded === undefined || recorded.pending)',

@@ -66,6 +66,14 @@ export class SqlInstances implements InstanceStore {
     await this.#offsets.report(pipeline, inSql === 'unused' ? report : { ...report, details }, ttl);
   }
 
+  /**
+   * For a process whose `report` still waits for the offset store. Its report in the SQL store must not expire meanwhile, because a
+   * rebuild would take the process for dead, and run beside its handlers.
+   */
+  renew(pipeline: string, report: InstanceReport, ttl: number): void {
+    if (!this.#writing.has(report.id)) void this.#reportInSql(pipeline, report, ttl);
+  }
+
   async leave(pipeline: string, id: string): Promise<void> {
     const isCopied = this.#inOffsets.delete(id);
     if (isCopied) await this.#offsets.leave(pipeline, id);

@@ -13,8 +13,8 @@ export class StateRouter {
   readonly offsetStore: OffsetStore;
   /** Null without a SQL store. */
   readonly sqlControls: SqlControls | null = null;
+  readonly sqlInstances: SqlInstances | null = null;
   readonly #tables: StateTables | null = null;
-  readonly #instances: SqlInstances | null = null;
   readonly #isPlain: boolean;
 
   constructor(config: PipelineConfig, log: Logger) {
@@ -29,13 +29,13 @@ export class StateRouter {
     }
     this.#tables = new StateTables(store, log);
     this.sqlControls = new SqlControls(this.#tables, offsets);
-    this.#instances = new SqlInstances(this.#tables, instances, log);
-    this.offsets = overlay(offsets, { controls: this.sqlControls, instances: this.#instances });
+    this.sqlInstances = new SqlInstances(this.#tables, instances, log);
+    this.offsets = overlay(offsets, { controls: this.sqlControls, instances: this.sqlInstances });
   }
 
   /** Whether this process's reports are failing to reach the SQL store. */
   get isSqlStoreUnwritable(): boolean {
-    return this.#instances?.isWritable === false;
+    return this.sqlInstances?.isWritable === false;
   }
 
   /** From now on this process creates the tables and moves the controls. Commands do neither for a pipeline that has run. */

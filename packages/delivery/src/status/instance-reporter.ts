@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { InstanceStore, InstanceReport, Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
+import type { SqlInstances } from '../state/sql-instances.js';
 import { errorFields } from '../support/error-fields.js';
 
 /** Milliseconds. */
@@ -19,6 +20,8 @@ export type InstanceView = Pick<InstanceReport, 'state' | 'epoch' | 'details'>;
 
 interface InstanceReporterOptions {
   readonly register: InstanceStore;
+  /** Gets the reports that fall due while `register` has not answered. */
+  readonly meanwhile?: Pick<SqlInstances, 'renew'> | null;
   readonly pipeline: string;
   readonly log: Logger;
   readonly snapshot: () => InstanceView;
@@ -51,6 +54,7 @@ export class InstanceReporter {
     this.#timer = setInterval(() => {
       this.#options.tick?.();
       if (this.#pending === null) this.#report();
+      else this.#options.meanwhile?.renew(this.#options.pipeline, this.#current(), REPORT_TTL);
     }, REPORT_INTERVAL).unref();
     this.#report();
   }
@@ -105,21 +109,22 @@ export class InstanceReporter {
     });
   }
 
+  #current(): InstanceReport {
+    const [startedAt, reportedAt] = [this.#startedAt, new Date().toISOString()];
+    return {
+      id: this.id,
+      host: hostname(),
+      pid: process.pid,
+      startedAt,
+      reportedAt,
+      ...this.#options.snapshot(),
+    };
+  }
+
   async #send(ttl: number): Promise<void> {
-    const { register, pipeline, log, snapshot } = this.#options;
+    const { register, pipeline, log } = this.#options;
     try {
-      await register.report(
-        pipeline,
-        {
-          id: this.id,
-          host: hostname(),
-          pid: process.pid,
-          startedAt: this.#startedAt,
-          reportedAt: new Date().toISOString(),
-          ...snapshot(),
-        },
-        ttl,
-      );
+      await register.report(pipeline, this.#current(), ttl);
       this.#arrived = true;
       this.#failures = 0;
     } catch (error) {

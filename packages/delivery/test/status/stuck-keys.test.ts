@@ -30,7 +30,7 @@ async function seen({ pipeline }: OutageHarness) {
   const [report] = await pipeline.offsets.instances.list(pipeline.name);
   const details = readInstanceDetails(report?.details);
   const problems = problemsOf({ ...pipeline.status(), details });
-  const stored = (await advanceUntil(Promise.resolve(pipeline.deadLetters?.waitingKeys?.()))) ?? null;
+  const stored = (await advanceUntil(Promise.resolve(pipeline.deadLetters?.waitingKeys()))) ?? null;
   const controls = await pipeline.control.controls();
   const explainer = new KeyExplainer(
     { details, isStopped: false, controls, stored, now: Date.now() },
@@ -52,7 +52,7 @@ describe('an outage', () => {
     ],
   ])('is the one problem %s, with its error and without a list of keys', async (code, behave) => {
     const harness = await OutageHarness.start();
-    harness.pipeline.setStalledAfter?.(5_000);
+    harness.pipeline.setStalledAfter(5_000);
     harness.behave = behave;
     harness.latency = 400;
     harness.append(keys(23));
@@ -102,7 +102,7 @@ describe('an outage', () => {
 
   test('of too few keys to open the breaker is one problem too', async () => {
     const harness = await OutageHarness.start();
-    harness.pipeline.setStalledAfter?.(5_000);
+    harness.pipeline.setStalledAfter(5_000);
     harness.isDown = true;
     harness.append(keys(3));
     await pass(8_000);
@@ -125,7 +125,7 @@ describe('an outage', () => {
     'of %i keys with %s and %j says whether events will be given up',
     async (count, error, options, action) => {
       const harness = await OutageHarness.start(options);
-      harness.pipeline.setStalledAfter?.(2_000);
+      harness.pipeline.setStalledAfter(2_000);
       harness.behave = () => Promise.reject(error);
       harness.append(keys(count));
       await pass(5_000);
@@ -137,7 +137,7 @@ describe('an outage', () => {
 
   test("of one partition's queue names its cause while other keys succeed", async () => {
     const harness = await OutageHarness.start();
-    harness.pipeline.setStalledAfter?.(2_000);
+    harness.pipeline.setStalledAfter(2_000);
     harness.behave = ({ key }) => (key === 'fine' ? undefined : Promise.reject(full));
     harness.append(keys(3));
     for (let round = 0; round < 20; round += 1) {

@@ -2,6 +2,7 @@ import type { Offset, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   Happenings,
+  InstanceReporter,
   Lifecycle,
   loadProgress,
   LogRunner,
@@ -9,9 +10,11 @@ import {
   type PipelineConfig,
   type RepairPosition,
   type SavedProgress,
+  type StateRouter,
 } from '@strandline/delivery';
 import {
   hasFinished,
+  holdReportOf,
   OwnerRecovery,
   RepairPlan,
   type RepairOptions,
@@ -34,7 +37,7 @@ export async function deliverRepair(
   config: PipelineConfig,
   context: VerifyContext,
   start: RepairPosition,
-  onProgress: RepairOptions['onProgress'],
+  { onProgress, sqlInstances }: Pick<RepairOptions, 'onProgress'> & Pick<StateRouter, 'sqlInstances'>,
 ): Promise<Delivery> {
   const { pipeline, signal, log } = context;
   const plan = new RepairPlan(context.lists, pipeline, start.plan);
@@ -54,15 +57,34 @@ export async function deliverRepair(
     settled = count ?? settled;
     return count === null;
   };
-  const lifecycle = new Lifecycle({ name: pipeline, log, changed: () => undefined });
+  const changed = (): void => {
+    reporter.changed();
+  };
+  const lifecycle = new Lifecycle({ name: pipeline, log, changed });
   const runner = new LogRunner({
     config: { ...config, prune: undefined, onGap: 'stop' },
     log,
     lifecycle,
     happenings: new Happenings(),
+    onReplayHold: changed,
     recovery: { forRunner: (parts) => new OwnerRecovery(parts, true) },
   });
-  const started = lifecycle.start(() => runner.run());
+  // It runs the live handler, so a rebuild must see it and wait for it, as for any owner.
+  const reporter: InstanceReporter = new InstanceReporter({
+    register: config.offsets.instances,
+    meanwhile: sqlInstances,
+    pipeline,
+    log,
+    snapshot: () => ({
+      state: lifecycle.state,
+      epoch: runner.epoch,
+      details: { ...runner.details(), ...holdReportOf(runner.sessions()) },
+    }),
+  });
+  const started = lifecycle.start(() => {
+    reporter.start();
+    return runner.run();
+  });
   // The loop below finds the error in `lifecycle.failure`.
   for (const ending of [started, lifecycle.finished]) ending.catch(() => undefined);
   let state: RepairReport['state'] = 'interrupted';
@@ -78,6 +100,7 @@ export async function deliverRepair(
     }
   } finally {
     await lifecycle.stop({ wait: true });
+    await reporter.end('left');
   }
   // The offset also leaves a repair when a failover sends it back to an earlier checkpoint.
   if ((await hasLeft()) && (await isRecorded(context, start.plan))) {

@@ -106,8 +106,9 @@ export class VerifyOperations {
       const refuted = error && asGap(error, 'unusable');
       return planRepair({ ...locked, refuted }, { ...options, approve });
     });
+    const { sqlInstances } = this.#context;
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
-    return { ...planned, ...(await deliverRepair(this.#config, context, at, options.onProgress)) };
+    return { ...planned, ...(await deliverRepair(this.#config, context, at, { ...options, sqlInstances })) };
   }
 
   async #with<T>(given: AbortSignal | undefined, work: (context: VerifyContext) => Promise<T>): Promise<T> {

@@ -8,7 +8,7 @@ import { advanceUntil, OutageHarness, pass } from '../../../delivery/test/helper
 /** Appends the keys every half second for ten seconds, and returns the problems that the stored report then shows. */
 async function problemsAfter(harness: OutageHarness, keysAt: (step: number) => string[]): Promise<string[]> {
   const { pipeline } = harness;
-  pipeline.setStalledAfter?.(5_000);
+  pipeline.setStalledAfter(5_000);
   for (let step = 0; step < 20; step += 1) {
     harness.append(keysAt(step));
     await pass(500);

@@ -165,6 +165,11 @@ export class Handover {
     return this.#leavable.get(event) === 'parked';
   }
 
+  /** For a skipped event that has failed again. The log can still bring it, and it would then follow the later events of its key. */
+  passOver(event: OutboxEvent): void {
+    if (!isUndeliverable(event) && this.#standingOf(event) !== 'done') this.#mark(event);
+  }
+
   /** For an event that is out of retries. Returns whether its key ends here. */
   leave(event: OutboxEvent, run: string | undefined): boolean {
     const { request, log } = this.#options;

@@ -1,4 +1,5 @@
 import { PLAIN_SETUP } from '../../recovery/scenario.js';
+import { BESIDE_OWNERS } from './found-beside-owners.js';
 import {
   rebuildScenarioOf,
   withLosses,
@@ -148,7 +149,7 @@ export const FOUND_REBUILDS: readonly { readonly name: string; readonly scenario
     name,
     scenario: withLosses(rebuildScenarioOf(seed)),
   })),
-  ...Object.entries(SCHEDULES).map(([name, scenario]) => ({ name, scenario })),
+  ...Object.entries({ ...SCHEDULES, ...BESIDE_OWNERS }).map(([name, scenario]) => ({ name, scenario })),
   {
     name: 'a row that was discarded without a key came back once it was corrected',
     scenario: DISCARDED_WITHOUT_KEY,
