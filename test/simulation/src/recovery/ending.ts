@@ -4,7 +4,7 @@ import { PIPELINE } from './oracle.js';
 import { pointOf } from './positions.js';
 import { replay } from './replaying.js';
 import type { ReplayCommand } from './scenario.js';
-import { verify } from './verifying.js';
+import { acceptsAll, verify } from './verifying.js';
 import type { Outcome, World } from './world.js';
 
 /** Milliseconds in which the pipeline must catch up once the faults are over, and between two checks of that. */
@@ -59,7 +59,9 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const deleted = rows.filter((row) => !world.isInTable(row));
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
   const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
+  const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));
   const outcome = await replayAll(world, 'none');
+  if (exempt('unacceptedReformat', isUnaccepted)) return;
   if (exempt('unreplayableRange', !isVerified || world.wasHistoryOff || lacksPayload)) return;
   const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));
   if (!exempt('expiredEvents', hasExpired)) judge(world, 'a whole history cannot be replayed', outcome);

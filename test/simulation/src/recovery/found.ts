@@ -2,6 +2,7 @@ import { deletedRows } from './found/deleted-rows.js';
 import { failovers } from './found/failovers.js';
 import { parkedKeys } from './found/parked-keys.js';
 import { pruning } from './found/pruning.js';
+import { reformatted } from './found/reformatted.js';
 import { repairs } from './found/repairs.js';
 import { replays } from './found/replays.js';
 import type { Found } from './found/notation.js';
@@ -14,4 +15,5 @@ export const found: readonly Found[] = [
   ...parkedKeys,
   ...pruning,
   ...replays,
+  ...reformatted,
 ];

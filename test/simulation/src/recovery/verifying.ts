@@ -59,11 +59,15 @@ export async function verify(world: World, accept = false): Promise<Outcome<Veri
 export async function reformat(world: World): Promise<void> {
   world.reformattedBelow = world.rows.length;
   world.hasUnaccepted = true;
+  if (await acceptsAll(world)) world.hasUnaccepted = false;
+  else [world.reformattedBelow, world.wereTextsRestored] = [0, true];
+}
+
+export async function acceptsAll(world: World): Promise<boolean> {
   const outcome = await world.runIn(new Client(world, 'verify'), COMMAND_TIMEOUT, (pipeline) =>
     pipeline.verify({ acceptReformatted: true }),
   );
-  if (outcome.kind !== 'done' || outcome.value.reformatted?.refused !== 0) world.reformattedBelow = 0;
-  else world.hasUnaccepted = false;
+  return outcome.kind === 'done' && outcome.value.reformatted?.refused === 0;
 }
 
 /** Repairs without a review first, as a script would, and with one if the repair asks for it. */
