@@ -69,7 +69,9 @@ export const NO_RECOVERY: Recovery = {
   forRunner: ({ config }) => ({
     beforeOpen: no,
     open: (request) => config.source.open(request),
-    recover: (error) => Promise.reject(error),
+    recover(error: unknown): never {
+      throw error;
+    },
     isStartPlan: no,
     keysChanged: nothing,
     record: () => Promise.resolve(null),
