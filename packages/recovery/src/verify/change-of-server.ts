@@ -1,4 +1,5 @@
 import {
+  isUndeliverable,
   StrandlineError,
   type LogReader,
   type LogRecovery,
@@ -8,6 +9,7 @@ import {
   type Position,
 } from '@strandline/core';
 import {
+  AlreadySettled,
   errorFields,
   inLog,
   isLogPosition,
@@ -23,7 +25,7 @@ import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import { waitingLetters } from './parked-keys.js';
 import { Comparison } from './comparison.js';
-import { loadOffset, type VerifyContext } from './context.js';
+import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { passedBy, type IsPassed } from './late-rows.js';
 import type { LogGap, MissingRow } from './report.js';
 
@@ -98,10 +100,11 @@ interface FirstEvents {
 async function checkLog(context: VerifyContext): Promise<string | null> {
   const { config, source, pipeline, signal, log } = context;
   const opening = { pipeline, signal, log };
-  const offset = inLog(await loadOffset(context));
+  const checked = await loadOffset(context);
+  const offset = inLog(checked);
   const first = await readFirstEvents(context, offset);
   const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
-  const shifted = await findShifted(context, timeline, first);
+  const shifted = await findShifted(context, timeline, first, checked);
   if (shifted !== null) return `row ${shifted} is not where it was on the former server`;
   if (first.followsGap && first.events.size === 0) return null;
   const comparison = new Comparison(context, { isStrict: true });
@@ -210,6 +213,7 @@ async function findShifted(
   context: VerifyContext,
   timeline: Timeline,
   { events, after: start, through }: FirstEvents,
+  offset: CheckedOffset,
 ): Promise<string | null> {
   const [{ history, pipeline }, { compare }] = [context, timeline];
   // A dead letter can be stored before its event is recorded.
@@ -254,5 +258,10 @@ async function findShifted(
           hasChecksum(event, entry.checksum) &&
           steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0),
       ) === true;
-  return others.find(isRepeated)?.id ?? null;
+  // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
+  // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
+  const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));
+  const isPassedOver = (event: OutboxEvent): boolean =>
+    !recorded.has(event.id) && !isUndeliverable(event) && ranges.every((one) => one.covers(event.position));
+  return others.find((event) => isRepeated(event) || isPassedOver(event))?.id ?? null;
 }

@@ -692,4 +692,47 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'an event was shifted into a settled range that had no event',
+    scenario: {
+      seed: 653002895,
+      setup: {
+        onGap: 'repair',
+        standby: false,
+        log: 'binlog',
+        sharedStore: true,
+        stateTables: false,
+        history: true,
+        payloads: false,
+        expires: false,
+        deletesRows: false,
+        samePayloads: false,
+        oldRows: 0,
+        onFailure: 'park',
+        onReplayStart: false,
+        neighbour: false,
+        failingCalls: 0,
+        slowest: 400,
+        overflows: false,
+        checks: true,
+        orderedBy: 'id',
+      },
+      commits: [
+        {
+          at: 933,
+          rows: [
+            { key: 'a', fate: 'ok' },
+            { key: 'c', fate: 'ok' },
+            { key: 'a', fate: 'ok' },
+          ],
+        },
+        { at: 2235, rows: [{ key: 'a', fate: 'ok' }] },
+      ],
+      faults: [
+        { at: 1857, kind: 'lose log', down: 600 },
+        { at: 3012, down: 600, kind: 'shift positions', commits: -1 },
+      ],
+      commands: [],
+    },
+  },
 ];
