@@ -45,6 +45,8 @@ export class FailingHead {
   isPoison = false;
   /** The error that it was stored with as a dead letter. If that comes again, it is poison. */
   storedError: ShortError | null = null;
+  /** With groups, this record is that of the group's breaker, and the pipeline's has another. */
+  inPipeline: FailingHead | null = null;
 }
 
 /**
@@ -80,7 +82,9 @@ export class CircuitBreaker {
   /** Failures up to this call were caused by an outage. */
   #explained = 0;
 
-  constructor(policy: BreakerPolicy) {
+  /** @param lastCall the calls that have been numbered without it */
+  constructor(policy: BreakerPolicy, lastCall = 0) {
+    this.#lastCall = lastCall;
     this.#policy = policy;
     this.#threshold = policy.keys;
   }
@@ -142,8 +146,10 @@ export class CircuitBreaker {
   /**
    * Records a retryable failure or a timeout. Returns true if it is put down to an outage and so spends no attempt.
    * Opening also refunds the attempts of the heads that caused it.
+   *
+   * @param mayOpen false while the failures are confined to some of the groups
    */
-  failed(call: number, key: string, head: FailingHead, now: number): boolean {
+  failed(call: number, key: string, head: FailingHead, now: number, mayOpen = true): boolean {
     if (head.firstCall <= this.#explained) head.firstCall = call;
     if (head.streak?.isOutage === true) [head.attempts, head.streak] = [0, null];
     if (this.#openedAt !== null || call <= this.#lastBeforeClosing) return true;
@@ -155,11 +161,11 @@ export class CircuitBreaker {
     }
     if (head.firstCall === call) this.#newKeyFailed(now);
     const streak = (this.#streak ??= new Streak());
-    streak.keys.add(key);
+    if (streak.keys.size < this.#threshold) streak.keys.add(key);
     head.streak = streak;
     streak.failures += 1;
     streak.firstCall = Math.min(streak.firstCall, head.firstCall);
-    if (streak.keys.size < this.#threshold) return false;
+    if (streak.keys.size < this.#threshold || !mayOpen) return false;
     if (streak.failures < FAILED_SHARE * (this.#lastCall - streak.firstCall - streak.neutral)) return false;
     this.#open(streak, now);
     return true;

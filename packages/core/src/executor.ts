@@ -4,6 +4,8 @@ import { CrossKeyBatches } from './cross-key-batches.js';
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { FailedHeads } from './failed-heads.js';
+import type { Group } from './group.js';
+import { Groups, type GroupOptions } from './groups.js';
 import { HeldKeys, Holds } from './holds.js';
 import { ParkedStrands } from './parked-strands.js';
 import type { Position } from './position.js';
@@ -22,6 +24,8 @@ export interface ExecutorOptions extends CallLimit {
   readonly batch: number;
   /** Given if a batch may hold several keys. Calls are then taken from `batches`. */
   readonly acrossKeys?: BatchLimits | undefined;
+  /** Given if groups of events take turns. Not with `acrossKeys` or `shared`. */
+  readonly groups?: GroupOptions | undefined;
   readonly retry: RetryPolicy;
   /** The other name under which a key can be held. */
   readonly abbreviate?: (key: string) => string;
@@ -66,6 +70,7 @@ export class Executor {
   readonly parked: ParkedStrands;
   readonly slots: CallSlots;
   readonly batches: CrossKeyBatches | null;
+  readonly groups: Groups | null;
   readonly #options: ExecutorOptions;
 
   constructor(options: ExecutorOptions) {
@@ -74,7 +79,8 @@ export class Executor {
     this.#options = options;
     const heldKeys = new HeldKeys(options.abbreviate);
     this.progress = new Progress(options.start);
-    this.strands = new StrandTable(this.progress, heldKeys);
+    this.groups = options.groups === undefined ? null : new Groups(options.groups, options.concurrency);
+    this.strands = new StrandTable(this.progress, heldKeys, this.groups);
     this.holds = new Holds(this.strands, heldKeys);
     this.failures = new FailedHeads(this.strands);
     this.parked = new ParkedStrands(this.strands, this.progress);
@@ -87,6 +93,7 @@ export class Executor {
   admit(event: OutboxEvent): void {
     const entry = new Entry(event);
     this.progress.track(entry);
+    this.groups?.track(entry);
     if (this.parked.size > 0 && this.parked.append(entry)) return;
     this.strands.append(entry);
   }
@@ -99,6 +106,7 @@ export class Executor {
     );
     strand.origin = 'log';
     this.progress.track(strand.head);
+    this.groups?.track(strand.head);
   }
 
   /** Whether a strand is ready and this executor's own limits let it run. */
@@ -120,14 +128,18 @@ export class Executor {
       strand.inFlight =
         strand.alone || this.slots.isExclusive ? 1 : Math.min(this.#options.batch, strand.batchable);
     strand.attempt += 1;
+    if (strand.group !== undefined) this.groups?.began(strand, strand.group);
     return strand;
   }
 
-  /** Takes a slot for the ready strand that suits a probe of the circuit breaker, and makes it running. */
-  startProbe(probe: Probe): Strand | null {
+  /**
+   * Takes a slot for the ready strand that suits a probe of the circuit breaker, and makes it running.
+   *
+   * @param group given if the breaker is that of one group
+   */
+  startProbe(probe: Probe, group?: Group): Strand | null {
     const lanes = (['stored', 'live'] as const).filter((lane) => this.#canStart(lane));
-    const ready = lanes.flatMap((lane) => this.strands.queueOf(lane).toArray());
-    const strand = chooseProbe(ready, probe, this.#options.random);
+    const strand = chooseProbe(this.#probeCandidates(probe, lanes, group), probe, this.#options.random);
     if (strand === undefined || !this.slots.acquire(strand.lane)) return null;
     this.strands.move(strand, 'running');
     return strand;
@@ -190,6 +202,7 @@ export class Executor {
   markStuck(strand: Strand): boolean {
     if (strand.state !== 'running' || !this.slots.markStuck(strand.lane)) return false;
     this.strands.move(strand, 'stuck');
+    if (strand.group !== undefined) strand.group.stuck += 1;
     return true;
   }
 
@@ -205,15 +218,30 @@ export class Executor {
   #startNext(): Strand | null {
     const { slots, strands } = this;
     const lane = slots.acquireNext(strands.queueOf('live').size > 0, strands.queueOf('stored').size > 0);
-    return lane === null ? null : strands.startNext(lane);
+    if (lane === null) return null;
+    const group = this.groups?.[lane].first?.group;
+    if (group === undefined || group.probe === null) return strands.startNext(lane);
+    // Its probe may be in either lane.
+    slots.release(lane, false);
+    return this.startProbe(group.probe, group);
   }
 
-  #endCall({ key, state, lane }: Strand): void {
+  #probeCandidates({ key }: Probe, lanes: readonly Lane[], own: Group | undefined): Strand[] {
+    const { groups, strands } = this;
+    if (groups === null) return lanes.flatMap((lane) => strands.queueOf(lane).toArray());
+    const named = key === null ? undefined : strands.get(key);
+    const mayRun = named?.state === 'ready' && named.group?.waits === false && lanes.includes(named.lane);
+    const group = own ?? (mayRun ? named.group : groups.nextToProbe(lanes));
+    return group === undefined ? [] : groups.probeCandidates(group, lanes, key, this.#options.random());
+  }
+
+  #endCall({ key, state, lane, group }: Strand): void {
     invariant(
       state === 'running' || state === 'stuck',
       () => `the strand of key ${JSON.stringify(key)} is not running`,
     );
     // Across keys, the slot belongs to the batch.
     if (this.batches === null) this.slots.release(lane, state === 'stuck');
+    if (group !== undefined) this.groups?.ended(group, state === 'stuck');
   }
 }

@@ -59,7 +59,7 @@ export interface HandlerContext {
   readonly settledBefore: string | null;
   /**
    * If this attempt fails, delays the next one by at least `delay`, as a `Retry-After` header asks. The attempt counts, unless
-   * the second argument is `{ rateLimited: 'key' }` or `{ rateLimited: 'pipeline' }`.
+   * the second argument has `rateLimited`: `'key'`, `'group'` or `'pipeline'`.
    */
   retryAfter(delay: Duration, options?: RetryAfterOptions): void;
 }
@@ -81,7 +81,8 @@ export interface BatchContext extends HandlerContext {
 export interface RetryAfterOptions {
   /**
    * The service refused the call because of its rate limit, so the failure is no fault of the event. It spends no attempt,
-   * unless `retry.attempts` is set. With `pipeline` all keys wait, and then ramp up; with `key` only this one waits.
+   * unless `retry.attempts` is set. With `pipeline` all keys wait, and then ramp up; with `group` those of the event's
+   * group do. With `key`, and with `group` in a pipeline without `groups`, only this one waits.
    */
-  readonly rateLimited?: 'key' | 'pipeline' | undefined;
+  readonly rateLimited?: 'key' | 'group' | 'pipeline' | undefined;
 }

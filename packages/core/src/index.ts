@@ -187,3 +187,7 @@ export type {
   WaitingKey,
 } from './letter-overview.js';
 export { eventsIn } from './events-in.js';
+export type { Group } from './group.js';
+export type { GroupOptions, Groups } from './groups.js';
+export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
+export { LinkedSet, type Linked } from './linked-set.js';

@@ -23,4 +23,6 @@ export type MistakeErrorCode =
   /** A warning: a handler called `ctx.retryAfter` and then succeeded, so there is no retry. Throw after the call. */
   | 'HANDLER_RETRY_AFTER'
   /** A warning: an event was dropped because a filter or route spells its type differently, or it has none. Use the exact type. */
-  | 'EVENT_TYPE_UNMATCHED';
+  | 'EVENT_TYPE_UNMATCHED'
+  /** A warning: `groups.by` failed, or finds no group in the events. They are delivered as one unnamed group. Correct the option. */
+  | 'EVENT_GROUP_UNKNOWN';

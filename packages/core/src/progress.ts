@@ -31,6 +31,7 @@ export class Progress {
   settle(entry: Entry): void {
     this.bytes -= entry.event.bytes;
     this.settled += 1;
+    entry.member?.group.unsettled.remove(entry.member);
     this.#watermark.settle(entry);
   }
 

@@ -1,6 +1,9 @@
 import { invariant } from './errors.js';
 import type { Strand } from './strand.js';
 
+/** The ready strands of one lane: a `ReadyQueue`, or with groups their `GroupTurns`. */
+export type StrandQueue = Pick<ReadyQueue, keyof ReadyQueue>;
+
 /** Strands that may run, served first come first served: a hot key gets one call at a time. */
 export class ReadyQueue {
   #first: Strand | null = null;

@@ -3,7 +3,7 @@ import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { LiveStrands } from './live-strands.js';
 import type { Progress } from './progress.js';
-import { ReadyQueue } from './ready-queue.js';
+import { ReadyQueue, type StrandQueue } from './ready-queue.js';
 import {
   Entry,
   Strand,
@@ -40,14 +40,20 @@ export class StrandTable {
   readonly #progress: Progress;
   readonly #heldKeys: ReadonlySet<string>;
   readonly #byKey = new LiveStrands();
-  readonly #live = new ReadyQueue();
-  readonly #stored = new ReadyQueue();
+  readonly #live: StrandQueue;
+  readonly #stored: StrandQueue;
   readonly #backoff = new BackoffHeap();
   readonly #counts = { running: 0, stuck: 0, backoff: 0, exhausted: 0, halted: 0, held: 0 };
   /** Ready strands of the live lane whose head has failed before. */
   #retrying = 0;
 
-  constructor(progress: Progress, heldKeys: ReadonlySet<string>) {
+  constructor(
+    progress: Progress,
+    heldKeys: ReadonlySet<string>,
+    queues: Readonly<Record<Lane, StrandQueue>> | null = null,
+  ) {
+    this.#live = queues?.live ?? new ReadyQueue();
+    this.#stored = queues?.stored ?? new ReadyQueue();
     this.#progress = progress;
     this.#heldKeys = heldKeys;
   }
@@ -76,6 +82,7 @@ export class StrandTable {
     return strand?.origin === 'log' ? strand.length : 0;
   }
 
+  /** The strands of a group that waits do not count, here or in `queueOf`. */
   get hasReady(): boolean {
     return this.#live.size > 0 || this.#stored.size > 0;
   }
@@ -106,7 +113,9 @@ export class StrandTable {
 
   append(entry: Entry): void {
     const { key } = entry.event;
-    (this.#byKey.get(key) ?? this.#add(new Strand(key))).push(entry);
+    const strand = this.#byKey.get(key) ?? new Strand(key);
+    strand.push(entry);
+    if (strand.length === 1) this.#add(strand);
   }
 
   /** Gives a key without a strand copies of its next events. The strand is watched. */
@@ -201,7 +210,7 @@ export class StrandTable {
     return this.#heldKeys.size > 0 && this.#heldKeys.has(key);
   }
 
-  #queueOf(lane: Lane): ReadyQueue {
+  #queueOf(lane: Lane): StrandQueue {
     return lane === 'live' ? this.#live : this.#stored;
   }
 

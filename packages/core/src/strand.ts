@@ -1,6 +1,7 @@
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import type { FailureHistory } from './failure-history.js';
+import type { Group, Member } from './group.js';
 import { HeadFailures } from './head-failures.js';
 import type { Position } from './position.js';
 import { isUndeliverable } from './undeliverable.js';
@@ -12,6 +13,8 @@ const SMALL = 1_024;
 /** An admitted event: its place on its strand, and (as a mark) its place in the watermark. */
 export class Entry extends Mark {
   next: Entry | null = null;
+  /** Set if there are groups, once it is admitted. It is only declared, so that other pipelines have no room for it. */
+  declare member?: Member;
 
   constructor(readonly event: OutboxEvent) {
     super();
@@ -90,6 +93,8 @@ export class Strand {
   newer: Strand | null = null;
   /** The next strand in the ready queue. */
   nextReady: Strand | null = null;
+  /** With groups: the one in which it is ready or running, or was last. */
+  declare group?: Group;
   /** How many events from the head on are in flight. */
   inFlight = 0;
   /** Handler calls for the present head so far. */

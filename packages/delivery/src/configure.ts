@@ -3,6 +3,7 @@ import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from './config/config.js';
 import { PipelineFilter } from './config/filter.js';
+import { groupsConfig } from './config/groups.js';
 import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from './config/options.js';
 import { Mistakes } from './config/mistakes.js';
 import { isPartitioned, parseOptions } from './config/schema.js';
@@ -53,6 +54,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
     handle: filter?.guard(isolated) ?? isolated,
     filter,
+    groups: parsed.groups && groupsConfig(parsed.groups, origin, mistakes),
     retry: retryable
       ? { ...retry, retryable: (error: unknown) => origin.run(() => retryable(error)) }
       : retry,

@@ -35,6 +35,7 @@ export type { BreakerOptions } from './config/breaker.js';
 export { storedAs, type PipelineConfig } from './config/config.js';
 export { env } from './config/environment.js';
 export { PipelineFilter, type FilterOption } from './config/filter.js';
+export type { GroupsOptions } from './config/groups.js';
 export type { HistoryConfig, HistoryOptions } from './config/history.js';
 export type {
   AnyPipelineOptions,
@@ -110,6 +111,7 @@ export {
 export { StateRouter } from './state/state-router.js';
 export { mergeDetails } from './status/aggregate.js';
 export { errorText } from './status/error-text.js';
+export type { GroupsStatus, GroupStatus } from './status/group-status.js';
 export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';
 export { InstanceReporter, type InstanceView } from './status/instance-reporter.js';
 export { KeyExplainer, type KeySources, type StuckKey } from './status/key-facts.js';

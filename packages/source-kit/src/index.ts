@@ -15,7 +15,7 @@ export { ColumnReader, uuidDigits, type FieldValue } from './mapping/field-reade
 export { isPhpSerialized } from './mapping/php-serialized.js';
 export { computeKey, NULL_KEY, type RowFault } from './mapping/row-fault.js';
 export { fieldFault, fieldText, joinKey, RowFields } from './mapping/row-fields.js';
-export { formatJsonPath, parseJsonPath, type JsonPath } from './options/json-path.js';
+export { formatJsonPath, parseJsonPath, type JsonPath } from '@strandline/core';
 export { mapsOtherTables, tableKeyMapping } from './options/key-mapping.js';
 export {
   describeField,

@@ -16,6 +16,7 @@ import { seconds } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
 import { ErrorGroups } from './error-groups.tsx';
 import { EventTypes } from './event-types.tsx';
+import { Groups } from './groups.tsx';
 import { OverviewCharts } from './overview-charts.tsx';
 
 /** The first view of a pipeline: its status, its problems with their causes and actions, and recent charts. */
@@ -55,6 +56,7 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineResponse
       )}
       <ErrorGroups pipeline={name} isOutage={hasOutage(pipeline)} />
       <OverviewCharts pipeline={name} />
+      <Groups groups={look.groups} />
       <EventTypes types={look.types} />
       <Panel title="Current state">
         <Facts

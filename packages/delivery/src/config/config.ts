@@ -7,6 +7,7 @@ import {
 } from '@strandline/core';
 import type { CallOrigin } from '../support/call-origin.js';
 import type { PipelineFilter } from './filter.js';
+import type { GroupsConfig } from './groups.js';
 import type { HistoryConfig } from './history.js';
 import type { Mistakes } from './mistakes.js';
 import type { BatchHandler, Handler } from './options.js';
@@ -31,6 +32,7 @@ interface BuiltConfig {
   /** Set in the copy of the config that runs one partition. */
   readonly partition?: number | undefined;
   readonly filter: PipelineFilter | undefined;
+  readonly groups?: GroupsConfig | undefined;
   /** Enforces `rateLimit` for all sessions and replays of this process. */
   readonly rateLimiter: RateLimiter | undefined;
   /** Milliseconds for which handlers may be started without yielding to sockets and timers. Not an option. */

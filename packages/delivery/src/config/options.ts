@@ -17,6 +17,7 @@ import type {
 import type { BatchOptions } from './batch.js';
 import type { BreakerOptions } from './breaker.js';
 import type { FilterOption } from './filter.js';
+import type { GroupsOptions } from './groups.js';
 import type { HistoryOptions } from './history.js';
 import type { PruneOptions } from './prune.js';
 import type { StartFromOptions } from './start-from.js';
@@ -125,6 +126,11 @@ interface CommonOptions {
    * Default: no limit.
    */
   readonly rateLimit?: number;
+  /**
+   * Divides the events into groups, such as tenants, that take turns within the window. Each has its own limits and circuit
+   * breaker. Not with `batch.across` or a Kafka source. Default: off.
+   */
+  readonly groups?: GroupsOptions;
   /**
    * The policy for an event that is out of retries.
    *

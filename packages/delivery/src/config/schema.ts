@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { batchConcurrency, batchSchema } from './batch.js';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
 import { filterSchema } from './filter.js';
+import { groupsSchema } from './groups.js';
 import { historySchema } from './history.js';
 import type {
   AnyPipelineOptions,
@@ -102,6 +103,7 @@ const schema = z
     retry: retrySchema.default(DEFAULT_RETRY),
     breaker: breakerSchema.default(true),
     rateLimit: rateLimitSchema.optional(),
+    groups: groupsSchema.optional(),
     onFailure: z.enum(['park', 'halt', 'skip']).optional(),
     deadLetters: z
       .custom<DeadLetterStore>(
@@ -144,6 +146,15 @@ const schema = z
     onGap: z.enum(['stop', 'repair']).default('stop'),
     onUndeliverable: z.enum(['stop', 'park']).default('stop'),
     prune: pruneSchema.optional(),
+  })
+  .refine(({ groups, batch }) => groups === undefined || batch?.across === undefined, {
+    path: ['groups'],
+    error:
+      'cannot be combined with batch.across, whose batches would mix groups; use batch: { max } or no batches',
+  })
+  .refine(({ groups, source }) => groups === undefined || !isPartitioned(source), {
+    path: ['groups'],
+    error: 'cannot be combined with a partitioned source such as Kafka, where no process sees a whole group',
   })
   .refine(({ onGap, source }) => onGap === 'stop' || hasMethods(source, ['outbox', 'recovery']), {
     path: ['onGap'],

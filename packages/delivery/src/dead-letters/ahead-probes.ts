@@ -40,7 +40,7 @@ export class AheadProbes {
   check(): void {
     const { counters, executor, gate, isLogPaused } = this.#context;
     gate.activeKey = gate.openFor > 0 ? this.#activeKeyInWindow() : null;
-    const isNeeded = gate.openFor > WINDOW_FIRST && isLogPaused && !executor.holds.paused;
+    const isNeeded = gate.outageFor > WINDOW_FIRST && isLogPaused && !executor.holds.paused;
     if (isNeeded || this.#loaded.size > 0 || this.#settled.length > 0) this.#checkReconnect();
     if (!isNeeded) {
       for (const strand of this.#loaded.keys()) this.stopped(strand);
@@ -95,7 +95,7 @@ export class AheadProbes {
       if (this.#lookAhead.isPending(event)) this.#settledAhead.add(event.position);
       this.#settled.push(event);
       // The key's next event is its oldest pending one now, and the search has passed it.
-      if (this.#context.gate.openFor === 0 || !this.#hasCandidate()) this.#lookAhead.cancel();
+      if (this.#context.gate.outageFor === 0 || !this.#hasCandidate()) this.#lookAhead.cancel();
       return;
     }
     // If every call counts as an attempt, the remaining attempts are kept for when the log reaches the event.
@@ -162,9 +162,15 @@ export class AheadProbes {
     const lists = [newest, random, active];
     const first = this.#loads % lists.length;
     const successor = [lookAhead.sample?.firstOf(this.exhaustedKey) ?? []].flat().filter(isPending);
-    return [successor, ...lists.slice(first), ...lists.slice(0, first)].flat().filter(({ key }) => {
-      const failed = this.#failed.get(key);
-      return lookAhead.isIdle(key) && (failed === undefined || (!failed.isFinal && failed.dueAt <= now));
-    });
+    // A group that has not failed shows whether the outage is that of all groups.
+    const ofOtherGroups = [...(lookAhead.firstOfGroups ?? [])].flatMap(([name, event]) =>
+      this.#context.executor.groups?.get(name)?.isFailing !== true && isPending(event) ? event : [],
+    );
+    return [ofOtherGroups, successor, ...lists.slice(first), ...lists.slice(0, first)]
+      .flat()
+      .filter(({ key }) => {
+        const failed = this.#failed.get(key);
+        return lookAhead.isIdle(key) && (failed === undefined || (!failed.isFinal && failed.dueAt <= now));
+      });
   }
 }

@@ -16,7 +16,7 @@ import { retryMissingColumns } from './missing-columns.js';
 import { ReleasedKeys } from './released-keys.js';
 import { Releaser } from './releaser.js';
 import { CHECK_INTERVAL } from './slow-keys.js';
-import { StoredKeys, type StoredKey } from './stored-keys.js';
+import { StoredKeys, type StoredHead, type StoredKey } from './stored-keys.js';
 import { DeadLetterTable, type ClaimedTable } from './table.js';
 
 export interface DeadLetterStatus {
@@ -37,7 +37,7 @@ export interface DeadLetterStatus {
 export type FailingKey = Pick<
   Strand,
   'key' | 'state' | 'length' | 'attempt' | 'firstFailedAt' | 'dueAt' | 'lastError'
->;
+> & { readonly group?: Strand['group'] };
 
 interface SessionParts {
   readonly committer: Committer;
@@ -127,9 +127,9 @@ export class DeadLetterQueue {
 
   /** The keys that wait in the table for their next attempt. Those that count as parked are left out. */
   *failingKeys(): Generator<FailingKey> {
-    const { holds } = this.#context.executor;
+    const { holds, groups } = this.#context.executor;
     for (const state of ['released', 'queued'] as const)
-      for (const { key, attempts, reportedState } of this.#keys.in(state)) {
+      for (const { key, attempts, reportedState, head } of this.#keys.in(state)) {
         const failures = attempts?.calls.failures ?? null;
         if (attempts === null || failures === null || reportedState === 'parked') continue;
         const { calls, dueAt } = attempts;
@@ -142,8 +142,16 @@ export class DeadLetterQueue {
           firstFailedAt,
           dueAt,
           lastError,
+          group: groups?.get(head?.group),
         };
       }
+  }
+
+  /** With groups: the first dead letters of the keys that are being delivered from the table, as far as they are known. */
+  *releasedHeads(): Generator<StoredHead> {
+    for (const state of ['delivering', 'queued', 'released'] as const)
+      for (const { head, reportedState } of this.#keys.in(state))
+        if (head !== null && reportedState !== 'parked') yield head;
   }
 
   /** Null for a live key. */

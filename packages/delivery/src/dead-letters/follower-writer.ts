@@ -86,8 +86,10 @@ export class FollowerWriter {
 
   /** Like `overflow`, and also moves the key's queued events. Its head, and the rest of a batch in flight, stay live. */
   overflowQueued(strand: Strand): void {
-    this.#context.executor.parked.divertQueued(strand);
+    const { parked, groups } = this.#context.executor;
+    parked.divertQueued(strand);
     this.#beginOverflow(strand.key);
+    this.#keys.get(strand.key)?.noteHead(strand, groups);
   }
 
   unparked(key: string): void {

@@ -152,9 +152,10 @@ export class HeadWriter {
     if (catchUp.isAhead(key) && !(await catchUp.untilReached(key))) return null;
     const wasParked = keys.get(key)?.state.is === 'parked';
     const stored = this.#begin(key);
+    stored.noteHead(strand, executor.groups);
     const hasFailed = letter.reason === 'failed' || letter.reason === 'crash';
     const retryAt = hasFailed ? scheduleRetry(config, stored, strand.lastError) : null;
-    if (hasFailed) released.retryAfterOutage(key, strand.lastError);
+    if (hasFailed) released.retryAfterOutage(strand, strand.lastError);
     const isOverflow = letter.reason === 'overflow' && !wasParked;
     stored.isOverflow ||= isOverflow;
     const result = await (executor.parked.has(key)

@@ -5,7 +5,7 @@ import type { CrashDetector } from './crash-detector.js';
 import type { FollowerWriter } from './follower-writer.js';
 import type { HeadWriter } from './head-writer.js';
 import type { LookAhead } from './look-ahead.js';
-import { SLOW_EVENT, SlowKeys, type SlowKey } from './slow-keys.js';
+import { SLOW_EVENT, SlowKeys, waitsForGroup, type SlowKey } from './slow-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
 /** The share of the window, in events or bytes, that slow keys may hold. */
@@ -34,7 +34,7 @@ interface IsolationParts {
 }
 
 /**
- * Keeps slow, failing and held keys from filling the window: their queued events overflow to the dead-letter table, from
+ * Keeps slow, failing and held keys, and those of a group that waits, from filling the window: their queued events overflow to the dead-letter table, from
  * where they are released at once. A head stays live, with its attempts, unless heads alone take too much of the window.
  */
 export class Isolation {
@@ -55,12 +55,12 @@ export class Isolation {
     const { executor, config, gate } = this.#context;
     const { progress, strands, slots } = executor;
     if (!config.recovery.isolates) return;
-    if (gate.openFor === 0) this.#settledBeforeOutage = progress.settled;
+    if (gate.outageFor === 0) this.#settledBeforeOutage = progress.settled;
     if (this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
       this.#slowKeys.reset();
       return;
     }
-    const isOutage = gate.openFor > 0;
+    const isOutage = gate.outageFor > 0;
     const isSaturated =
       strands.queueOf('live').size > 0 ||
       executor.batches?.isSearching === true ||
@@ -84,9 +84,9 @@ export class Isolation {
     const { table, crashes, lookAhead } = this.#parts;
     if (executor.holds.paused || guard.unconfirmed || !table.available || crashes.active) return true;
     const moved = executor.progress.settled - this.#settledBeforeOutage;
-    const mayMove = moved < config.window.events * Math.floor(gate.openFor / BLIND_STEP);
+    const mayMove = moved < config.window.events * Math.floor(gate.outageFor / BLIND_STEP);
     const isBlind = mayMove && isLogPaused && lookAhead.search() === 'unreadable';
-    return gate.isPaused && !isBlind;
+    return (gate.isPaused || gate.outageFor > 0) && !isBlind;
   }
 
   /** Keys that are all slow look the same as a plain backlog, so they overflow only if another key runs or waits beside them. */
@@ -101,11 +101,12 @@ export class Isolation {
       ({ key, length, inFlight }) => length > Math.max(1, inFlight) && !parked.has(key),
     );
     if (queued.length > 0 || performance.now() < this.#headsAt) return { strands: queued, withHeads: false };
-    const waiting = slow.filter(
-      ({ state, length, attempt }) =>
-        (state === 'backoff' || state === 'held' || (state === 'ready' && (attempt > 0 || isOutage))) &&
-        length <= WRITE_CHUNK,
-    );
+    const waiting = slow.filter((strand) => {
+      const { state, length, attempt } = strand;
+      const waits =
+        state === 'backoff' || state === 'held' || (state === 'ready' && (attempt > 0 || isOutage));
+      return (waits || waitsForGroup(strand)) && length <= WRITE_CHUNK;
+    });
     return {
       strands: waiting.slice(0, Math.max(0, MAX_STORING_HEADS - strands.counts().exhausted)),
       withHeads: true,

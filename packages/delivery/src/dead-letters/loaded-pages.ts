@@ -114,6 +114,7 @@ export class LoadedPages {
     else if (!isResumed && storedError !== undefined) gate.storedWith(strand.head.event, storedError);
     if (suspect === 0) this.#parts.crashes.watch(strand);
     stored.attempts = null;
+    stored.noteHead(strand, executor.groups);
     const includesStored = isResumed && attempts.includesStored;
     const loadedAt = performance.now();
     const page = { stored, letters, strand, loadedAt, includesStored, end, marked: 0, checkedAt: loadedAt };
@@ -156,18 +157,23 @@ export class LoadedPages {
     stored.attempts = attempts;
   }
 
-  #mustWait({ strand: { key, state, dueAt }, loadedAt, checkedAt }: Page): boolean {
+  #mustWait({ strand: { key, state, dueAt, group }, stored, loadedAt, checkedAt }: Page): boolean {
     const { executor, gate } = this.#context;
     const { released, stopping } = this.#parts;
     if (state !== 'ready' && state !== 'backoff' && state !== 'held') return false;
     if (stopping.aborted || checkedAt === null || !executor.holds.mayRun(key)) return true;
     const now = performance.now();
-    if (state === 'backoff') return released.queued > 0 || dueAt - now >= MAX_WAIT;
-    return gate.isPaused && now - loadedAt >= MAX_WAIT;
+    const isAwaited = released.queue.isAwaited(stored);
+    if (state === 'backoff') return isAwaited || dueAt - now >= MAX_WAIT;
+    const waitsForGroup = isAwaited && group?.isLimited === true;
+    // A key of an earlier session is read to learn its group. It must not wait for that group in the place of unread keys.
+    if (waitsForGroup && released.queue.isBeyondShare(stored)) return true;
+    return (gate.isPaused || waitsForGroup) && now - loadedAt >= MAX_WAIT;
   }
 
   #end(page: Page, end: PageEnd): void {
     this.#mark(page);
+    page.stored.noteHead(page.strand, this.#context.executor.groups);
     this.#pages.delete(page.strand);
     if (this.#pages.size === 0) {
       clearInterval(this.#markTimer);
@@ -209,7 +215,7 @@ export class LoadedPages {
     const skips = wasCalled && config.onFailure === 'skip' && config.deadLetters?.skipFailed !== undefined;
     this.#mark(page);
     const retryAt = skips || !wasCalled ? null : scheduleRetry(config, stored, error);
-    if (!skips && wasCalled) released.retryAfterOutage(key, error);
+    if (!skips && wasCalled) released.retryAfterOutage(strand, error);
     const isStored =
       (await this.#handled.flush()) &&
       (await table.write(async (store, fence) =>

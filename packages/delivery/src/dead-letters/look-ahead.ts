@@ -11,6 +11,8 @@ import type { StoredKeys } from './stored-keys.js';
 /** Milliseconds after which an unused search ends, and after which a failed one is repeated. */
 const UNUSED = 2_000;
 const RETRY = 60_000;
+/** The most groups of which a search keeps an event. */
+const MAX_GROUPS = 64;
 
 type LookAheadAnswer = 'searching' | 'found' | 'unreadable';
 
@@ -29,6 +31,8 @@ interface LookAheadParts {
 class Search {
   readonly abort = new AbortController();
   readonly sample: KeySample;
+  /** By group, the first event of the sample. A random choice would miss a quiet group among a busy one's events. */
+  readonly firstOfGroups = new Map<string, OutboxEvent>();
   /** The last event of a key that was idle when it was read. */
   last: OutboxEvent | null = null;
   failedAt: number | null = null;
@@ -60,6 +64,10 @@ export class LookAhead {
   /** Null unless a search is under way. */
   get sample(): KeySample | null {
     return this.#search?.sample ?? null;
+  }
+
+  get firstOfGroups(): ReadonlyMap<string, OutboxEvent> | undefined {
+    return this.#search?.firstOfGroups;
   }
 
   /** Starts or continues the search. */
@@ -153,6 +161,12 @@ export class LookAhead {
     if (isNew && !isIdle) sample.remember(event);
     if (isNew && isIdle) sample.add(event);
     else sample.repeat(key);
+    const { firstOfGroups } = search;
+    const group =
+      isNew && isIdle && firstOfGroups.size < MAX_GROUPS
+        ? this.#context.config.groups?.nameOf(event)
+        : undefined;
+    if (group !== undefined && !firstOfGroups.has(group)) firstOfGroups.set(group, sample.remember(event));
     return true;
   }
 }

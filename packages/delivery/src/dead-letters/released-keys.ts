@@ -1,10 +1,15 @@
+import type { Strand } from '@strandline/core';
+import { MAX_TIMEOUT } from '../config/validation.js';
 import type { SessionContext } from '../engine/session-context.js';
 import type { FollowerWriter } from './follower-writer.js';
+import { ReleaseQueue } from './release-queue.js';
 import { RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
 import type { DeadLetterTable } from './table.js';
 
 /** The most new keys that one poll lists. */
 const MAX_LISTED_KEYS = 2_000;
+/** With groups, every poll lists all released keys. Polls are spaced so that they list at most this many in each `parking.poll`. */
+const KEYS_PER_POLL = 10_000;
 
 interface ReleasedKeysParts {
   readonly keys: StoredKeys;
@@ -17,14 +22,11 @@ interface ReleasedKeysParts {
 
 /** Learns from the table which keys were released, and queues those that may start. A queued key has no strand. */
 export class ReleasedKeys {
+  readonly queue: ReleaseQueue;
   readonly #context: SessionContext;
   readonly #parts: ReleasedKeysParts;
-  /** Failing keys queue separately, so that their number does not delay the others. */
-  readonly #healthy: StoredKey[] = [];
-  readonly #failing: StoredKey[] = [];
   /** Keys that are released as soon as they are parked. */
   readonly #refunded = new Set<string>();
-  #taken = 0;
   /** The table has more released keys than the last poll listed. */
   #truncated = false;
   #timer: NodeJS.Timeout | undefined;
@@ -32,13 +34,14 @@ export class ReleasedKeys {
   constructor(context: SessionContext, parts: ReleasedKeysParts) {
     this.#context = context;
     this.#parts = parts;
+    this.queue = new ReleaseQueue(context.executor.groups);
     parts.stopping.addEventListener('abort', () => {
       clearTimeout(this.#timer);
     });
   }
 
   get queued(): number {
-    return this.#healthy.length + this.#failing.length;
+    return this.queue.size;
   }
 
   start(): void {
@@ -50,15 +53,10 @@ export class ReleasedKeys {
     if (this.#parts.keys.changes === null) this.#pollAfter(0);
   }
 
-  /** The next key, or undefined. While the breaker is open it is a random one, so that every key may become a probe. */
-  take(): StoredKey | undefined {
-    this.#taken += 1;
-    const isEven = this.#taken % 2 === 0;
-    const queue =
-      this.#failing.length === 0 || (isEven && this.#healthy.length > 0) ? this.#healthy : this.#failing;
+  /** @param maxKeys how many keys may be loaded at once */
+  take(maxKeys: number): StoredKey | undefined {
     if (this.#truncated && this.queued < MAX_LISTED_KEYS / 2) this.#pollAfter(0);
-    if (this.#context.gate.openFor === 0) return queue.shift();
-    return queue.splice(Math.floor(Math.random() * queue.length), 1)[0];
+    return this.queue.take(maxKeys, this.#context.gate.openFor > 0);
   }
 
   /** Releases a key. It is queued now or once nothing keeps it waiting. */
@@ -80,9 +78,8 @@ export class ReleasedKeys {
   }
 
   enqueue(stored: StoredKey, settled: number): void {
-    const { key, attempts } = stored;
-    this.#parts.keys.set(key, { is: 'queued', settled });
-    (stored.isPoison || (attempts?.calls.attempt ?? 0) > 0 ? this.#failing : this.#healthy).push(stored);
+    this.#parts.keys.set(stored.key, { is: 'queued', settled });
+    this.queue.push(stored);
   }
 
   recheckAll(): void {
@@ -97,8 +94,8 @@ export class ReleasedKeys {
   }
 
   /** For a key that is about to be parked: releases it again if its error turns out to have been the start of an outage. */
-  retryAfterOutage(key: string, error: unknown): void {
-    this.#context.gate.refundAfterOutage(error, () => this.#refunded.add(key));
+  retryAfterOutage({ key, group }: Strand, error: unknown): void {
+    this.#context.gate.refundAfterOutage(group, error, () => this.#refunded.add(key));
   }
 
   #pollAfter(delay: number): void {
@@ -108,12 +105,15 @@ export class ReleasedKeys {
   }
 
   async #poll(): Promise<void> {
-    const { gate } = this.#context;
+    const { config, gate } = this.#context;
     const { followers, changed } = this.#parts;
     // An operator may have freed capacity in the table.
     followers.resumeFull();
-    if (this.queued < MAX_LISTED_KEYS || gate.openFor > 0) await this.#list();
-    this.start();
+    // The queued keys of one group may never end, and must not hide the released keys of the others.
+    const hasGroups = config.groups !== undefined;
+    if (this.queued < MAX_LISTED_KEYS || gate.openFor > 0 || hasGroups) await this.#list();
+    const polls = hasGroups && !this.#truncated ? Math.max(1, this.queued / KEYS_PER_POLL) : 1;
+    this.#pollAfter(Math.min(MAX_TIMEOUT, config.parking.poll * polls));
     this.recheckAll();
     changed();
   }

@@ -8,13 +8,12 @@ import type { CatchUp } from './catch-up.js';
 import type { FollowerWriter } from './follower-writer.js';
 import type { LoadedPages, PageEnd } from './loaded-pages.js';
 import { PageBudget } from './page-budget.js';
+import { KEYS_WHILE_PAUSED } from './release-queue.js';
 import type { ReleasedKeys } from './released-keys.js';
 import { PARKED, RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
 import type { DeadLetterTable } from './table.js';
 import { needsRow, UndeliverableLetters } from './undeliverable-letters.js';
 
-/** Keys that are loaded while all calls are paused: enough to choose probes from. */
-const KEYS_WHILE_PAUSED = 16;
 /** While at most this many keys are loaded, a short page is assumed to be a key's last one. */
 const FEW_KEYS = 16;
 /** Pages after which a key yields to queued ones. */
@@ -82,7 +81,7 @@ export class Releaser {
     if (released.queued === 0 || this.#isStopping()) return;
     const maxKeys = Math.min(this.#budget.keys, this.#context.gate.isPaused ? KEYS_WHILE_PAUSED : Infinity);
     while (keys.in('delivering').size < maxKeys) {
-      const stored = released.take();
+      const stored = released.take(maxKeys);
       if (stored?.state.is !== 'queued') return;
       const { settled } = stored.state;
       keys.set(stored.key, { is: 'delivering' });
@@ -98,6 +97,7 @@ export class Releaser {
     const end = (await this.#until(() => committer.savedSettled >= settled && !this.#receiving.has(key)))
       ? await this.#deliver(stored)
       : 'waits';
+    released.queue.ended(stored);
     if (end === 'parked') stored.isOverflow = false;
     if (end !== 'live') {
       keys.set(key, end === 'parked' ? PARKED : RELEASED);
@@ -112,14 +112,16 @@ export class Releaser {
     const { key } = stored;
     if (key === UNKNOWN_KEY && (await this.#undeliverable.resolveUnknownKey()) === null) return 'waits';
     for (let count = 0; !this.#isStopping() && this.#context.executor.holds.mayRun(key); count += 1) {
-      if (count >= PAGES_BEFORE_YIELD && released.queued > 0) return 'yielded';
+      if (count >= PAGES_BEFORE_YIELD && released.queue.isAwaited(stored)) return 'yielded';
       const limit = this.#budget.letters(keys.in('delivering').size + released.queued);
       const read = await table.call((store, fence) => store.read(fence, key, limit));
       const page = read?.some(needsRow) === true ? await this.#undeliverable.resolve(read) : read;
       if (page === null) break;
       if (page.length !== read?.length) continue;
       // A store cuts the pages of many keys short. A wrong guess costs one write, because `unpark` checks the table.
-      const areFew = keys.in('delivering').size + released.queued <= FEW_KEYS;
+      const areFew =
+        keys.in('delivering').size + released.queued <= FEW_KEYS ||
+        (released.queued > 0 && !released.queue.isAwaited(stored));
       const seemsLast = page.length === 0 || (page.length < limit && (stored.handled === 0 || areFew));
       const end = page.length === 0 ? 'done' : await this.#run(stored, page, seemsLast);
       if (end !== 'done') return end === 'parked' ? end : 'waits';
@@ -137,7 +139,7 @@ export class Releaser {
     const resume = (): void => {
       followers.resume(stored.key);
     };
-    const timer = seemsLast && released.queued === 0 ? setTimeout(resume, CATCH_UP) : undefined;
+    const timer = seemsLast && !released.queue.isAwaited(stored) ? setTimeout(resume, CATCH_UP) : undefined;
     if (timer !== undefined) this.#context.executor.parked.suspend(stored.key);
     this.#budget.read(page);
     this.#fill();

@@ -28,6 +28,11 @@ interface Observation {
   readonly ofAll: number;
 }
 
+/** Whether the strand is ready, but its group is at a limit or is failing. */
+export function waitsForGroup({ state, group }: Strand): boolean {
+  return state === 'ready' && group?.isLimited === true;
+}
+
 /** Measures the pace of each live key. Failing, held and stuck keys need no special case: they make no progress. */
 export class SlowKeys {
   readonly #context: SessionContext;
@@ -91,7 +96,8 @@ export class SlowKeys {
     const bytes = strand.events().reduce((sum, event) => sum + event.bytes, 0);
     const key = { strand, bytes, rate: handled / elapsed, rateOfAll: handledByAll / elapsed };
     // A key that waits for something other than a handler gains nothing from a free one.
-    const isBlocked = BLOCKED.has(strand.state) || !Number.isNaN(strand.firstFailedAt);
+    const isBlocked =
+      BLOCKED.has(strand.state) || !Number.isNaN(strand.firstFailedAt) || waitsForGroup(strand);
     if (!isSaturated || (handled === 0 && isBlocked)) return key;
     const share = Math.max(strand.length / progress.unsettled, bytes / progress.bytes);
     // Credit the key with one more call, which may be about to finish.

@@ -1,4 +1,4 @@
-import type { Position } from '@strandline/core';
+import type { Groups, Position, Strand } from '@strandline/core';
 import type { SavedAttempts } from './saved-attempts.js';
 
 /**
@@ -30,6 +30,12 @@ export type KeyState =
 export const PARKED: KeyState = { is: 'parked' };
 export const RELEASED: KeyState = { is: 'released' };
 
+/** What is known of the first dead letter of a key, in a pipeline with groups. */
+export interface StoredHead {
+  readonly group: string;
+  readonly commitTime: string;
+}
+
 /** A session's record of a key that has dead letters. It is deleted when the key is live again. */
 export class StoredKey {
   /** Set only by `StoredKeys`. */
@@ -46,8 +52,15 @@ export class StoredKey {
   handled = 0;
   /** The furthest position handled. The key is not live before the log has passed it, or the log's copy would run again. */
   furthest: Position | null = null;
+  /** As of when the key last had a strand. Null without groups, and before its first strand in this session. */
+  head: StoredHead | null = null;
 
   constructor(readonly key: string) {}
+
+  noteHead(strand: Strand, groups: Groups | null): void {
+    if (groups === null || strand.length === 0) return;
+    this.head = { group: groups.ofHead(strand).name, commitTime: strand.head.event.transaction.commitTime };
+  }
 
   /** How reports show it. A key stays `parked` between the attempts of a scheduled retry. */
   get reportedState(): 'parked' | 'releasing' | 'overflowing' | null {

@@ -3,10 +3,10 @@ import {
   isKnownOutage,
   isRetryable,
   isSameError,
-  PROBE_RULES,
   shortError,
   type ShortError,
   type FailureCharge,
+  type Group,
   type OutboxEvent,
   type PermitWaiter,
   type Probe,
@@ -15,9 +15,10 @@ import {
 import type { PipelineConfig } from '../config/config.js';
 import type { CallQueue } from './call-queue.js';
 import type { BreakerStatus, Destination } from './destination.js';
+import type { GroupGate } from './group-gate.js';
 import type { CallContext } from './handler-context.js';
+import { Probes } from './probes.js';
 import { isRefused } from './refusals.js';
-import type { SkipTrial } from './skip-trial.js';
 
 export interface GateCharge extends FailureCharge {
   /** The breaker or a rate limit explains the failure, so it has spent no attempt and needs no warning of its own. */
@@ -43,8 +44,7 @@ export class CallGate {
   readonly #queue: CallQueue;
   readonly #destination: Destination;
   readonly #dispatcher: PermitWaiter;
-  readonly #trial: SkipTrial | null;
-  #probes = 0;
+  readonly #probes: Probes;
   #inboxRefusedAt = -Infinity;
   #hasSucceededSince = true;
   /** The number of the call that has succeeded last. */
@@ -53,13 +53,20 @@ export class CallGate {
   /** What the latest call that met an outage has thrown. */
   #outageError: unknown;
   #inboxError: unknown;
-  /** The key that an operator wants probed. */
-  #urgent: string | null = null;
 
-  /** @param dispatch called when the dispatcher, having been refused, may start a call */
-  constructor(config: PipelineConfig, queue: CallQueue, dispatch: () => void, trial: SkipTrial | null) {
+  /**
+   * @param dispatch called when the dispatcher, having been refused, may start a call
+   * @param skips events that are out of retries are skipped
+   */
+  constructor(
+    config: PipelineConfig,
+    queue: CallQueue,
+    dispatch: () => void,
+    skips: boolean,
+    readonly groups: GroupGate | null = null,
+  ) {
     this.#config = config;
-    this.#trial = trial;
+    this.#probes = new Probes(skips);
     this.#queue = queue;
     this.#destination = queue.destination;
     this.#dispatcher = { wake: dispatch };
@@ -123,9 +130,15 @@ export class CallGate {
     return this.#destination.openFor;
   }
 
+  /** Like `openFor`, but also while a group is down and no other has shown that the rest work. */
+  get outageFor(): number {
+    return Math.max(this.openFor, this.groups?.suspectedFor ?? 0);
+  }
+
   /** Whether the dispatcher may start a call now. After a refusal it must call `serve`. */
   allows(): boolean {
-    if (this.#urgent !== null && this.#destination.isOpen) {
+    if (this.groups?.hasStarted === false) return false;
+    if (this.#probes.urgent !== null && this.#destination.isOpen) {
       const now = performance.now();
       if (this.#destination.readyAt(now, true) <= now) return true;
     }
@@ -134,23 +147,20 @@ export class CallGate {
 
   /** Null unless the dispatcher's next call is a probe. */
   nextProbe(): Probe | null {
-    if (!this.#destination.isOpen) return null;
-    const trial = this.#probes % PROBE_RULES === PROBE_RULES - 1 ? this.#trial?.key : null;
-    const active = this.#probes % (2 * PROBE_RULES) === 0 ? this.activeKey : null;
-    return { sequence: this.#probes, key: this.#urgent ?? trial ?? active };
+    return this.#destination.isOpen ? this.#probes.next(this.activeKey) : null;
   }
 
-  /** The dispatcher starts a call. Returns its number, for `CallContext.call`. */
-  begin(): number {
-    this.#probes = this.#destination.isOpen ? this.#probes + 1 : 0;
-    if (this.#probes === 0) this.#trial?.reset();
-    this.#urgent = null;
-    return this.#destination.begin();
+  /** The dispatcher starts a call, which gets its numbers here. */
+  begin({ group }: Strand, ctx: CallContext): void {
+    this.#probes.began(this.#destination.isOpen);
+    ctx.call = this.#destination.begin();
+    if (group !== undefined && this.groups !== null) ctx.inGroup = this.groups.begin(group);
   }
 
-  /** If the breaker is open, makes the key its next probe, without the delay. */
-  probeWith(key: string): void {
-    if (this.#destination.isOpen) this.#urgent = key;
+  /** If a breaker is open, makes the strand its next probe, without the delay. */
+  probeWith(strand: Strand): void {
+    if (this.#destination.isOpen) this.#probes.urgent = strand.key;
+    this.groups?.probeWith(strand);
   }
 
   /** Wakes the waiters that may start a call. */
@@ -161,11 +171,14 @@ export class CallGate {
   /** The dispatcher starts no more calls. */
   leave(): void {
     this.#queue.leave(this.#dispatcher);
+    this.groups?.stop();
   }
 
-  /** If the error is a refusal, and the breaker opens before the next success, calls `retry` when it closes again. */
-  refundAfterOutage(error: unknown, retry: () => void): void {
-    if (isRefused(this.#config.retry, error)) this.#destination.afterOutage(retry);
+  /** If the error is a refusal, and a breaker opens before the next success, calls `retry` when it closes again. */
+  refundAfterOutage(group: Group | undefined, error: unknown, retry: () => void): void {
+    if (!isRefused(this.#config.retry, error)) return;
+    this.#destination.afterOutage(retry);
+    this.groups?.destinationOf(group)?.afterOutage(retry);
   }
 
   /** The event has used up its retries before, or was singled out in a batch, so its failures cannot open the breaker. */
@@ -179,30 +192,36 @@ export class CallGate {
   }
 
   /** @param event the first one of a batch */
-  succeeded(event: OutboxEvent, { call, attempt, didWork }: CallContext): void {
+  succeeded(event: OutboxEvent, { call, attempt, didWork, inGroup }: CallContext): void {
     this.#hasSucceededSince = true;
     this.#wasThrottled = false;
     if (didWork) this.#lastSuccess = call;
     const head = attempt > 1 ? this.heads.get(event) : undefined;
     // An ignored event that has failed before depends on something that works again, such as the database of an inbox.
-    if (didWork || head !== undefined) this.#destination.succeeded(call, head);
+    const isSuccess = didWork || head !== undefined;
+    if (isSuccess) this.#destination.succeeded(call, head?.inPipeline ?? head);
     else this.#destination.ignored(call);
+    if (inGroup === undefined) return;
+    if (isSuccess) this.groups?.succeeded(inGroup, call, head);
+    else this.groups?.ended(inGroup, 'ignored');
   }
 
   /** The call was deferred, or not made after all. */
-  withdrawn({ call }: CallContext): void {
-    this.#destination.withdrawn(call);
+  withdrawn(ctx: CallContext): void {
+    this.#ended(ctx, 'withdrawn');
   }
 
   /** A timeout counts towards opening the breaker at once, because the handler may never end. */
-  timedOut(event: OutboxEvent, { call }: CallContext, error: unknown): void {
+  timedOut(event: OutboxEvent, ctx: CallContext, error: unknown): void {
     this.#outageError = error;
-    this.#destination.failed(call, event.key, this.#headOf(event), error);
+    this.#isOutage(ctx, event.key, this.#headOf(event), error);
   }
 
-  /** Pauses all keys if the handler has asked for it. */
-  obeyRateLimit({ rateLimited, notBefore }: CallContext): void {
+  /** Pauses all keys, or those of the call's group, if the handler has asked for it. */
+  obeyRateLimit({ rateLimited, notBefore, inGroup }: CallContext): void {
     if (rateLimited === 'pipeline') this.#destination.throttle(notBefore);
+    else if (rateLimited === 'group' && inGroup !== undefined)
+      this.groups?.throttle(inGroup.group, notBefore);
   }
 
   /** @param hasSuccessor another event waits for the strand's head */
@@ -216,13 +235,19 @@ export class CallGate {
     this.obeyRateLimit(ctx);
     const isTransient = isRetryable(retry, error);
     const isEvidence = ctx.rateLimited === null && (isTransient || isRefused(retry, error));
-    if (isEvidence) this.#destination.ended(ctx.call);
-    else this.withdrawn(ctx);
-    const isOutage = isEvidence && this.#destination.failed(ctx.call, key, head, error);
+    this.#ended(ctx, isEvidence ? 'ended' : 'withdrawn');
+    const isOutage = isEvidence && this.#isOutage(ctx, key, head, error);
+    // While the pipeline's breaker is open, one key of all groups is on trial, and not one of each.
+    const group = this.#destination.isOpen ? undefined : ctx.inGroup?.group;
+    const destination = this.groups?.destinationOf(group) ?? this.#destination;
+    const { trial } = this.groups?.probesOf(group) ?? this.#probes;
     this.#wasThrottled = ctx.rateLimited === 'pipeline';
     if (this.#wasThrottled || (isOutage && !this.failsAlone(strand.head.event))) this.#outageError = error;
     // A key that a refusal has parked is released again if the breaker opens, but a skip cannot be undone.
-    const mustBeSure = isEvidence && this.#trial !== null && this.#destination.isSuspect(head);
+    const mustBeSure =
+      isEvidence &&
+      trial !== null &&
+      (destination.isSuspect(head) || this.#destination.isSuspect(head.inPipeline ?? head));
     const retryable = isTransient || isOutage || mustBeSure;
     if (countsEveryCall) return { retryable, attempts: attempt, excused: false };
     // The breaker excuses nothing while few keys fail or others succeed, as when one queue of several is full.
@@ -230,11 +255,26 @@ export class CallGate {
       const steps = isOutage ? 0 : Math.min(attempt, OUTAGE_BACKOFF_STEPS, retry.attempts - 1);
       return { retryable, attempts: steps, excused: isOutage };
     }
-    const isOnTrial =
-      isOutage && this.#destination.isOpen && this.#trial?.failed(strand, hasSuccessor) === true;
+    const isOnTrial = isOutage && destination.isOpen && trial?.failed(strand, hasSuccessor) === true;
     const excused = retryable && (isOutage || ctx.rateLimited !== null) && !isOnTrial;
     if (!excused) head.attempts += 1;
     return { retryable, attempts: head.attempts, excused };
+  }
+
+  #ended({ call, inGroup }: CallContext, how: 'ended' | 'withdrawn'): void {
+    this.#destination[how](call);
+    if (inGroup !== undefined) this.groups?.ended(inGroup, how);
+  }
+
+  /** Reports a failure to the breakers. True if one of them puts it down to an outage. */
+  #isOutage({ call, inGroup }: CallContext, key: string, head: FailingHead, error: unknown): boolean {
+    const { groups } = this;
+    if (groups === null || inGroup === undefined) return this.#destination.failed(call, key, head, error);
+    const inPipeline = (head.inPipeline ??= new FailingHead());
+    inPipeline.isPoison = head.isPoison;
+    if (inPipeline.streak?.isOutage === true) head.attempts = 0;
+    const isOfGroup = groups.failed(inGroup, call, key, head, error);
+    return this.#destination.failed(call, key, inPipeline, error, groups.isWidespread) || isOfGroup;
   }
 
   #headOf(event: OutboxEvent): FailingHead {

@@ -3,6 +3,7 @@ import {
   Ramp,
   shortError,
   type FailingHead,
+  type Group,
   type Logger,
   type RateLimiter,
   type ShortError,
@@ -15,6 +16,21 @@ const REMINDER_INTERVAL = 60_000;
 
 /** The most refusals that are remembered. Any further ones are left to the slow schedule. */
 const MAX_REFUSALS = 10_000;
+
+/** Log messages, about the pipeline and about one group. */
+const OF_PIPELINE = {
+  opened:
+    'circuit breaker opened: many keys fail and none succeeds; dispatch is paused until a probe succeeds',
+  stillOpen: 'circuit breaker is still open: probes fail',
+  closed: 'circuit breaker closed: a call succeeded, resuming',
+  throttled: 'the destination is limiting the rate: all keys wait as long as it asks',
+};
+const OF_GROUP: typeof OF_PIPELINE = {
+  opened: 'a group is failing: it waits until one of its probes succeeds; other groups continue',
+  stillOpen: 'a group is still failing',
+  closed: 'a failing group has succeeded, and resumes',
+  throttled: "the destination is limiting a group's rate: that group waits as long as it asks",
+};
 
 /** Times are ISO 8601 UTC. */
 export interface BreakerStatus {
@@ -34,13 +50,15 @@ export interface BreakerStatus {
 /**
  * The state of the service that a handler calls, and from it the time at which the next call may start. It combines the
  * circuit breaker, a pause that the service asked for, the ramp after either, and `rateLimit`. The partitions of a process
- * share one. Times are on the monotonic clock.
+ * share one, and each group that is restrained has another. Times are on the monotonic clock.
  */
 export class Destination {
   readonly #breaker: CircuitBreaker | null;
   readonly #ramp: Ramp;
   readonly #limiter: RateLimiter | undefined;
   readonly #log: Logger;
+  readonly #messages: typeof OF_PIPELINE;
+  readonly #fields: object;
   /** The limiter's slot for the next call. */
   #slot: number | null = null;
   #throttledUntil: number | null = null;
@@ -52,10 +70,17 @@ export class Destination {
   /** Retries for the keys that were given up for a refusal since the last success. */
   #refunds: (() => void)[] = [];
   /** Numbers the calls when there is no breaker to do it. */
-  #calls = 0;
+  #calls: number;
 
-  constructor({ breaker, concurrency, rateLimiter }: PipelineConfig, log: Logger) {
-    this.#breaker = breaker && new CircuitBreaker(breaker);
+  constructor(
+    { breaker, concurrency, rateLimiter }: Pick<PipelineConfig, 'breaker' | 'concurrency' | 'rateLimiter'>,
+    log: Logger,
+    group?: Group,
+  ) {
+    this.#calls = group?.calls ?? 0;
+    this.#messages = group === undefined ? OF_PIPELINE : OF_GROUP;
+    this.#fields = group === undefined ? {} : { eventGroup: group.name };
+    this.#breaker = breaker && new CircuitBreaker(breaker, this.#calls);
     this.#ramp = new Ramp(concurrency);
     this.#limiter = rateLimiter;
     this.#log = log;
@@ -119,26 +144,23 @@ export class Destination {
     this.#since = Date.now();
     this.#recovering = true;
     this.#ramp.start(Math.max(performance.now(), this.#throttledUntil ?? -Infinity));
-    this.#log.info({ openFor: Math.round(openFor) }, 'circuit breaker closed: a call succeeded, resuming');
+    this.#log.info({ ...this.#fields, openFor: Math.round(openFor) }, this.#messages.closed);
   }
 
   /** Returns true if the failure is put down to an outage. */
-  failed(call: number, key: string, head: FailingHead, error: unknown): boolean {
+  failed(call: number, key: string, head: FailingHead, error: unknown, mayOpen = true): boolean {
     const wasOpen = this.isOpen;
-    const excused = this.#breaker?.failed(call, key, head, performance.now()) ?? false;
+    const excused = this.#breaker?.failed(call, key, head, performance.now(), mayOpen) ?? false;
     if (!this.isOpen) return excused;
     this.#lastError = shortError(error);
     if (!wasOpen) {
       this.#openings += 1;
       this.#since = Date.now();
       this.#remindAt.outage = performance.now() + REMINDER_INTERVAL;
-      this.#log.warn(
-        { key, err: errorFields(error) },
-        'circuit breaker opened: many keys fail and none succeeds; dispatch is paused until a probe succeeds',
-      );
+      this.#log.warn({ ...this.#fields, key, err: errorFields(error) }, this.#messages.opened);
     } else if (this.#isReminderDue('outage')) {
-      const fields = { key, err: errorFields(error), openFor: Math.round(this.openFor) };
-      this.#log.warn(fields, 'circuit breaker is still open: probes fail');
+      const fields = { ...this.#fields, key, err: errorFields(error), openFor: Math.round(this.openFor) };
+      this.#log.warn(fields, this.#messages.stillOpen);
     }
     return excused;
   }
@@ -173,8 +195,7 @@ export class Destination {
     this.#throttledUntil = Math.max(this.#throttledUntil ?? -Infinity, performance.now() + delay);
     this.#recovering = false;
     this.#ramp.start(this.#throttledUntil);
-    if (this.#isReminderDue('throttle'))
-      this.#log.warn({ delay }, 'the destination is limiting the rate: all keys wait as long as it asks');
+    if (this.#isReminderDue('throttle')) this.#log.warn({ ...this.#fields, delay }, this.#messages.throttled);
   }
 
   status(): BreakerStatus {
@@ -202,7 +223,7 @@ export class Destination {
     this.#since = Date.now();
     this.#recovering = false;
     this.#log.warn(
-      {},
+      this.#fields,
       'circuit breaker closed at its time limit (breaker.maxOpen, retry.attempts or retry.maxElapsed): the retry policy applies until a call succeeds',
     );
   }

@@ -155,7 +155,7 @@ export class Dispatcher {
       events === null
         ? new CallContext(event, attempt, scope)
         : new BatchCallContext(event, events, attempt, scope);
-    ctx.call = this.gate.begin();
+    this.gate.begin(strand, ctx);
     const input = events ?? event;
     const watch = strand.origin === 'table' ? this.#storedWatch : this.#watch;
     let value: unknown;
@@ -220,6 +220,7 @@ export class Dispatcher {
   #isIdle(): boolean {
     const { strands, holds } = this.#context.executor;
     if (strands.running + strands.stuck > 0) return false;
-    return !this.#taking || holds.paused || !strands.hasReady || this.gate.isPaused;
+    if (!this.#taking || holds.paused || this.gate.isPaused) return true;
+    return !(this.gate.groups?.hasWork ?? strands.hasReady);
   }
 }

@@ -39,7 +39,7 @@ export class HaltedKeys {
     };
     executor.failures.halt(strand);
     // The retry is deferred, because the breaker closes while another call's outcome is being applied.
-    gate.refundAfterOutage(error, () => setImmediate(retry));
+    gate.refundAfterOutage(strand.group, error, () => setImmediate(retry));
     const retryIn = this.#schedule(strand, error, retry);
     const remedy =
       retryIn === null

@@ -15,12 +15,13 @@ import { failureOf } from '@strandline/core/mistakes';
 import type { PipelineConfig } from '../config/config.js';
 import { MAX_TIMEOUT } from '../config/validation.js';
 import type { WatchedCall } from '../telemetry/call-watch.js';
+import type { GroupCall } from './group-gate.js';
 import { idempotencyKey } from './idempotency-key.js';
 
-/** Whether one key or the whole pipeline waits after a rate-limited call. Null for any other call. */
-export type RateLimited = 'key' | 'pipeline' | null;
+/** Whether one key, its group or the whole pipeline waits after a rate-limited call. Null for any other call. */
+export type RateLimited = 'key' | 'group' | 'pipeline' | null;
 
-export const RATE_LIMITED: readonly RateLimited[] = [null, 'key', 'pipeline'];
+export const RATE_LIMITED: readonly RateLimited[] = [null, 'key', 'pipeline', 'group'];
 
 /** The arguments of `ctx.retryAfter`. */
 export interface RetryDelay {
@@ -39,7 +40,7 @@ export function retryDelayOf(delay: Duration, options?: RetryAfterOptions): Retr
   }
   const rateLimited = options?.rateLimited ?? null;
   if (!RATE_LIMITED.includes(rateLimited))
-    throw new RangeError("ctx.retryAfter: rateLimited must be 'key' or 'pipeline'.");
+    throw new RangeError("ctx.retryAfter: rateLimited must be 'key', 'group' or 'pipeline'.");
   return { notBefore, rateLimited };
 }
 
@@ -107,6 +108,8 @@ export class CallContext implements HandlerContext, CallRecord {
   rateLimited: RateLimited = null;
   /** The number that the `CallGate` has given this call. */
   call = 0;
+  /** Set if there are groups. */
+  declare inGroup?: GroupCall;
   /** Set if a diagnostics channel has a subscriber for this call. */
   watched: WatchedCall | null = null;
   unfinished: Set<Promise<void>> | null = null;

@@ -1,5 +1,4 @@
-import type { Batch, Strand } from '@strandline/core';
-import { LinkedSet, type Linked } from '../support/linked-set.js';
+import { LinkedSet, type Batch, type Linked, type Strand } from '@strandline/core';
 import { HUNG_AFTER } from '../telemetry/hung-calls.js';
 import { reportTimeoutEnd, timeOut } from './failures.js';
 import type { CallContext } from './handler-context.js';

@@ -8,10 +8,10 @@ import { hasOutboxTable, outboxServerOf } from '../support/outbox-server.js';
 import { CallGate } from './call-gate.js';
 import { CallQueue } from './call-queue.js';
 import { Destination } from './destination.js';
+import { GroupGate } from './group-gate.js';
 import { handlerScope, type HandlerScope } from './handler-context.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { SharedWindow } from './shared-window.js';
-import { SkipTrial } from './skip-trial.js';
 
 /** The only way for a component to call up into its session. */
 interface SessionSignals {
@@ -108,14 +108,18 @@ export class SessionContext {
         maxBytes: config.batch.maxBytes,
         groupOf: config.threads?.threadOf,
       },
+      groups: config.groups,
       retry: config.retry,
       abbreviate: canonicalKey,
       random: Math.random,
     });
     const prove = stream.proveOwnership?.bind(stream) ?? null;
     this.guard = new OwnershipGuard({ log, prove, confirmed: signals.dispatch });
-    const trial = config.onFailure === 'skip' && replayOf === undefined ? new SkipTrial() : null;
-    this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch, trial);
+    const skips = config.onFailure === 'skip' && replayOf === undefined;
+    const { groups } = this.executor;
+    const { dispatch } = signals;
+    const groupGate = groups && new GroupGate({ config, groups, log, skips, dispatch });
+    this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), dispatch, skips, groupGate);
     const server = hasOutboxTable(stream.identity) ? outboxServerOf(stream.identity) : null;
     this.scope = handlerScope(config, log, replayOf, server, options.storeServers);
     this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };

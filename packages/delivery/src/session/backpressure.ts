@@ -46,9 +46,11 @@ export class Backpressure {
     this.#context = context;
     this.#committer = committer;
     this.#deadLetters = deadLetters;
-    // The batches of one key fill better when strands are left to grow.
+    // The batches of one key fill better when strands are left to grow, and only a group that has been read gets its turn.
     this.#maxReady =
-      config.batch === undefined ? Math.max(READY, READY_PER_CALL * config.concurrency) : Infinity;
+      (config.batch ?? config.groups) === undefined
+        ? Math.max(READY, READY_PER_CALL * config.concurrency)
+        : Infinity;
     this.#share = shared?.window.join(executor.progress, this.recheck);
   }
 

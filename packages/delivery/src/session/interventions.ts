@@ -76,9 +76,9 @@ export class Interventions {
     const { attempt, state } = strand;
     const { position } = strand.head.event;
     if (executor.holds.has(key)) throw notRetried(key, 'held');
-    const awaitsProbe = state === 'ready' && gate.openFor > 0;
+    const awaitsProbe = state === 'ready' && (gate.openFor > 0 || (strand.group?.probe ?? null) !== null);
     if (state !== 'halted' && state !== 'backoff' && !awaitsProbe) throw notRetried(key, state);
-    gate.probeWith(key);
+    gate.probeWith(strand);
     if (state === 'halted') {
       this.#restore(strand);
       executor.failures.tryAfresh(strand);

@@ -1,7 +1,8 @@
-import type { Executor, SourceStream } from '@strandline/core';
+import type { Executor, Groups, SourceStream } from '@strandline/core';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { CallGate } from '../engine/call-gate.js';
 import type { Committer } from '../engine/committer.js';
+import type { GroupGate } from '../engine/group-gate.js';
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { InFlight } from '../engine/in-flight.js';
 import type { Counters } from '../telemetry/counters.js';
@@ -21,11 +22,11 @@ export interface SessionView {
     readonly gate: View<
       CallGate,
       'status' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone' | 'givesUp'
-    >;
+    > & { readonly groups: View<GroupGate, 'destinationOf'> | null };
   };
   readonly halted: View<HaltedKeys, 'retryAt'>;
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
-  readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys'> | null;
+  readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys' | 'releasedHeads'> | null;
 }
 
 export interface ExecutorView extends View<Executor, 'counts'> {
@@ -33,6 +34,7 @@ export interface ExecutorView extends View<Executor, 'counts'> {
   readonly strands: View<Executor['strands'], 'get' | 'values'>;
   readonly parked: View<Executor['parked'], 'get' | 'keys'>;
   readonly holds: View<Executor['holds'], 'has'>;
+  readonly groups: View<Groups, 'get' | 'values' | 'nameOf'> | null;
 }
 
 type View<T, Members extends keyof T> = Readonly<Pick<T, Members>>;

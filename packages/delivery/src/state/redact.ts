@@ -7,13 +7,13 @@ export const LEFT_OUT = '(left out)';
 type KeySettings = Pick<PipelineConfig, 'name' | 'logKeys'>;
 
 /**
- * JSON without business data. It selects by field name, so that new fields are covered: `key` and lists named `…keys`
+ * JSON without business data. It selects by field name, so that new fields are covered: `key`, `group` and lists named `…keys`
  * are masked. A `message` is dropped whole, because it can quote any key.
  */
 export function redacted(value: unknown, mask: (key: string) => string, field = ''): unknown {
   if (typeof value === 'string') {
     if (field === 'message') return LEFT_OUT;
-    return /keys?$/i.test(field) ? mask(value) : value;
+    return /keys?$|^group$/i.test(field) ? mask(value) : value;
   }
   if (Array.isArray(value)) return value.map((item: unknown) => redacted(item, mask, field));
   if (typeof value !== 'object' || value === null) return value;

@@ -148,6 +148,26 @@ const detailsSchema = z.object({
     })
     .nullable()
     .default(null),
+  /** See `GroupsStatus`. */
+  groups: z
+    .object({
+      active: number,
+      failing: number,
+      listed: z
+        .array(
+          z.object({
+            group: text,
+            state: text,
+            events: number,
+            storedKeys: number,
+            running: number,
+            oldestCommit: text,
+            error: errorSchema.nullable(),
+          }),
+        )
+        .readonly(),
+    })
+    .optional(),
   /** Absent from the report of an older version. */
   trends: trendsSchema.optional(),
   /** Events per second over the last ten seconds. */
@@ -218,7 +238,7 @@ export function readInstanceDetails(details: unknown): InstanceDetails | null {
   return detailsSchema.safeParse(details).data ?? null;
 }
 
-/** Limits on the strings in a report, in characters. A report has about 60 such strings and must fit in 64 KiB. */
+/** Limits on the strings in a report, in characters. A report has about 80 such strings and must fit in 64 KiB. */
 export const MAX_KEY_LENGTH = 64;
 export const MAX_ID_LENGTH = 64;
 export const MAX_POSITION_LENGTH = 512;

@@ -52,7 +52,7 @@ export class KeyExplainer {
   /** @param live the key's strand, or `pending` if it is only known to have events. By default, what the report says. */
   of(key: string, live?: StrandView | 'pending'): KeyWait | null {
     const { details, now } = this.#sources;
-    if (typeof live === 'object') return this.#explain(key, liveFactsOf(live, details, now));
+    if (typeof live === 'object') return this.#explain(key, liveFactsOf(live, details, now), live.group);
     const name = canonicalKey(key);
     const reported = this.#reported.find(([one]) => one === name)?.[1];
     return this.#explain(
@@ -81,6 +81,10 @@ export class KeyExplainer {
       if (key === LEFT_OUT) return false;
       // An outage keeps a parked key released once its scheduled retry has begun.
       if (state === 'waiting' || state === 'paused') return hasFailed(this.#stored.get(canonicalKey(key)));
+      // The table does not say which group a key belongs to, but those of a failing group are the ones that overflow.
+      const isInOutage = (details?.groups?.failing ?? 0) > 0 && !this.#reported.some(([one]) => one === key);
+      if (isInOutage && (state === 'overflowing' || state === 'retrying'))
+        return hasFailed(this.#stored.get(canonicalKey(key)));
       // Calls that time out are what opens the breaker.
       return state !== 'hung' || details?.breaker?.state !== 'open';
     };
@@ -92,12 +96,12 @@ export class KeyExplainer {
       .sort((a, b) => Number(a.resumesByItself) - Number(b.resumesByItself));
   }
 
-  #explain(key: string, live: LiveFacts | undefined): KeyWait | null {
+  #explain(key: string, live: LiveFacts | undefined, group?: string): KeyWait | null {
     const { details, controls, isStopped } = this.#sources;
     const name = canonicalKey(key);
     const replay = this.#replays.get(name) ?? this.#replays.get(null);
     const failsAlone = details?.failing.some((one) => one.key === name && one.alone === true) === true;
-    const outage = details === null || failsAlone ? undefined : outageOf(details);
+    const outage = details === null || failsAlone ? undefined : outageOf(details, group);
     const isHeld = live?.state === 'held' && replay === undefined && details?.paused !== 'operator';
     // The report names only a few failing keys, so the others are recognized by their error.
     const awaitsBroker =

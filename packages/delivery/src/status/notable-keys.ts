@@ -42,6 +42,10 @@ export function notableKeys(strands: Iterable<FailingKey>, now: number, notes?: 
       break;
     }
     scanned += 1;
+    // The outage of a group is one problem, and not that of each of its keys.
+    const isExplained =
+      (strand.group?.probe ?? null) !== null && strand.state !== 'halted' && strand.state !== 'held';
+    if (isExplained && notes?.failsAlone(strand.key) !== true) continue;
     if (!Number.isNaN(strand.firstFailedAt)) {
       failing.offer(strand, -strand.firstFailedAt);
       if (strand.state !== 'halted' && strand.state !== 'held') retrying += 1;

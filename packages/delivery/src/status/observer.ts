@@ -4,6 +4,7 @@ import type { RunningCall } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
 import { canonicalKey } from '../support/short-key.js';
 import { NO_OUTCOMES } from '../telemetry/counters.js';
+import { groupsOf } from './group-status.js';
 import {
   MAX_ID_LENGTH,
   MAX_KEY_LENGTH,
@@ -100,6 +101,7 @@ export class Observer {
       hung: hung.length,
       hungFor: seconds(hung[0]?.age ?? 0),
       breaker: breakerOf(session),
+      ...groupsOf(session),
       ...notableKeys(keysOf(session), now, notesOf(session)),
       paused: session.backpressure.reason,
       watermark: cut(executor.progress.watermark, MAX_POSITION_LENGTH),

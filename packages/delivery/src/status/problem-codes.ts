@@ -14,8 +14,8 @@ export interface Problem {
 
 export type ProblemCode = keyof typeof PROBLEMS;
 
-/** The problems during which all keys wait for a service, and spend no attempts. */
-export type OutageCode = 'BREAKER_OPEN' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
+/** The problems during which all keys, or those of a group, wait for a service, and spend no attempts. */
+export type OutageCode = 'BREAKER_OPEN' | 'GROUPS_FAILING' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
 
 export const NO_ACTION_HERE = 'No action needed here';
 /** Replaces that advice where the config makes the last retry final. */
@@ -125,6 +125,11 @@ export const PROBLEMS = {
     "An outage: an inbox's database is read-only, is unreachable or refuses the login.",
     `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary. ${RESTART_FOR_PASSWORD}`,
   ],
+  GROUPS_FAILING: [
+    'warning',
+    'An outage of some groups: the circuit breaker of each is open. The other groups continue.',
+    `${NO_ACTION_HERE}: each group resumes by itself once its cause is fixed`,
+  ],
   PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
   REPLAY_HOLD: [
     'warning',
@@ -175,7 +180,7 @@ export const PROBLEMS = {
   ],
   MISTAKE: [
     'info',
-    'A handler has plainly not done its work, or a filter or route drops a type that it was meant to match. The message has the [code](errors.md#handlers).',
+    'A handler has plainly not done its work, a filter or route drops a type that it was meant to match, or `groups.by` finds no group. The message has the [code](errors.md#handlers).',
     'Correct it. If events were settled without their work, rebuild their keys, or replay them to an idempotent handler',
   ],
   READING_PAUSED: ['info', 'Backpressure has paused reading.', 'Reading resumes by itself'],
@@ -204,9 +209,10 @@ const DATABASE: readonly ProblemCode[] = [...BACKLOG, ...SQL_STORE, 'INBOX_UNAVA
 /** The problems that follow from another one. If several causes are present, the first one here takes them. */
 export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode[]])[] = [
   ['PAUSED', [...FAILURES, 'NOTHING_SUCCEEDS']],
-  ['BREAKER_OPEN', [...OUTAGE, 'THROTTLED']],
+  ['BREAKER_OPEN', [...OUTAGE, 'THROTTLED', 'GROUPS_FAILING']],
   ['INBOX_UNAVAILABLE', OUTAGE],
   ['THROTTLED', OUTAGE],
+  ['GROUPS_FAILING', [...BACKLOG, 'NOTHING_SUCCEEDS']],
   ['NOTHING_SUCCEEDS', FAILURES],
   ['SOURCE_UNREACHABLE', DATABASE],
   ['REOPENING', DATABASE],

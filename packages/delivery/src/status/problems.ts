@@ -105,12 +105,14 @@ function rootOf(one: Found, all: readonly Found[]): Found {
   return cause === undefined ? one : rootOf(cause, all);
 }
 
-/** The outage that all keys wait for, if there is one. */
-export function outageOf(details: InstanceDetails): KeyFacts['outage'] {
+/** The outage that all keys wait for, or those of the given group, if there is one. */
+export function outageOf(details: InstanceDetails, group?: string): KeyFacts['outage'] {
   const { breaker, outageError: error = null } = details;
   if (breaker?.state === 'open') return { code: 'BREAKER_OPEN', error };
   if (awaitsInbox(details)) return { code: 'INBOX_UNAVAILABLE', error };
-  return isThrottled(details) ? { code: 'THROTTLED', error } : undefined;
+  if (isThrottled(details)) return { code: 'THROTTLED', error };
+  const own = details.groups?.listed.find((one) => one.group === group && one.state === 'outage');
+  return own && { code: 'GROUPS_FAILING', error: own.error };
 }
 
 /** Whether a limit in the config gives a failing event up. */
@@ -327,7 +329,16 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
     yield problem('KEYS_PARKED', `${count(parked, 'key')} parked: parked events are not delivered`);
   if (details === null) return;
 
-  const { halted, full, hung, hungFor, failing } = details;
+  const { halted, full, hung, hungFor, failing, groups } = details;
+  if (groups !== undefined && groups.failing > 0) {
+    const names = groups.listed.flatMap(({ group, state }) =>
+      state === 'outage' ? group || '(no group)' : [],
+    );
+    const more = names.length < groups.failing ? ', …' : '';
+    const which = stores === undefined ? '' : ` (${names.join(', ')}${more})`;
+    const message = `the destination is failing for ${count(groups.failing, 'group')}${which}`;
+    yield problem('GROUPS_FAILING', message, isLimited(details, true) ? { action: FIX_IN_TIME } : {});
+  }
   if (halted > 0) yield problem('KEYS_HALTED', `${count(halted, 'key')} halted: the offset cannot advance`);
   if (full > 0)
     yield problem(

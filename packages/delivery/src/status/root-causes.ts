@@ -14,7 +14,7 @@ export interface RootCause extends Problem {
   readonly isOutage: boolean;
 }
 
-const OUTAGES: readonly ProblemCode[] = ['BREAKER_OPEN', 'INBOX_UNAVAILABLE', 'THROTTLED'];
+const OUTAGES: readonly ProblemCode[] = ['BREAKER_OPEN', 'GROUPS_FAILING', 'INBOX_UNAVAILABLE', 'THROTTLED'];
 
 /** Folds each problem into the one that causes it. */
 export function rootCausesOf(problems: readonly Problem[], details: InstanceDetails | null): RootCause[] {
@@ -49,6 +49,8 @@ function otherServers(consequences: readonly ProblemCode[]): string {
 
 function errorBehind(code: ProblemCode, details: InstanceDetails): ShortError | null {
   if (code === 'FAILED') return details.error;
+  if (code === 'GROUPS_FAILING')
+    return details.groups?.listed.find(({ error }) => error !== null)?.error ?? null;
   const outage = outageOf(details);
   if (code === outage?.code) return outage.error;
   if (code !== 'NOTHING_SUCCEEDS' && !(code === 'KEYS_FAILING' && awaitsBroker(details))) return null;

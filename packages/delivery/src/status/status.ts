@@ -8,6 +8,7 @@ import type { SessionView } from '../session/view.js';
 import { NO_OUTCOMES, type Outcomes } from '../telemetry/counters.js';
 import type { HungCall } from '../telemetry/hung-calls.js';
 import type { PauseReason, PipelineState } from '../telemetry/states.js';
+import { groupsOf, type GroupsStatus } from './group-status.js';
 import type { PruneStatus } from './prune-status.js';
 
 /** The status of a pipeline. */
@@ -50,6 +51,8 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   readonly hungCalls: readonly HungCall[];
   /** Null before the first ownership. */
   readonly breaker: BreakerStatus | null;
+  /** Present with the option `groups`, from the first ownership on. */
+  readonly groups?: GroupsStatus;
   /** The pruner's status in this ownership session; null without `prune`. */
   readonly prune: PruneStatus | null;
   /** The threads that handlers run in; null without `threads`. */
@@ -151,6 +154,7 @@ export function statusOf(
     stuckTurns: session?.dispatcher.inFlight.stuck() ?? [],
     hungCalls: session?.counters.hung.list() ?? [],
     breaker: session?.dispatcher.gate.status() ?? null,
+    ...groupsOf(session),
     ...(session?.counters.sessionOutcomes(session.executor.progress.settled) ?? NO_OUTCOMES),
     ...(session?.deadLetters?.status() ?? NO_DEAD_LETTERS),
     settledBefore: session?.admission.settledBefore ?? null,

@@ -8,10 +8,13 @@ import {
 } from '@strandline/core';
 import type { RunningCall } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
+import { canonicalKey } from '../support/short-key.js';
 
 /** A snapshot of one live key, without payloads. Times are ISO 8601 UTC, and durations are milliseconds. */
 export interface StrandView {
   readonly key: string;
+  /** With `groups`, that of its first pending event, as the status names it. */
+  readonly group?: string;
   readonly state: StrandState;
   /** An operator holds the key, so it starts no new handler call. */
   readonly held: boolean;
@@ -74,11 +77,13 @@ export function viewOf(strand: Strand, snapshot: ViewSnapshot): StrandView {
   const { session, calls, now, wall } = snapshot;
   const { key, state, length, attempt, head, firstFailedAt, lastFailedAt, dueAt } = strand;
   const { id, type, position, transaction } = head.event;
+  const { groups } = session.executor;
   const call = calls.get(strand);
   const when = (time: number): string => new Date(wall - now + time).toISOString();
   const at = (time: number): string | null => (Number.isNaN(time) ? null : when(time));
   return {
     key,
+    ...(groups && { group: canonicalKey(groups.nameOf(head.event)) }),
     state,
     held: session.executor.holds.has(key),
     depth: length,

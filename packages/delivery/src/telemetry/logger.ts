@@ -38,7 +38,7 @@ function maskOf(keys: LogKeys, pipeline: string): KeyMask {
 }
 
 /**
- * Masks the fields `key` and `keys`, and any occurrence of those keys in error messages. The logger of one key
+ * Masks the fields `key`, `keys` and `eventGroup`, and any occurrence of those keys in error messages. The logger of one key
  * (`ctx.log`) masks that key in every line.
  */
 class MaskingLog implements Logger {
@@ -106,7 +106,7 @@ class MaskingLog implements Logger {
   }
 
   #field(name: string, value: unknown, keys: readonly string[], depth: number): unknown {
-    if (name === 'key' && typeof value === 'string') return this.#mask(value);
+    if ((name === 'key' || name === 'eventGroup') && typeof value === 'string') return this.#mask(value);
     if (name === 'keys' && Array.isArray(value))
       return value.map((key: unknown) => (typeof key === 'string' ? this.#mask(key) : key));
     return this.#value(value, keys, depth);
@@ -130,8 +130,8 @@ class MaskingLog implements Logger {
 
 function keysIn(fields: unknown): string[] {
   if (!isRecord(fields)) return [];
-  const { key, keys } = fields;
-  const all: unknown[] = [key, ...(Array.isArray(keys) ? (keys as unknown[]) : [])];
+  const { key, keys, eventGroup } = fields;
+  const all: unknown[] = [key, eventGroup, ...(Array.isArray(keys) ? (keys as unknown[]) : [])];
   return all.filter((one): one is string => typeof one === 'string' && one !== '');
 }
 

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import type { JsonPath } from '../options/json-path.js';
+import type { JsonPath } from '@strandline/core';
 import { ExpansionBudget, MAX_DEPTH, MAX_RECURSIVE_DEPTH, TOO_DEEP, TOO_LARGE } from './document-limits.js';
 import { isDocument, Unreadable, type Document } from './document-value.js';
 import { parseJson } from './json-reader.js';

@@ -1,7 +1,7 @@
 import { isDocument, scalarText, Unreadable } from './document-value.js';
 import { DocumentCursor, isJsonDocument, NoDocument, utf8Text } from './document.js';
 import { JsonNumber } from './json-reader.js';
-import type { JsonPath } from '../options/json-path.js';
+import type { JsonPath } from '@strandline/core';
 import { describeField, type Field } from '../options/outbox-field.js';
 import type { RowFault } from './row-fault.js';
 

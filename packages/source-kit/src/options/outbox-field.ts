@@ -1,6 +1,6 @@
+import { formatJsonPath, parseJsonPath, type JsonPath } from '@strandline/core';
 import { safeParseConfig } from '@strandline/core/schemas';
 import { z } from 'zod';
-import { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 
 /** A value inside a column, or a binary column shown as a UUID or as text. */
 export interface ColumnField {

@@ -1,6 +1,6 @@
 import type { MetricsSnapshot } from './snapshots.js';
 
-/** One value of a metric. Labels other than `pipeline` come from closed sets, and are never keys, ids or positions. */
+/** One value of a metric. Labels other than `pipeline` and `group` come from closed sets, and are never keys, ids or positions. */
 export interface Sample {
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;

@@ -1,6 +1,7 @@
 import type { PipelineState } from '@strandline/pipeline';
 import { stderrQueue } from '@strandline/delivery/stderr';
 import { DELIVERY } from './delivery.js';
+import { GROUPS } from './groups.js';
 import { each, flag, isOwner, one, owned, type Instrument } from './instrument.js';
 import type { MetricsSnapshot } from './snapshots.js';
 
@@ -420,4 +421,4 @@ const GAUGES: readonly Instrument[] = [
 ];
 
 /** All metrics that are read at scrape time, in output order. */
-export const INSTRUMENTS: readonly Instrument[] = [...COUNTERS, ...GAUGES, ...DELIVERY];
+export const INSTRUMENTS: readonly Instrument[] = [...COUNTERS, ...GAUGES, ...DELIVERY, ...GROUPS];

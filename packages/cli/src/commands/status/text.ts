@@ -57,12 +57,28 @@ export function statusText(report: StatusReport, colors: Ansis): string {
       `${String(filtered)} filtered`,
       `${String(ignored)} ignored`,
     ]),
+    ...groupsOf(details),
     ...(details === null ? [] : busyKeys(details)),
     ...section('held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
     ...stuckKeys.map((one) => waitText(one, '  ')),
     ...moreKeys(report),
     ...rootCausesOf(problemDetails, details).flatMap((problem) => problemLines(problem, colors)),
   ].join('');
+}
+
+function groupsOf(details: InstanceDetails | null): string[] {
+  const { active = 0, listed = [] } = details?.groups ?? {};
+  const title =
+    listed.length < active
+      ? `groups (${String(listed.length)} of ${String(active)} with a backlog)`
+      : 'groups';
+  return section(title, listed, ({ group, state, events, storedKeys, running, oldestCommit }) => [
+    visible(group || '(no group)'),
+    state,
+    `${amount(events, 'event')}${storedKeys === 0 ? '' : ` and ${amount(storedKeys, 'stored key')}`}`,
+    `${String(running)} running`,
+    `oldest ${durationText(Math.max(0, Math.round((Date.now() - Date.parse(oldestCommit)) / 1_000)))}`,
+  ]);
 }
 
 function repairsOf(details: InstanceDetails | null): (readonly [string, string])[] {

@@ -8,6 +8,15 @@ export interface Linked<T> {
 export class LinkedSet<T extends Linked<T>> implements Iterable<T> {
   #oldest: T | null = null;
   #newest: T | null = null;
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get oldest(): T | null {
+    return this.#oldest;
+  }
 
   /** @param member must not be in any set */
   add(member: T): void {
@@ -15,6 +24,7 @@ export class LinkedSet<T extends Linked<T>> implements Iterable<T> {
     if (this.#newest === null) this.#oldest = member;
     else this.#newest.newer = member;
     this.#newest = member;
+    this.#size += 1;
   }
 
   /** @param member must be in this set */
@@ -26,6 +36,7 @@ export class LinkedSet<T extends Linked<T>> implements Iterable<T> {
     else newer.older = older;
     member.older = null;
     member.newer = null;
+    this.#size -= 1;
   }
 
   /** Oldest first. Only the current member may be removed during the iteration. */

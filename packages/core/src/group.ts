@@ -1,0 +1,76 @@
+import type { OutboxEvent } from './event.js';
+import { LinkedSet, type Linked } from './linked-set.js';
+import type { Probe } from './probe-choice.js';
+import { ReadyQueue } from './ready-queue.js';
+
+/** The ready strands of one group in one lane. */
+export class GroupQueue extends ReadyQueue implements Linked<GroupQueue> {
+  older: GroupQueue | null = null;
+  newer: GroupQueue | null = null;
+  /** Its strands that may run: all of them, or none while the group waits. It has a place in the turns unless this is 0. */
+  runnable = 0;
+
+  constructor(readonly group: Group) {
+    super();
+  }
+}
+
+/** An unsettled event's place in its group. */
+export class Member implements Linked<Member> {
+  older: Member | null = null;
+  newer: Member | null = null;
+
+  constructor(
+    readonly group: Group,
+    readonly event: OutboxEvent,
+  ) {}
+}
+
+/**
+ * The events that share turns, limits and a circuit breaker, such as those of one tenant. A group belongs to an event and not
+ * to its key: a strand queues in the group of its head, and so moves to another group when its next event names one.
+ */
+export class Group {
+  readonly live: GroupQueue = new GroupQueue(this);
+  readonly stored: GroupQueue = new GroupQueue(this);
+  /** Its events in the window, oldest first. */
+  readonly unsettled = new LinkedSet<Member>();
+  /** Its handler calls that have not ended, and those among them that have timed out. */
+  running = 0;
+  stuck = 0;
+  /** Its calls so far, until it has a circuit breaker to number them. */
+  calls = 0;
+  /** The number of its latest call among those of all groups; 0 before the first. */
+  lastCall = 0;
+  /** It waits for a time: its rate limit, a delay that the destination has asked for, or its next probe. Set by `Groups.pause`. */
+  isPaused = false;
+  /** Set while its circuit breaker is open. */
+  probe: Probe | null = null;
+  /** A call has failed in a way that an outage could explain, and none has succeeded since. */
+  isFailing = false;
+  /** It has had work since the last sweep. */
+  isUsed = true;
+
+  constructor(
+    readonly name: string,
+    readonly concurrency: number,
+  ) {}
+
+  /** No call may start. A timed-out call still counts, because it may still be working at the destination. */
+  get waits(): boolean {
+    return this.isPaused || this.running >= this.concurrency;
+  }
+
+  /** Its keys would gain nothing from a free handler. */
+  get isLimited(): boolean {
+    return this.waits || this.probe !== null;
+  }
+
+  get hasReady(): boolean {
+    return this.live.size + this.stored.size > 0;
+  }
+
+  get isIdle(): boolean {
+    return this.unsettled.size + this.running === 0 && !this.hasReady && !this.isPaused;
+  }
+}

@@ -1,0 +1,129 @@
+import type { OutboxEvent } from './event.js';
+import { GroupTurns } from './group-turns.js';
+import { Group, Member } from './group.js';
+import type { Entry, Lane, Strand } from './strand.js';
+
+export interface GroupOptions {
+  /** Names an event's group. It must not throw. */
+  readonly nameOf: (event: OutboxEvent) => string;
+  /** How many handler calls of one group may run at once. */
+  readonly concurrency: number;
+}
+
+/** Idle groups are forgotten early once this many have been added, as when each event names a new one. */
+const MAX_ADDED = 16_384;
+/** About how many of a group's strands a probe is chosen from. Weighing 100,000 would stall the other groups. */
+const PROBE_CANDIDATES = 1_000;
+
+/** The groups that have work or have had some lately, and their turns in each lane. */
+export class Groups {
+  readonly live: GroupTurns;
+  readonly stored: GroupTurns;
+  readonly nameOf: GroupOptions['nameOf'];
+  readonly #concurrency: number;
+  readonly #byName = new Map<string, Group>();
+  #forgetAt = MAX_ADDED;
+  #calls = 0;
+
+  /** @param slots the concurrency that all groups share */
+  constructor({ nameOf, concurrency }: GroupOptions, slots: number) {
+    this.nameOf = nameOf;
+    this.#concurrency = concurrency;
+    this.live = new GroupTurns('live', this, slots);
+    this.stored = new GroupTurns('stored', this, slots);
+  }
+
+  get(name: string | undefined): Group | undefined {
+    return name === undefined ? undefined : this.#byName.get(name);
+  }
+
+  values(): Iterable<Group> {
+    return this.#byName.values();
+  }
+
+  /** Counts an admitted event for its group, until `Progress` settles it. */
+  track(entry: Entry): void {
+    const group = this.#of(entry.event);
+    entry.member = new Member(group, entry.event);
+    group.unsettled.add(entry.member);
+  }
+
+  /** A copy of a stored event does not keep its group from being forgotten, so that is looked up each time. */
+  ofHead({ head }: Strand): Group {
+    return head.member?.group ?? this.#of(head.event);
+  }
+
+  /** A call for the strand begins. Its batch ends before the first event of another group. */
+  began(strand: Strand, group: Group): void {
+    let entry = strand.head.next;
+    for (let count = 1; count < strand.inFlight && entry !== null; count += 1, entry = entry.next)
+      if ((entry.member?.group.name ?? this.nameOf(entry.event)) !== group.name) strand.inFlight = count;
+    this.#calls += 1;
+    group.lastCall = this.#calls;
+    group.running += 1;
+    this.#update(group);
+  }
+
+  ended(group: Group, wasStuck: boolean): void {
+    group.running -= 1;
+    if (wasStuck) group.stuck -= 1;
+    group.isUsed = true;
+    this.#update(group);
+  }
+
+  pause(group: Group, isPaused: boolean): void {
+    group.isPaused = isPaused;
+    this.#update(group);
+  }
+
+  /**
+   * The group that probes for the pipeline's circuit breaker: one that has not failed, or else the one whose last call is the
+   * oldest. A choice among all strands would hardly ever reach a small group beside a large one that stays down.
+   */
+  nextToProbe(lanes: readonly Lane[]): Group | undefined {
+    const groups = lanes.flatMap((lane) => [...this[lane].groups()]);
+    const oldest = groups.reduce((call, { lastCall }) => Math.min(call, lastCall), Infinity);
+    return (
+      groups.findLast(({ isFailing }) => !isFailing) ?? groups.find(({ lastCall }) => lastCall === oldest)
+    );
+  }
+
+  /** The group's ready strands, or an even sample of them with all that `chooseProbe` singles out. */
+  probeCandidates(group: Group, lanes: readonly Lane[], key: string | null, random: number): Strand[] {
+    const ready = lanes.flatMap((lane) => group[lane].toArray());
+    const step = Math.ceil(ready.length / PROBE_CANDIDATES);
+    const offset = Math.floor(random * step);
+    const isSingledOut = (strand: Strand): boolean =>
+      strand.attempt > 0 || strand.origin === 'ahead' || strand.key === key || strand === ready.at(-1);
+    return ready.filter((strand, index) => index % step === offset || isSingledOut(strand));
+  }
+
+  /** Forgets the groups that have had no work since the previous sweep. */
+  sweep(): void {
+    this.#forget(({ isUsed }) => !isUsed);
+    for (const group of this.#byName.values()) group.isUsed = false;
+  }
+
+  #of(event: OutboxEvent): Group {
+    const name = this.nameOf(event);
+    let group = this.#byName.get(name);
+    if (group === undefined) {
+      if (this.#byName.size >= this.#forgetAt) this.#forget(({ isFailing }) => !isFailing);
+      group = new Group(name, this.#concurrency);
+      this.#byName.set(name, group);
+    }
+    group.isUsed = true;
+    return group;
+  }
+
+  #forget(matches: (group: Group) => boolean): void {
+    for (const group of this.#byName.values())
+      if (group.isIdle && matches(group)) this.#byName.delete(group.name);
+    this.#forgetAt = this.#byName.size + Math.max(MAX_ADDED, this.#byName.size);
+  }
+
+  #update(group: Group): void {
+    this.live.update(group);
+    this.stored.update(group);
+  }
+}

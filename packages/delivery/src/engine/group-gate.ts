@@ -1,0 +1,223 @@
+import {
+  RateLimiter,
+  type FailingHead,
+  type Group,
+  type Groups,
+  type Logger,
+  type Strand,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { MAX_TIMEOUT } from '../config/validation.js';
+import { Destination } from './destination.js';
+import { Probes } from './probes.js';
+
+/** Milliseconds. A group is forgotten after one to two such periods without work. */
+const SWEEP_INTERVAL = 5_000;
+/** The longest wait of a new session, in milliseconds, for a call that the previous owner may just have made. */
+const MAX_INHERITED_WAIT = 1_000;
+
+/** A handler call, with the number that its group has given it. */
+export interface GroupCall {
+  readonly group: Group;
+  readonly call: number;
+}
+
+/** What makes one group wait for a time. A healthy group without a rate limit has none of this. */
+interface Restraint {
+  readonly destination: Destination;
+  readonly probes: Probes;
+  timer: NodeJS.Timeout | undefined;
+  /** When the timer fires, on the monotonic clock. */
+  dueAt: number;
+}
+
+export interface GroupGateOptions {
+  readonly config: PipelineConfig;
+  readonly groups: Groups;
+  readonly log: Logger;
+  readonly skips: boolean;
+  /** Called when a group that has waited may start a call. */
+  readonly dispatch: () => void;
+}
+
+/**
+ * Gives each group a `Destination` of its own, with its circuit breaker, its rate limit and the delays that it is asked for, and
+ * pauses the group while that allows no call.
+ *
+ * It also tells the outage of some groups from that of all. A group that begins to fail is a _suspect_ until a later call of
+ * any group succeeds, which shows that the fault is its own. The pipeline's breaker opens only for suspects: as many as it takes
+ * keys, or fewer if several groups fail and no other has had work lately. So one group never opens it.
+ */
+export class GroupGate {
+  readonly #options: GroupGateOptions;
+  readonly #restraints = new WeakMap<Group, Restraint>();
+  /** Each with the pipeline's number of its first failed call. */
+  readonly #suspects = new Map<Group, number>();
+  readonly #sweeper: NodeJS.Timeout;
+  /** While it is set, no call starts, so that a takeover does not exceed the rate limit. */
+  #startTimer: NodeJS.Timeout | undefined;
+  #stopped = false;
+
+  constructor(options: GroupGateOptions) {
+    const { groups, config, dispatch } = options;
+    const rateLimit = config.groups?.rateLimit;
+    this.#options = options;
+    const start = (): void => {
+      this.#startTimer = undefined;
+      dispatch();
+    };
+    if (rateLimit !== undefined)
+      this.#startTimer = setTimeout(start, Math.min(MAX_INHERITED_WAIT, 1_000 / rateLimit));
+    this.#sweeper = setInterval(() => {
+      groups.sweep();
+      for (const group of this.#suspects.keys())
+        if (groups.get(group.name) !== group) this.#suspects.delete(group);
+    }, SWEEP_INTERVAL).unref();
+  }
+
+  get hasStarted(): boolean {
+    return this.#startTimer === undefined;
+  }
+
+  /** Whether a strand is ready that waits for nothing but its turn and its group's limits. */
+  get hasWork(): boolean {
+    return [...this.#options.groups.values()].some(
+      (group) => group.hasReady && group.probe === null && this.destinationOf(group)?.isThrottled !== true,
+    );
+  }
+
+  /** Whether the failures since the last success may be an outage of all groups. */
+  get isWidespread(): boolean {
+    const { config, groups } = this.#options;
+    if (this.#suspects.size >= (config.breaker?.keys ?? Infinity)) return true;
+    let failing = 0;
+    for (const { isFailing } of groups.values()) {
+      if (!isFailing) return false;
+      failing += 1;
+    }
+    return failing > 1 && this.#suspects.size > 0;
+  }
+
+  /** Milliseconds for which a suspect's breaker has been open; 0 if none is. */
+  get suspectedFor(): number {
+    return [...this.#suspects.keys()].reduce(
+      (most, group) => Math.max(most, this.destinationOf(group)?.openFor ?? 0),
+      0,
+    );
+  }
+
+  /** Undefined while nothing has restrained the group. */
+  destinationOf(group: Group | undefined): Destination | undefined {
+    return group && this.#restraints.get(group)?.destination;
+  }
+
+  /** Makes a strand the next probe of its group, without the delay, if that group's breaker is open. */
+  probeWith({ key, group }: Strand): void {
+    const probes = this.probesOf(group);
+    if (probes === undefined || group === undefined || group.probe === null) return;
+    probes.urgent = key;
+    this.#update(group);
+  }
+
+  probesOf(group: Group | undefined): Probes | undefined {
+    return group && this.#restraints.get(group)?.probes;
+  }
+
+  begin(group: Group): GroupCall {
+    const hasRateLimit = this.#options.config.groups?.rateLimit !== undefined;
+    if (!hasRateLimit && !this.#restraints.has(group)) return { group, call: (group.calls += 1) };
+    const { destination, probes } = this.#restrain(group);
+    probes.began(destination.isOpen);
+    // Takes the limiter's slot for this call, unless the wait for it has done so.
+    destination.readyAt(performance.now());
+    const call = destination.begin();
+    this.#update(group);
+    return { group, call };
+  }
+
+  /** @param inPipeline the call's number in the pipeline */
+  succeeded({ group, call }: GroupCall, inPipeline: number, head: FailingHead | undefined): void {
+    if (this.#suspects.size > 0)
+      for (const [suspect, firstCall] of this.#suspects)
+        if (firstCall < inPipeline) this.#suspects.delete(suspect);
+    const destination = this.destinationOf(group);
+    if (destination === undefined) return;
+    destination.succeeded(call, head);
+    group.isFailing = destination.isOpen;
+    if (!group.isFailing) this.#suspects.delete(group);
+    this.#update(group);
+  }
+
+  /** Returns true if the failure is put down to an outage of the group. */
+  failed(
+    { group, call }: GroupCall,
+    inPipeline: number,
+    key: string,
+    head: FailingHead,
+    error: unknown,
+  ): boolean {
+    if (!group.isFailing && !head.isPoison) {
+      group.isFailing = true;
+      this.#suspects.set(group, inPipeline);
+    }
+    const isOutage = this.#restrain(group).destination.failed(call, key, head, error);
+    this.#update(group);
+    return isOutage;
+  }
+
+  /** Reports any other end of a call to the group's destination. */
+  ended({ group, call }: GroupCall, how: 'ended' | 'withdrawn' | 'ignored'): void {
+    this.destinationOf(group)?.[how](call);
+    this.#update(group);
+  }
+
+  throttle(group: Group, delay: number): void {
+    this.#restrain(group).destination.throttle(delay);
+    this.#update(group);
+  }
+
+  /** Wakes no more groups. */
+  stop(): void {
+    this.#stopped = true;
+    clearInterval(this.#sweeper);
+    clearTimeout(this.#startTimer);
+    for (const group of this.#options.groups.values()) clearTimeout(this.#restraints.get(group)?.timer);
+  }
+
+  /** Pauses the group until its destination allows a call, or lets it run. */
+  #update(group: Group): void {
+    const restraint = this.#restraints.get(group);
+    if (restraint === undefined || this.#stopped) return;
+    const { destination, probes } = restraint;
+    const now = performance.now();
+    const dueAt = destination.readyAt(now, probes.urgent !== null);
+    group.probe = destination.isOpen ? probes.next(null) : null;
+    this.#options.groups.pause(group, dueAt > now);
+    if (dueAt === restraint.dueAt && dueAt > now) return;
+    clearTimeout(restraint.timer);
+    restraint.dueAt = dueAt;
+    if (dueAt <= now) return;
+    const wake = (): void => {
+      restraint.dueAt = NaN;
+      this.#update(group);
+      this.#options.dispatch();
+    };
+    restraint.timer = setTimeout(wake, Math.min(MAX_TIMEOUT, Math.ceil(dueAt - now)));
+  }
+
+  #restrain(group: Group): Restraint {
+    const known = this.#restraints.get(group);
+    if (known !== undefined) return known;
+    const { config, log, skips } = this.#options;
+    const rateLimit = config.groups?.rateLimit;
+    const limits = {
+      breaker: config.breaker,
+      concurrency: Math.min(config.concurrency, group.concurrency),
+      rateLimiter: rateLimit === undefined ? undefined : new RateLimiter(rateLimit),
+    };
+    const destination = new Destination(limits, log, group);
+    const restraint = { destination, probes: new Probes(skips), timer: undefined, dueAt: NaN };
+    this.#restraints.set(group, restraint);
+    return restraint;
+  }
+}
