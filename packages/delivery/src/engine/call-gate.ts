@@ -271,9 +271,10 @@ export class CallGate {
     const { groups } = this;
     if (groups === null || inGroup === undefined) return this.#destination.failed(call, key, head, error);
     const inPipeline = (head.inPipeline ??= new FailingHead());
-    inPipeline.isPoison = head.isPoison;
     if (inPipeline.streak?.isOutage === true) head.attempts = 0;
     const isOfGroup = groups.failed(inGroup, call, key, head, error);
+    // A group that fails on its own is to the pipeline what a poison key is to its group.
+    inPipeline.isPoison = head.isPoison || !groups.isSuspect(inGroup.group);
     return this.#destination.failed(call, key, inPipeline, error, groups.isWidespread) || isOfGroup;
   }
 

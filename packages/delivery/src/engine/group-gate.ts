@@ -106,6 +106,10 @@ export class GroupGate {
     );
   }
 
+  isSuspect(group: Group): boolean {
+    return this.#suspects.has(group);
+  }
+
   /** Undefined while nothing has restrained the group. */
   destinationOf(group: Group | undefined): Destination | undefined {
     return group && this.#restraints.get(group)?.destination;
