@@ -209,6 +209,7 @@ tests:
     input_series:
       - { series: 'strandline_breaker_state{pipeline="mail",instance="a",state="open"}', values: '0 1x20' }
       - { series: 'strandline_hung_handlers{pipeline="mail",instance="a"}', values: '0 32x20' }
+      - { series: 'strandline_groups{pipeline="crm",instance="a",state="failing"}', values: '0 2x20' }
       - {
           series: 'strandline_letters_stored_total{pipeline="shop",instance="a",reason="failed"}',
           values: '0+50x20',
@@ -229,6 +230,13 @@ tests:
             exp_annotations:
               summary: The circuit breaker of mail is open
               description: The destination is failing. Events wait in the log, and delivery resumes when it recovers.
+      - eval_time: 7m
+        alertname: StrandlineGroupsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, pipeline: crm }
+            exp_annotations:
+              summary: crm has 2 failing groups
+              description: Their events wait, and resume when their destination recovers. strandline status names them.
       - eval_time: 7m
         alertname: StrandlineHungHandlers
         exp_alerts:

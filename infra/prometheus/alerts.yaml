@@ -60,6 +60,14 @@ groups:
           summary: The circuit breaker of {{ $labels.pipeline }} is open
           description: The destination is failing. Events wait in the log, and delivery resumes when it recovers.
 
+      - alert: StrandlineGroupsFailing
+        expr: max by (pipeline) (strandline_groups{state="failing"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.pipeline }} has {{ $value }} failing groups'
+          description: Their events wait, and resume when their destination recovers. strandline status names them.
+
       # One poison event on a quiet outbox is left to StrandlineParkedKeys.
       - alert: StrandlineNothingSucceeds
         expr: |

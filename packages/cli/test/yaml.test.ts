@@ -68,6 +68,9 @@ test.each([
     'a JSON path',
     CONFIG.replace('preset: strandline', 'table: t, id: id, key: { column: body, path: order.id }'),
   ],
+  ['groups', `${CONFIG}groups: { by: { header: tenant }, concurrency: 4, rateLimit: 0.5 }`],
+  ['groups by table', `${CONFIG}groups: { by: table }`],
+  ['groups by a column whose name is a number', `${CONFIG}groups: { by: { column: 007 } }`],
   ['several tables', CONFIG.replace('outbox: {', "outboxes: { table: 'tenant_*.outbox',")],
 ])('loads a pipeline with %s', async (_, text) => {
   expect(await load(text)).toEqual({ names: ['orders'], error: '' });

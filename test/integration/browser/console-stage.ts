@@ -66,7 +66,7 @@ export class ConsoleStage implements AsyncDisposable {
   }
 
   /** Another one on the same outbox, or the same one as another process would have it. */
-  define(name: string): Pipeline {
+  define(name: string, options: Pick<PipelineOptions, 'groups' | 'retry'> = {}): Pipeline {
     const { url } = this.outbox;
     const pipeline = definePipeline({
       name,
@@ -78,6 +78,7 @@ export class ConsoleStage implements AsyncDisposable {
       window: { bytes: 256 * 1024 * 1024 },
       log: this.log,
       handle: (event, ctx) => this.#handle(event, ctx),
+      ...options,
       ...(name === 'totals' && { onReplayStart: ({ key }) => this.cleared.push(key) }),
     });
     this.#opened.push({ [Symbol.asyncDispose]: () => pipeline.stop() });

@@ -339,3 +339,20 @@ function changesOf(page: Page): string[] {
   });
   return changes;
 }
+
+test('shows the outage of one group as one problem, and lists the group', async () => {
+  await using own = await ConsoleStage.open('postgres');
+  const pipeline = own.define('orders', { groups: { by: ({ key }) => key.split('-')[0] }, retry: {} });
+  const admin = await own.serve({ pipelines: [pipeline] });
+  await pipeline.start();
+  const keys = Array.from({ length: 40 }, (_, n) => `acme-${String(n)}`);
+  for (const key of keys) own.broken.add(key);
+  await own.outbox.insert([...keys, 'globex-1'].map((key) => ({ key })));
+  await using opened = await openConsole(browser, admin.url);
+  const { page } = opened;
+  await page.getByText('The destination is failing for 1 group.').waitFor(SOON);
+  const row = panel(page, 'Groups with a backlog: 1').getByRole('row').filter({ hasText: 'acme' });
+  expect((await row.getByRole('cell').allTextContents()).slice(0, 3)).toEqual(['acme', 'outage', '40']);
+  expect(await page.getByRole('listitem').filter({ hasText: 'acme-' }).count()).toBe(0);
+  await page.screenshot({ path: '/tmp/groups.png', fullPage: true });
+});
