@@ -52,4 +52,12 @@ export const GOALS = {
   duringKeyReplay: { rule: '>=', bound: 0.8 },
   /** A rebuild of a tenth of the keys, of the rate of a replay of all. */
   keyRebuild: { rule: '>=', bound: 0.5 },
+  /** The other tenants' worst wait behind one tenant's burst, of that without groups. */
+  groupsWorstWait: { rule: '<=', bound: 0.05 },
+  /** Their p99 wait once the burst has been read, times the handler's time. */
+  groupsTailWait: { rule: '<=', bound: 3 },
+  /** The time to drain the burst, of that without groups. */
+  groupsDrain: { rule: '<=', bound: 1.05 },
+  /** An instant handler with 10,000 equal groups, of the rate without groups. */
+  groupsRate: { rule: '>=', bound: 0.9 },
 } as const satisfies Record<string, Goal>;

@@ -1,3 +1,4 @@
+import { groupsPart } from '../groups/part.js';
 import { historySearchPart } from '../history-search/part.js';
 import { projectionsPart } from '../projections/part.js';
 import {
@@ -111,6 +112,13 @@ const PARTS = {
     rounds: 3,
     seconds: 540,
     run: projectionsPart,
+  },
+  groups: {
+    about: "the waits of ten tenants behind another's burst, and the rate with 10,000 groups",
+    commits: 'durable',
+    rounds: 3,
+    seconds: 900,
+    run: groupsPart,
   },
   startup: {
     about: 'the start of the command, beside that of Node',

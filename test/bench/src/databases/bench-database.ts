@@ -12,6 +12,8 @@ export interface BacklogOptions extends KeyChoice {
   readonly hasUuids?: boolean;
   /** The outbox also has `created_at` and an index on any `uuid`, and is set up as `init --prune` does it. */
   readonly isPruned?: boolean;
+  /** The outbox also has the column `headers`, whose `tenant` is the key modulo this number. */
+  readonly tenants?: number;
 }
 
 /** How many rows each key has: what a complete reading has seen. */

@@ -37,6 +37,8 @@ async function carryOut(order: Order): Promise<unknown> {
       return (await import('../readers/in-memory.js')).handleInMemory(order.settings);
     case 'keyReplay':
       return (await import('../projections/key-replay.js')).replayKeys(order.settings, ready);
+    case 'tenants':
+      return (await import('../groups/tenant-pipeline.js')).readTenants(order.settings, ready);
   }
 }
 

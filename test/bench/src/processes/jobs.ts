@@ -1,4 +1,5 @@
 import type { PartSettings } from '../benchmarks/measure-part.js';
+import type { TenantReading, TenantSettings } from '../groups/tenant-pipeline.js';
 import type { ProjectionSettings } from '../projections/define.js';
 import type { KeyReplayResult } from '../projections/key-replay.js';
 import type { Responses, WaitSettings } from '../projections/wait-client.js';
@@ -27,6 +28,7 @@ export interface Jobs {
   };
   readonly callContext: { readonly settings: InMemorySettings; readonly result: number };
   readonly keyReplay: { readonly settings: ProjectionSettings; readonly result: KeyReplayResult };
+  readonly tenants: { readonly settings: TenantSettings; readonly result: TenantReading };
 }
 
 export type JobName = keyof Jobs;

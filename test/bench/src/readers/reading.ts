@@ -14,6 +14,8 @@ export interface ReaderSettings extends KeyChoice {
   readonly rows: number;
   /** The id and the key are the UUID columns of the backlog. */
   readonly hasUuids?: boolean;
+  /** The backlog's column `headers` is mapped. */
+  readonly hasHeaders?: boolean;
   /** Keep the moment of each row: then `arrivals` is filled, by (ordinal - 1) * keys + key. */
   readonly arrivals?: boolean;
 }

@@ -175,7 +175,7 @@ export async function batchMemoryPart(stage: Stage): Promise<Figure[]> {
   return [...growth('without history', 'plain'), ...growth('the generated config', 'generated')];
 }
 
-function rate(name: string, readings: readonly Reading[]): Figure[] {
+export function rate(name: string, readings: readonly Reading[]): Figure[] {
   return [
     {
       name: `${name}, ${grouped(readings[0]?.seen ?? 0)} events`,
@@ -191,7 +191,7 @@ function rate(name: string, readings: readonly Reading[]): Figure[] {
   ];
 }
 
-function ratio(
+export function ratio(
   name: string,
   readings: readonly Reading[],
   baseline: readonly Reading[],

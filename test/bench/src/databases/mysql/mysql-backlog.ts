@@ -64,9 +64,10 @@ export class MysqlBacklog implements Backlog {
   }
 
   async #fill(): Promise<void> {
-    const { rows, perTransaction, payload, hasUuids = false, isPruned = false } = this.options;
+    const { rows, perTransaction, payload, hasUuids = false, isPruned = false, tenants } = this.options;
     await this.#sql.query(createOutbox(payload));
     if (hasUuids) await this.#sql.query('alter table outbox add uuid char(36), add key_uuid char(36)');
+    if (tenants !== undefined) await this.#sql.query('alter table outbox add headers json');
     if (isPruned)
       await this.#sql.query(
         'alter table outbox add created_at datetime(6) not null default (utc_timestamp(6))',
@@ -93,14 +94,15 @@ export class MysqlBacklog implements Backlog {
 const uuidOf = (value: string): string =>
   `insert(insert(insert(insert(md5(${value}), 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-')`;
 
-const fill = ({ hasUuids = false }: BacklogOptions): string => `
+const fill = ({ hasUuids = false, tenants }: BacklogOptions): string => `
   create procedure fill(total int, per int)
   begin
     declare lowest int default 1;
     while lowest <= total do
-      insert into outbox (${KEY}, type, payload ${hasUuids ? ', uuid, key_uuid' : ''})
+      insert into outbox (${KEY}, type, payload ${hasUuids ? ', uuid, key_uuid' : ''} ${tenants === undefined ? '' : ', headers'})
         select ${KEY}, 'order.moved', ${payloadSql('ordinal')}
           ${hasUuids ? `, ${uuidOf('-i')}, ${uuidOf(KEY)}` : ''}
+          ${tenants === undefined ? '' : `, json_object('tenant', cast(${KEY} % ${String(tenants)} as char))`}
         from staged where i between lowest and lowest + per - 1 order by i;
       set lowest = lowest + per;
     end while;

@@ -79,9 +79,10 @@ export class PostgresBacklog implements Backlog {
   }
 
   async #fill(): Promise<void> {
-    const { rows, perTransaction, payload, hasUuids = false, isPruned = false } = this.options;
+    const { rows, perTransaction, payload, hasUuids = false, isPruned = false, tenants } = this.options;
     await this.#sql.query(createOutbox(payload));
     if (hasUuids) await this.#sql.query('alter table outbox add uuid uuid, add key_uuid uuid');
+    if (tenants !== undefined) await this.#sql.query('alter table outbox add headers jsonb');
     if (isPruned)
       await this.#sql.query('alter table outbox add created_at timestamptz not null default now()');
     if (isPruned && hasUuids) await this.#sql.query('create unique index outbox_uuid on outbox (uuid)');
@@ -111,13 +112,14 @@ export class PostgresBacklog implements Backlog {
   }
 }
 
-const fill = ({ payload, hasUuids = false }: BacklogOptions): string => `
+const fill = ({ payload, hasUuids = false, tenants }: BacklogOptions): string => `
   create procedure fill(total int, per int) language plpgsql as $$
   begin
     for lowest in 1..total by per loop
-      insert into outbox (key, type, payload ${hasUuids ? ', uuid, key_uuid' : ''})
+      insert into outbox (key, type, payload ${hasUuids ? ', uuid, key_uuid' : ''} ${tenants === undefined ? '' : ', headers'})
         select key, 'order.moved', ${payloadSql('ordinal', payload)}
           ${hasUuids ? ', gen_random_uuid(), md5(key::text)::uuid' : ''}
+          ${tenants === undefined ? '' : `, jsonb_build_object('tenant', (key % ${String(tenants)})::text)`}
         from staged where i between lowest and lowest + per - 1 order by i;
       commit;
     end loop;

@@ -1,0 +1,41 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { connectAdmin, type AdminSession } from '../databases/admin-session.js';
+import { KEY } from '../databases/mysql/outbox.js';
+import { PAYLOAD_END, PAYLOAD_START } from '../databases/payload.js';
+import { now } from '../readers/reading.js';
+
+/** The tenants besides A. Each writes one event a second. */
+export const OTHERS = 10;
+const ROWS_A_STATEMENT = 5_000;
+
+/** Every event has a key of its own: A's keys are those below `burst`, and the others' follow up to `keys`. */
+export interface TenantLoad {
+  readonly burst: number;
+  readonly keys: number;
+}
+
+/** Commits A's burst, and then the others' events. Returns the moment right before each key's COMMIT was sent. */
+export async function writeTenants(url: string, { burst, keys }: TenantLoad): Promise<Float64Array> {
+  const sent = new Float64Array(keys);
+  const keyColumn = url.startsWith('postgres') ? 'key' : KEY;
+  const commit = async (sql: AdminSession, tenant: string, from: number, to: number): Promise<void> => {
+    const rest = `'order.moved', '${PAYLOAD_START}1${PAYLOAD_END}', '{"tenant": "${tenant}"}'`;
+    await sql.query('begin');
+    for (let first = from; first < to; first += ROWS_A_STATEMENT) {
+      const length = Math.min(ROWS_A_STATEMENT, to - first);
+      const rows = Array.from({ length }, (_, index) => `(${String(first + index)}, ${rest})`);
+      await sql.query(`insert into outbox (${keyColumn}, type, payload, headers) values ${rows.join()}`);
+    }
+    sent.fill(now(), from, to);
+    await sql.query('commit');
+  };
+  await using sql = await connectAdmin(url);
+  await commit(sql, 'A', 0, burst);
+  const startAt = now();
+  for (let row = 0; burst + row < keys; row += 1) {
+    const early = startAt + (row * 1_000) / OTHERS - now();
+    if (early > 0) await delay(early);
+    await commit(sql, String(row % OTHERS), burst + row, burst + row + 1);
+  }
+  return sent;
+}
