@@ -10,6 +10,12 @@ export interface BreakerPolicy {
   readonly maxOpen: number;
 }
 
+/** A probe is made for the named key if that is ready, or else for the one that its sequence number selects. */
+export interface Probe {
+  readonly sequence: number;
+  readonly key: string | null;
+}
+
 /** Slow growth, so that the first seconds have enough probes to find a healthy key among poison keys. */
 const PROBE_BACKOFF = 1.25;
 /** Each successful probe multiplies the threshold, so that n failing keys are worked through with log(n) pauses. */

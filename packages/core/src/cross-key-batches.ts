@@ -1,9 +1,9 @@
 import { isBatchFull, isFresh, selectBatch, type BatchLimits } from './batch-selection.js';
 import { Batch, sizeOf, splitParts, type BatchPart } from './batch.js';
 import type { CallSlots } from './call-slots.js';
+import type { Probe } from './circuit-breaker.js';
 import { invariant } from './errors.js';
 import type { Holds } from './holds.js';
-import type { Probe } from './probe-choice.js';
 import type { Progress } from './progress.js';
 import type { StrandTable } from './strand-table.js';
 import type { Lane, Strand } from './strand.js';

@@ -1,19 +1,19 @@
 import type { BatchLimits } from './batch-selection.js';
 import { CallSlots, type CallLimit } from './call-slots.js';
+import type { Probe } from './circuit-breaker.js';
 import { CrossKeyBatches } from './cross-key-batches.js';
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { FailedHeads } from './failed-heads.js';
-import type { Group } from './group.js';
 import { Groups, type GroupOptions } from './groups.js';
 import { HeldKeys, Holds } from './holds.js';
 import { ParkedStrands } from './parked-strands.js';
 import type { Position } from './position.js';
-import { chooseProbe, type Probe } from './probe-choice.js';
+import { chooseProbe } from './probe-choice.js';
 import { Progress } from './progress.js';
 import { isRetryable, retryDelay, type FailureCharge, type RetryPolicy } from './retry-policy.js';
 import { StrandTable, type StrandCounts } from './strand-table.js';
-import { Entry, type Lane, type Strand } from './strand.js';
+import { Entry, type Group, type Lane, type Strand } from './strand.js';
 
 export interface ExecutorOptions extends CallLimit {
   /** The initial watermark. */

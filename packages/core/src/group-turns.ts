@@ -1,8 +1,7 @@
 import { invariant } from './errors.js';
-import type { Group, GroupQueue } from './group.js';
+import type { GroupQueue } from './group.js';
 import { LinkedSet } from './linked-set.js';
-import type { StrandQueue } from './ready-queue.js';
-import type { Lane, Strand } from './strand.js';
+import type { Group, Lane, Strand, StrandQueue } from './strand.js';
 
 interface GroupSource {
   /** The group of the strand's first event. */
@@ -23,7 +22,7 @@ export class GroupTurns implements StrandQueue {
   readonly #lane: Lane;
   readonly #groups: GroupSource;
   readonly #concurrency: number;
-  readonly #line = new LinkedSet<GroupQueue>();
+  readonly #line = new LinkedSet<GroupQueue<Strand>>();
   #size = 0;
 
   /** @param concurrency the slots that the groups share */
@@ -94,7 +93,7 @@ export class GroupTurns implements StrandQueue {
     queue.runnable = runnable;
   }
 
-  #next(): GroupQueue | null {
+  #next(): GroupQueue<Strand> | null {
     const { oldest, size } = this.#line;
     const share = Math.ceil(this.#concurrency / size);
     for (let queue = oldest; queue !== null; queue = queue.newer)

@@ -1,27 +1,27 @@
+import type { Probe } from './circuit-breaker.js';
 import type { OutboxEvent } from './event.js';
-import { LinkedSet, type Linked } from './linked-set.js';
-import type { Probe } from './probe-choice.js';
-import { ReadyQueue } from './ready-queue.js';
+import { LinkedSet } from './linked-set.js';
+import { ReadyQueue, type Queued } from './ready-queue.js';
 
 /** The ready strands of one group in one lane. */
-export class GroupQueue extends ReadyQueue implements Linked<GroupQueue> {
-  older: GroupQueue | null = null;
-  newer: GroupQueue | null = null;
+export class GroupQueue<Strand extends Queued<Strand>> extends ReadyQueue<Strand> {
+  older: GroupQueue<Strand> | null = null;
+  newer: GroupQueue<Strand> | null = null;
   /** Its strands that may run: all of them, or none while the group waits. It has a place in the turns unless this is 0. */
   runnable = 0;
 
-  constructor(readonly group: Group) {
+  constructor(readonly group: GroupOf<Strand>) {
     super();
   }
 }
 
 /** An unsettled event's place in its group. */
-export class Member implements Linked<Member> {
-  older: Member | null = null;
-  newer: Member | null = null;
+export class Member<Strand extends Queued<Strand>> {
+  older: Member<Strand> | null = null;
+  newer: Member<Strand> | null = null;
 
   constructor(
-    readonly group: Group,
+    readonly group: GroupOf<Strand>,
     readonly event: OutboxEvent,
   ) {}
 }
@@ -30,11 +30,11 @@ export class Member implements Linked<Member> {
  * The events that share turns, limits and a circuit breaker, such as those of one tenant. A group belongs to an event and not
  * to its key: a strand queues in the group of its head, and so moves to another group when its next event names one.
  */
-export class Group {
-  readonly live: GroupQueue = new GroupQueue(this);
-  readonly stored: GroupQueue = new GroupQueue(this);
+export class GroupOf<Strand extends Queued<Strand>> {
+  readonly live: GroupQueue<Strand> = new GroupQueue(this);
+  readonly stored: GroupQueue<Strand> = new GroupQueue(this);
   /** Its events in the window, oldest first. */
-  readonly unsettled = new LinkedSet<Member>();
+  readonly unsettled = new LinkedSet<Member<Strand>>();
   /** Its handler calls that have not ended, and those among them that have timed out. */
   running = 0;
   stuck = 0;

@@ -1,7 +1,7 @@
 import type { OutboxEvent } from './event.js';
 import { GroupTurns } from './group-turns.js';
-import { Group, Member } from './group.js';
-import type { Entry, Lane, Strand } from './strand.js';
+import { GroupOf, Member } from './group.js';
+import type { Entry, Group, Lane, Strand } from './strand.js';
 
 export interface GroupOptions {
   /** Names an event's group. It must not throw. */
@@ -109,7 +109,7 @@ export class Groups {
     let group = this.#byName.get(name);
     if (group === undefined) {
       if (this.#byName.size >= this.#forgetAt) this.#forget(({ isFailing }) => !isFailing);
-      group = new Group(name, this.#concurrency);
+      group = new GroupOf<Strand>(name, this.#concurrency);
       this.#byName.set(name, group);
     }
     group.isUsed = true;

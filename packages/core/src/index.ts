@@ -1,7 +1,7 @@
 export type { Batch } from './batch.js';
 export type { Bookmark, BookmarkStore } from './bookmarks.js';
 export type { CheckpointStore, StoredCheckpoint, StoredOwner } from './checkpoint.js';
-export { CircuitBreaker, FailingHead, type BreakerPolicy } from './circuit-breaker.js';
+export { CircuitBreaker, FailingHead, type BreakerPolicy, type Probe } from './circuit-breaker.js';
 export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order } from './controls.js';
 export { recognizeAcrossCopies } from './across-copies.js';
 export { CALL_RECORD, callRecordOf, type CallRecord } from './call-record.js';
@@ -142,7 +142,7 @@ export type {
   ScanReason,
   TableSize,
 } from './outbox-reader.js';
-export { PROBE_RULES, probeGroupOf, type Probe } from './probe-choice.js';
+export { PROBE_RULES, probeGroupOf } from './probe-choice.js';
 export { Ramp } from './ramp.js';
 export { RateLimiter } from './rate-limiter.js';
 export {
@@ -156,7 +156,7 @@ export { isSameError, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './source-identity.js';
 export type { OpenRequest, RetentionStatus, Source, SourceStatus, Hazard, SourceStream } from './source.js';
-export { Strand, type HeadAttempts, type StrandState } from './strand.js';
+export { Strand, type Group, type HeadAttempts, type StrandState } from './strand.js';
 export { decodeTextFile } from './text-file.js';
 export { readThrown, type Thrown } from './thrown.js';
 export {
@@ -187,7 +187,6 @@ export type {
   WaitingKey,
 } from './letter-overview.js';
 export { eventsIn } from './events-in.js';
-export type { Group } from './group.js';
 export type { GroupOptions, Groups } from './groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { LinkedSet, type Linked } from './linked-set.js';

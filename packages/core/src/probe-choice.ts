@@ -1,11 +1,6 @@
+import type { Probe } from './circuit-breaker.js';
 import type { OutboxEvent } from './event.js';
 import type { Strand } from './strand.js';
-
-/** A probe is made for the named key if that is ready, or else for the one that its sequence number selects. */
-export interface Probe {
-  readonly sequence: number;
-  readonly key: string | null;
-}
 
 /** The rules that take turns among the keys in the window. */
 export const PROBE_RULES = 3;

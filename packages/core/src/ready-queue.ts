@@ -1,11 +1,12 @@
 import { invariant } from './errors.js';
-import type { Strand } from './strand.js';
 
-/** The ready strands of one lane: a `ReadyQueue`, or with groups their `GroupTurns`. */
-export type StrandQueue = Pick<ReadyQueue, keyof ReadyQueue>;
+/** A strand, as far as its queue knows it. */
+export interface Queued<Strand> {
+  nextReady: Strand | null;
+}
 
 /** Strands that may run, served first come first served: a hot key gets one call at a time. */
-export class ReadyQueue {
+export class ReadyQueue<Strand extends Queued<Strand>> {
   #first: Strand | null = null;
   #last: Strand | null = null;
   #size = 0;

@@ -3,13 +3,14 @@ import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { LiveStrands } from './live-strands.js';
 import type { Progress } from './progress.js';
-import { ReadyQueue, type StrandQueue } from './ready-queue.js';
+import { ReadyQueue } from './ready-queue.js';
 import {
   Entry,
   Strand,
   type HeadAttempts,
   type Lane,
   type StrandOrigin,
+  type StrandQueue,
   type StrandState,
 } from './strand.js';
 
@@ -52,8 +53,8 @@ export class StrandTable {
     heldKeys: ReadonlySet<string>,
     queues: Readonly<Record<Lane, StrandQueue>> | null = null,
   ) {
-    this.#live = queues?.live ?? new ReadyQueue();
-    this.#stored = queues?.stored ?? new ReadyQueue();
+    this.#live = queues?.live ?? new ReadyQueue<Strand>();
+    this.#stored = queues?.stored ?? new ReadyQueue<Strand>();
     this.#progress = progress;
     this.#heldKeys = heldKeys;
   }
@@ -87,7 +88,7 @@ export class StrandTable {
     return this.#live.size > 0 || this.#stored.size > 0;
   }
 
-  queueOf(lane: Lane): Pick<ReadyQueue, 'size' | 'first' | 'toArray'> {
+  queueOf(lane: Lane): Pick<StrandQueue, 'size' | 'first' | 'toArray'> {
     return this.#queueOf(lane);
   }
 

@@ -1,11 +1,17 @@
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import type { FailureHistory } from './failure-history.js';
-import type { Group, Member } from './group.js';
+import type { GroupOf, Member } from './group.js';
 import { HeadFailures } from './head-failures.js';
 import type { Position } from './position.js';
+import type { ReadyQueue } from './ready-queue.js';
 import { isUndeliverable } from './undeliverable.js';
 import { Mark, type Positioned } from './watermark.js';
+
+export type Group = GroupOf<Strand>;
+
+/** The ready strands of one lane: a `ReadyQueue`, or with groups their `GroupTurns`. */
+export type StrandQueue = Pick<ReadyQueue<Strand>, keyof ReadyQueue<Strand>>;
 
 /** A settled event of up to so many bytes is kept itself, for its position is made only when it is told. */
 const SMALL = 1_024;
@@ -14,7 +20,7 @@ const SMALL = 1_024;
 export class Entry extends Mark {
   next: Entry | null = null;
   /** Set if there are groups, once it is admitted. It is only declared, so that other pipelines have no room for it. */
-  declare member?: Member;
+  declare member?: Member<Strand>;
 
   constructor(readonly event: OutboxEvent) {
     super();
