@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { CheckpointStore, SourceIdentity, SourceStream } from '@strandline/core';
+import type { CheckpointStore, Offset, SourceIdentity, SourceStream } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import { inLog } from '../support/position.js';
 import { checkpointId, fieldsOf, recordsOf, unbound, type Records } from '../support/progress.js';
 import { rangesOn } from './ahead.js';
 import { checkpointsOf, type ClaimedProgress } from './progress.js';
@@ -24,12 +25,14 @@ export async function firstCheckpoint(
 ): Promise<FirstCheckpoint | 'fenced' | null> {
   const store = checkpointsOf(config);
   if (store === undefined) return null;
-  const { epoch, revision, watermark, completed } = stream.offset;
-  // After a fork, or when the source renumbers its rows, it drops ranges.
+  const { epoch, revision, watermark } = stream.offset;
+  // After a fork, or when the source renumbers its rows, it drops ranges. A repair only divides them where it meets the log.
+  const endsOf = (offset: Offset): string[] => inLog(offset).completed.map(({ last }) => last);
   const holds =
     saved !== null &&
     watermark === claimed?.watermark &&
-    isDeepStrictEqual(completed, rangesOn(server, saved));
+    isDeepStrictEqual(claimed.completed, rangesOn(server, saved)) &&
+    isDeepStrictEqual(endsOf(stream.offset), endsOf(claimed));
   const follows = holds ? (recordsOf(saved.identity).checkpoint ?? null) : null;
   // The store has failed over since the offset was claimed with the ranges that applied to the former server.
   if (((await store.server?.()) ?? null) !== server) return 'fenced';
