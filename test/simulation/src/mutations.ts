@@ -901,7 +901,7 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'a rebuild waits for an end that a failover has lost',
-    file: 'recovery/replay/recorded-log.js',
+    file: 'recovery/history/open-log.js',
     line: 'if (!isLost)',
     becomes: 'if (true)',
   },

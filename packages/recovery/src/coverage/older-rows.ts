@@ -4,8 +4,10 @@ import {
   type OutboxEvent,
   type OutboxReader,
   type Position,
+  type Source,
 } from '@strandline/core';
-import { isLogPosition, PipelineError, rowsWithIds } from '@strandline/delivery';
+import { isLogPosition, overlay, PipelineError, rowsWithIds } from '@strandline/delivery';
+import { openUpTo } from '../history/open-log.js';
 import { ROWS_PER_QUERY } from '../history/restore.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
@@ -101,7 +103,10 @@ async function joinRows(
     rows: outbox.scan('insertion'),
     log: async (logEnd) => {
       const end = await logEnd();
-      await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), {
+      const reader: Source['reader'] = (from) =>
+        openUpTo(request.source, from, { identity: state.identity, watermark: end });
+      const config = { ...request, source: overlay(request.source, { reader }) };
+      await readUnreadIds(config, opening, end, (ids) => join.addKnown('pending', ids), {
         skips: precedesRange,
       });
       return end;

@@ -38,14 +38,13 @@ export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promi
   const { request, notes, state } = timeline;
   // Each of these leaves events of which no id is remembered.
   if (notes.hasUncomparedGap || beganLate(timeline) || hasLostRows(notes)) return true;
-  const { source, opening, history, name } = request;
+  const { opening, history, name } = request;
   const join = new IdJoin();
   try {
     for await (const page of history.store.rememberedChecksums(name))
       await join.addRows(page.map(({ id }) => id));
     if (join.rows === 0) return false;
-    const from = { after: state.earliest ?? stretch.after, identity: state.identity };
-    const reader = await source.reader({ ...opening, from });
+    const reader = await timeline.openLog(state.earliest ?? stretch.after);
     await readIds(reader, state.head, (ids) => join.addKnown('delivered', ids), opening.signal);
     return (await join.join(opening.signal)).delivered < join.rows;
   } finally {

@@ -2,6 +2,7 @@ import type {
   HistoryEntry,
   HistorySegment,
   HistorySpan,
+  LogReader,
   LogReaderRequest,
   LogState,
   Offset,
@@ -21,6 +22,7 @@ import {
 } from '@strandline/delivery';
 import { rebased, recordedEnd } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
+import { openUpTo } from './open-log.js';
 import { sequenceOf, type Step } from './sequence.js';
 import { hasExpired, planOf, withMark } from './spans.js';
 
@@ -89,6 +91,12 @@ export class Timeline {
     this.compare = parts.compare;
     this.steps = parts.steps;
   }
+
+  /** Opens the present log for a read between two positions. Throws `REPLAY_INCOMPLETE` if a failover has lost the second. */
+  readonly openLog = (after: Position, until: Position = this.state.head): Promise<LogReader> => {
+    const [{ source, opening }, { identity }] = [this.request, this.state];
+    return openUpTo(source, { ...opening, from: { after, identity } }, { identity, watermark: until });
+  };
 
   /**
    * Whether the pipeline may have read another log before the present one. A source without a table keeps no notes, so

@@ -126,14 +126,13 @@ async function* corrected(timeline: Timeline, stretch: Stretch): AsyncGenerator<
 }
 
 async function* inLog(
-  { request, state }: Timeline,
+  { request, state, openLog }: Timeline,
   after: Position,
   kept: LogReader | null,
 ): AsyncGenerator<readonly string[]> {
-  const from = { after, identity: state.identity };
   const { source, opening } = request;
   await using reader = withCorrections(
-    kept === null ? await source.reader({ ...opening, from }) : skippingTo(after, kept),
+    kept === null ? await openLog(after) : skippingTo(after, kept),
     new Restorer(source, opening, ''),
   );
   for await (const { events } of readThrough(reader, state.head)) yield withoutUnknown(events);

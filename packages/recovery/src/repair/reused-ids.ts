@@ -9,13 +9,13 @@ import { readIds } from './unread-ids.js';
  */
 export class ReusedIds {
   readonly #plan: RepairPlan;
-  readonly #openLog: (after: Position) => Promise<LogReader>;
+  readonly #openLog: (after: Position, end: Position) => Promise<LogReader>;
   readonly #found = new Set<string>();
   /** Loaded on first use, which most repairs never come to. */
   #planned: ReadonlySet<string> | null = null;
   #readTo: Position | null = null;
 
-  constructor(plan: RepairPlan, openLog: (after: Position) => Promise<LogReader>) {
+  constructor(plan: RepairPlan, openLog: (after: Position, end: Position) => Promise<LogReader>) {
     this.#plan = plan;
     this.#openLog = openLog;
   }
@@ -28,7 +28,7 @@ export class ReusedIds {
       for (const id of ids) if (planned.has(id)) this.#found.add(id);
       return Promise.resolve();
     };
-    await readIds(await this.#openLog(this.#readTo ?? at.log), end, onIds, signal);
+    await readIds(await this.#openLog(this.#readTo ?? at.log, end), end, onIds, signal);
     this.#readTo = end;
     return this.#found;
   }

@@ -103,11 +103,6 @@ export function inSnapshotError(): PipelineError {
   );
 }
 
-export function rangeChangedError(problem: string): PipelineError {
-  const remedy = 'Once the pipeline runs, start the replay from the beginning with restart (--restart).';
-  return new PipelineError('REPLAY_INCOMPLETE', problem, remedy);
-}
-
 /** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */
 export function adviseRestart(error: unknown, mode: ReplayMode = 'resend'): never {
   if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;

@@ -18,6 +18,7 @@ import {
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
+import { openUpTo } from '../history/open-log.js';
 import { readThrough } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { plannedIds } from './planned-rows.js';
@@ -153,6 +154,7 @@ export class LiveBacklog {
   /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
   async #locate(until: Position, keys: readonly string[] | undefined): Promise<void> {
     const config = this.#config;
+    const end = { identity: this.#reader.identity, watermark: until };
     const wanted = keys && new Set([...keys, UNKNOWN_KEY]);
     const hasKey = (key: string): boolean => wanted?.has(key) ?? true;
     for (let attempt = 1; ; attempt += 1) {
@@ -161,7 +163,11 @@ export class LiveBacklog {
       const { watermark: after, identity } = inLog(offset);
       if (!isLogPosition(after) || this.#reader.compare(after, until) >= 0) return;
       try {
-        await using reader = await config.source.reader({ ...this.#opening, from: { after, identity } });
+        await using reader = await openUpTo(
+          config.source,
+          { ...this.#opening, from: { after, identity } },
+          end,
+        );
         for await (const { events } of readThrough(reader, until, hasKey))
           for (const event of events) this.#positions.set(nameOf(event), event.position);
         return;

@@ -18,12 +18,13 @@ import {
 } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
+import { openUpTo, rangeChangedError } from '../history/open-log.js';
 import { planOf, reachesLog } from '../history/spans.js';
 import { withoutRecorded } from '../history/table-writer.js';
 import { RepairPlan } from '../repair/plan.js';
 import { ReusedIds } from '../repair/reused-ids.js';
 import { readPage } from '../repair/rows.js';
-import { LAST_RESORT, rangeChangedError } from './incomplete.js';
+import { LAST_RESORT } from './incomplete.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -131,9 +132,10 @@ async function* unrecorded(
   content: boolean,
 ): AsyncGenerator<readonly HistoryEntry[]> {
   const log = await source.inspect(opening);
+  const { identity } = log;
   const history = { ...others, pipeline, compare: log.compare.bind(log) };
-  const reused = new ReusedIds(plan, (from) =>
-    source.reader({ ...opening, from: { after: from, identity: log.identity } }),
+  const reused = new ReusedIds(plan, (from, watermark) =>
+    openUpTo(source, { ...opening, from: { after: from, identity } }, { identity, watermark }),
   );
   const outbox = (await source.outbox?.(opening)) ?? null;
   const request = { ...opening, plan, reused, outbox, parks: onUndeliverable === 'park' };

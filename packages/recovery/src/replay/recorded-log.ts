@@ -1,8 +1,6 @@
 import type { LogReader, LogReaderRequest, LogStart, LogState, Position } from '@strandline/core';
 import {
   decodePosition,
-  isDiscarded,
-  isSameServer,
   olderRowPosition,
   repairOf,
   storedAs,
@@ -17,14 +15,7 @@ import type { Stretch } from '../history/stretches.js';
 import { Timeline, type TimelineRequest } from '../history/timeline.js';
 import { coverage } from '../coverage/coverage.js';
 import { stretchesOf } from '../coverage/divide.js';
-import {
-  inSnapshotError,
-  isMissing,
-  omissionError,
-  Omissions,
-  rangeChangedError,
-  unrestorableError,
-} from './incomplete.js';
+import { inSnapshotError, isMissing, omissionError, Omissions, unrestorableError } from './incomplete.js';
 import { isStrict, type ReplayMode } from './mode.js';
 import type { ReplayRequest } from './options.js';
 import { isReleased, keepLog, skippingTo } from './released-log.js';
@@ -171,17 +162,7 @@ async function openRange(
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
   const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
   try {
-    const { identity } = timeline.state;
-    const openLog = async (position: Position): Promise<LogReader> => {
-      const log = await source.reader({ ...opening, from: { after: position, identity } });
-      // After a failover that has lost the end of the range, the reader would wait for it.
-      const isLost =
-        !isSameServer(log.identity, identity) &&
-        (await isDiscarded(source, opening, { identity, watermark: until }).catch(() => true));
-      if (!isLost) return log;
-      await log.close();
-      throw rangeChangedError('A failover has discarded the end of the range.');
-    };
+    const openLog = (position: Position): Promise<LogReader> => timeline.openLog(position, until);
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
     const route = { timeline, restorer, openLog, keys, omissions };
     const covered = await coverage(timeline, { after, until, since, before });

@@ -117,13 +117,9 @@ async function skipEarlier(
   start: Position,
   isEarlier: (commitTime: string) => boolean,
 ): Promise<Position> {
-  const { head, identity } = timeline.state;
-  const [next] = stretchesOf(timeline, { after: start, until: head });
+  const [next] = stretchesOf(timeline, { after: start, until: timeline.state.head });
   if (next?.step !== null || next.after !== start || !timeline.isInLog(start)) return start;
-  await using reader = await timeline.request.source.reader({
-    ...timeline.request.opening,
-    from: { after: start, identity },
-  });
+  await using reader = await timeline.openLog(start, next.through);
   let position = start;
   for await (const { events, passed } of readThrough(reader, next.through)) {
     const index = events.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));

@@ -73,6 +73,16 @@ const PRUNED: Omit<RebuildScenario, 'steps'> = {
 };
 
 const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
+  'a repair repeated a rebuilt event that was in the offset, and not yet in a checkpoint': {
+    ...PRUNED,
+    setup: { ...PLAIN_SETUP, log: 'slot', onGap: 'repair' },
+    commits: [...PRUNED.commits, { at: 500, rows: [{ key: 'a', fate: 'ok' }] }],
+    steps: [
+      { at: 700, kind: 'crash', down: 12_000 },
+      { ...killedRebuild(1_500), interruption: null },
+      { at: 11_000, kind: 'lose log', lag: 0, down: 0 },
+    ],
+  },
   'a rebuild took handled events for pending, because the owner had not saved its offset yet':
     withSlowCommits(rebuildScenarioOf(9_000_003)),
   'a rebuild of keys that resumed after days took expired events from both the table and the log': {
@@ -96,6 +106,39 @@ const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
     setup: { ...PRUNED.setup, payloads: true },
     pruneDelay: 0,
     steps: [{ at: 100, kind: 'prune' }, killedRebuild(700)],
+  },
+  'a crash just after a start in a repair repeated the rows that a stopped owner had saved': {
+    ...withSlowCommits(withLosses(rebuildScenarioOf(4293))),
+    steps: [
+      { ...killedRebuild(1_322), interruption: null },
+      { at: 1_579, kind: 'purge log', lag: 0, down: 0 },
+      { at: 2_457, kind: 'stop', down: 1_500 },
+      { at: 4_887, kind: 'crash', down: 40 },
+    ],
+    commits: Object.entries({
+      296: 'cab',
+      459: 'b',
+      1050: 'b',
+      1122: 'c',
+      1144: 'bac',
+      1232: 'c',
+      1235: 'acc',
+      1549: 'abc',
+    }).map(([at, keys]) => ({ at: Number(at), rows: keys.split('').map((key) => ({ key, fate: 'ok' })) })),
+  },
+  'a rebuild of the changed keys waited for an end that a failover had lost': {
+    seed: 4845,
+    setup: { ...PLAIN_SETUP, log: 'slot', stateTables: true, slowest: 2 },
+    handlers: PRUNED.handlers,
+    commits: [{ at: 4_623, rows: [{ key: 'b', fate: 'ok' }] }],
+    faults: [],
+    commands: [],
+    steps: [
+      { at: 1_156, kind: 'bookmark' },
+      { ...killedRebuild(4_621), selection: 'changed', interruption: null },
+      { at: 4_650, kind: 'failover', lag: 600, down: 600 },
+    ],
+    slowCommits: { interval: 5_000, delay: 0 },
   },
   'the owner gave up a killed rebuild whose end was lost with the log': {
     ...PRUNED,
