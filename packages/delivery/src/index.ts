@@ -11,6 +11,7 @@ export {
 } from './checkpoint/log-relation.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
 export {
+  askSource,
   checkpointsOf,
   loadProgress,
   progressOf,

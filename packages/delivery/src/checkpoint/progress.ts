@@ -215,7 +215,7 @@ async function withReserved(
 }
 
 /** Null after a permanent error, which is reported when the log is opened. */
-async function askSource<T>(
+export async function askSource<T>(
   { name: pipeline }: ProgressConfig,
   ask: (opening: Omit<LogReaderRequest, 'from'>) => Promise<T>,
 ): Promise<T | null> {

@@ -1,6 +1,7 @@
 import type { Bookmark, DiagnosisRequest, Finding, OutboxEvent } from '@strandline/core';
 import {
   configure,
+  askSource,
   LivePipeline,
   type InstanceDetails,
   type InstanceView,
@@ -87,6 +88,9 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         offsets: state.offsets,
         instance,
         sessions: () => runner.sessions(),
+        isOwned: async () =>
+          !config.partitioned &&
+          (await askSource(config, (opening) => config.source.inspect(opening)))?.isOwned === true,
         mayStoreKeys: () => state.mayStoreKeys(),
         checkIdentity: () => identity.check(),
       },

@@ -1,4 +1,4 @@
-import { PermanentError, type Offset, type OffsetStore } from '@strandline/core';
+import { PermanentError, type Logger, type Offset, type OffsetStore } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { definePipeline } from '../../src/api/define-pipeline.js';
@@ -232,6 +232,76 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     await expect(replayOn(replayer, { key: 'a' })).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
     await cluster.insert('a');
     expect(cluster.effects).toEqual(['replay a1', 'a4', 'a5']);
+  });
+});
+
+describe('a replay beside an owner that does not report', () => {
+  const source = { isOwned: true as boolean | undefined };
+  let isCutOff: boolean;
+  let slow: Gate;
+
+  /** The owner is in the handler of a4. */
+  beforeEach(async () => {
+    [isCutOff, source.isOwned] = [false, true];
+    const inspect = cluster.log.inspect.bind(cluster.log);
+    vi.spyOn(cluster.log, 'inspect').mockImplementation(async () => ({
+      ...(await inspect()),
+      ...(source.isOwned !== undefined && { isOwned: source.isOwned }),
+    }));
+    const offsets = cluster.store();
+    const report = offsets.instances.report.bind(offsets.instances);
+    vi.spyOn(offsets.instances, 'report').mockImplementation((...args) =>
+      isCutOff ? Promise.reject(new Error('cut off')) : report(...args),
+    );
+    await cluster.start({ offsets });
+    slow = cluster.block('a4');
+    await cluster.insert('a');
+  });
+
+  async function cutOff(): Promise<void> {
+    isCutOff = true;
+    await pass(10);
+  }
+
+  function rebuild(options: Partial<PipelineOptions> = {}): Promise<unknown> {
+    return cluster
+      .define({ onReplayStart: () => cluster.effects.push('truncate'), ...options })
+      .replay({ from: 'earliest', key: 'a' })
+      .then(({ finished }) => finished)
+      .catch((error: unknown) => error);
+  }
+
+  it.each(['before', 'after'])('waits for its handler if it falls silent %s the hold', async (when) => {
+    if (when === 'before') await cutOff();
+    void rebuild();
+    await pass(4);
+    await cutOff();
+    expect(cluster.effects).toEqual([]);
+    isCutOff = false;
+    slow.open();
+    await pass(10);
+    expect(cluster.effects).toEqual(['a4', 'truncate', 'replay a1', 'replay a3', 'replay a4']);
+  });
+
+  it('says why it waits, and is refused in the end', async () => {
+    const warn = vi.fn<Logger['warn']>();
+    const log: Logger = { ...recordingLog().log, warn, child: () => log };
+    await cutOff();
+    const refused = rebuild({ log });
+    await pass(70);
+    expect(warn.mock.calls.filter(([, message]) => message.includes('does not report'))).toHaveLength(1);
+    expect(await refused).toMatchObject({ code: 'REPLAY_BUSY' });
+    expect(String(await refused)).toContain('does not report');
+    expect(cluster.effects).toEqual([]);
+  });
+
+  it.each([false, undefined])('goes on once the source answers %s for its lock', async (isOwned) => {
+    await cutOff();
+    void rebuild();
+    await pass(4);
+    source.isOwned = isOwned;
+    await pass(4);
+    expect(cluster.effects).toEqual(['truncate', 'replay a1', 'replay a3', 'replay a4']);
   });
 });
 

@@ -18,6 +18,8 @@ export interface LivePipeline {
   /** The id under which this process reports. */
   readonly instance: string;
   sessions(): readonly Session[];
+  /** Whether a process holds the source's lock. False if the source cannot tell. */
+  isOwned(): Promise<boolean>;
   mayStoreKeys(): Promise<boolean>;
   checkIdentity(): Promise<void>;
 }
@@ -86,7 +88,7 @@ export function heartbeatName({ name }: LivePipeline): string {
 
 /** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */
 export function apartFrom(live: LivePipeline): LivePipeline {
-  return { ...live, name: heartbeatName(live), sessions: () => [] };
+  return { ...live, name: heartbeatName(live), sessions: () => [], isOwned: () => Promise.resolve(false) };
 }
 
 export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat[]> {

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import type { HeldKey, InstanceReport } from '@strandline/core';
+import type { HeldKey, InstanceReport, Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { PipelineError, readInstanceDetails, receiptOf, type InstanceDetails } from '@strandline/delivery';
 import { busyDigest, holdReportIn, holdReportOf, type HoldReport } from './hold-receipts.js';
@@ -10,8 +10,14 @@ const POLL_INTERVAL = 100;
 const ACTIVE: ReadonlySet<string> = new Set(['starting', 'standby', 'running', 'stopping']);
 /** Of three successive reports, the last was certainly made after the first was read. */
 const REPORTS = 3;
+/** Milliseconds between questions to the source, each of which opens a connection. */
+const LOCK_INTERVAL = 1_000;
 
-type Process = Pick<InstanceReport, 'host' | 'pid'>;
+type Process = Partial<Pick<InstanceReport, 'host' | 'pid'>>;
+
+/** An owner of which only the source's lock tells. It is frozen, or cut off from its stores, and may still run handlers. */
+const SILENT: Process = {};
+const SILENT_OWNER = "A process holds the pipeline's lock in the source, but does not report as its owner";
 
 type Counters = Pick<
   InstanceDetails,
@@ -47,21 +53,30 @@ export class LiveHandlers {
   readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
   readonly #receipts: readonly string[];
   readonly #timeout: number;
+  readonly #log: Logger;
   /** By key digest. Once the hold is confirmed, this only shrinks. */
   #busy = new Map<string, Process>();
   /** By process and state: the first report in that state, and the times of all. */
   readonly #seen = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
   #unconfirmed: Process | undefined;
   #unsaved: Process | undefined;
+  /** Whether an owner may have something left to confirm, end or save. One that takes a free lock later has not. */
+  #awaitsOwner = true;
   #polling: Promise<void> | null = null;
   #nextPoll: Promise<void> | null = null;
 
   /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
-  constructor(live: LivePipeline, entries: ReadonlyMap<string | undefined, HeldKey>, timeout: number) {
+  constructor(
+    live: LivePipeline,
+    entries: ReadonlyMap<string | undefined, HeldKey>,
+    timeout: number,
+    log: Logger,
+  ) {
     this.#live = live;
     this.#entries = new Map(entries);
     this.#receipts = [...entries.values()].map(receiptOf);
     this.#timeout = timeout;
+    this.#log = log;
   }
 
   /** Resolves when no further live handler can start. */
@@ -124,11 +139,19 @@ export class LiveHandlers {
     const others = reports.filter(
       ({ id, state }) => ACTIVE.has(state) && (sessions.length === 0 || id !== live.instance),
     );
+    const hasOwner =
+      sessions.length > 0 || others.some(({ details }) => readInstanceDetails(details)?.source !== null);
+    if (!hasOwner && this.#awaitsOwner && (await live.isOwned())) {
+      if (this.#unconfirmed !== SILENT) this.#log.warn({}, `${SILENT_OWNER}. The replay is waiting for it.`);
+      this.#unconfirmed = this.#unsaved = SILENT;
+      return pause(LOCK_INTERVAL);
+    }
     this.#busy = new Map();
     this.#unconfirmed = undefined;
     this.#unsaved = undefined;
     if (sessions.length > 0) this.#note({ host: hostname(), pid: process.pid }, holdReportOf(sessions));
     for (const report of others) this.#note(report, holdReportIn(report.details), report);
+    this.#awaitsOwner = hasOwner && [this.#unconfirmed, this.#unsaved, ...this.#busy.values()].some(Boolean);
   }
 
   /** @param report absent for this process */
@@ -156,10 +179,14 @@ export class LiveHandlers {
 }
 
 function busyError({ host, pid }: Process): Error {
-  return new PipelineError(
-    'REPLAY_BUSY',
-    `Process ${String(pid)} on ${host} has not stopped handling live events of the replayed keys, so nothing was replayed.`,
-    'Wait for its slow handlers to end (strandline status lists them). If it runs an older release, upgrade or stop it.',
-    { transient: true },
-  );
+  const [problem, remedy] =
+    host === undefined
+      ? [SILENT_OWNER, 'Wait for it to reach its stores again, or stop it.']
+      : [
+          `Process ${String(pid)} on ${host} has not stopped handling live events of the replayed keys`,
+          'Wait for its slow handlers to end (strandline status lists them). If it runs an older release, upgrade or stop it.',
+        ];
+  return new PipelineError('REPLAY_BUSY', `${problem}, so nothing was replayed.`, remedy, {
+    transient: true,
+  });
 }

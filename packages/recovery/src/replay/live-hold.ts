@@ -95,7 +95,7 @@ export class LiveHold {
    * @param stored called once the hold is stored, before the processes have confirmed it
    */
   async place(stored?: () => Promise<void>): Promise<void> {
-    const { live, timeout, signal } = this.#options;
+    const { live, timeout, signal, log } = this.#options;
     this.#heartbeat.start();
     await this.#heartbeat.idle();
     await editHolds(live, (held) => {
@@ -111,7 +111,7 @@ export class LiveHold {
       return added.length === 0 ? null : [...held, ...added];
     });
     await stored?.();
-    this.#handlers = new LiveHandlers(live, this.#entries, timeout);
+    this.#handlers = new LiveHandlers(live, this.#entries, timeout, log);
     await this.#handlers.confirmed(signal);
   }
 

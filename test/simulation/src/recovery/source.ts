@@ -94,7 +94,7 @@ export class RecoverySource implements Source {
   }
 
   inspect({ pipeline }: Named): Promise<LogState> {
-    const { database, scenario } = this.#world;
+    const { database, scenario, owners } = this.#world;
     return this.#process.call(LINK, () => {
       const earliest = database.earliest(pipeline);
       return {
@@ -102,6 +102,7 @@ export class RecoverySource implements Source {
         head: positionOf(database.end),
         earliest: earliest === null ? null : positionOf(earliest),
         ...(scenario.setup.log === 'binlog' && { isWhole: database.isWhole }),
+        isOwned: owners.get(pipeline)?.isDead === false,
         retainedBytes: null,
         bytesBehind: () => null,
         compare,
