@@ -76,6 +76,8 @@ export interface RecoveryScenario {
   readonly commits: readonly Scheduled<Commit>[];
   readonly faults: readonly Scheduled<Fault>[];
   readonly commands: readonly Scheduled<Command>[];
+  /** The source cannot tell whether a process holds its lock. */
+  readonly hidesLock?: true;
 }
 
 export interface Setup {

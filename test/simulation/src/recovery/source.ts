@@ -102,7 +102,7 @@ export class RecoverySource implements Source {
         head: positionOf(database.end),
         earliest: earliest === null ? null : positionOf(earliest),
         ...(scenario.setup.log === 'binlog' && { isWhole: database.isWhole }),
-        isOwned: owners.get(pipeline)?.isDead === false,
+        ...(scenario.hidesLock !== true && { isOwned: owners.get(pipeline)?.isDead === false }),
         retainedBytes: null,
         bytesBehind: () => null,
         compare,

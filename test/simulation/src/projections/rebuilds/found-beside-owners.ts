@@ -63,6 +63,7 @@ export const BESIDE_OWNERS: Readonly<Record<string, RebuildScenario>> = {
   },
   'a rebuild ran beside the handler of a repair, which reported no process': {
     seed: 651003453,
+    hidesLock: true,
     setup: {
       sharedStore: false,
       stateTables: false,
