@@ -23,8 +23,10 @@ export async function earliestOf(timeline: Timeline): Promise<FirstPosition> {
     return oldest;
   const openLog = (after: Position): Promise<LogReader> =>
     request.source.reader({ ...request.opening, from: { after, identity } });
-  if (!(await isReadable({ step: null, after: earliest, through: oldest.position }, { openLog })))
-    return oldest;
+  // The log need only reach the stored entries, which the pin of an unfinished rebuild keeps past the retention.
+  const { position: stored } = await timeline.oldest(0);
+  const through = isLogPosition(stored) && compare(earliest, stored) < 0 ? stored : oldest.position;
+  if (!(await isReadable({ step: null, after: earliest, through }, { openLog }))) return oldest;
   const { origin } = notes;
   const hasOrigin = origin !== undefined && isLogPosition(origin) && compare(earliest, origin) <= 0;
   return {
