@@ -23,8 +23,10 @@ export async function earliestOf(timeline: Timeline): Promise<FirstPosition> {
     return oldest;
   const openLog = (after: Position): Promise<LogReader> =>
     request.source.reader({ ...request.opening, from: { after, identity } });
-  if (!(await isReadable({ step: null, after: earliest, through: oldest.position }, { openLog })))
-    return oldest;
+  // The log need only reach the stored entries, which the pin of an unfinished rebuild keeps past the retention.
+  const { position: stored } = await timeline.oldest(0);
+  const through = isLogPosition(stored) && compare(earliest, stored) < 0 ? stored : oldest.position;
+  if (!(await isReadable({ step: null, after: earliest, through }, { openLog }))) return oldest;
   const { origin } = notes;
   const hasOrigin = origin !== undefined && isLogPosition(origin) && compare(earliest, origin) <= 0;
   return {
@@ -117,13 +119,9 @@ async function skipEarlier(
   start: Position,
   isEarlier: (commitTime: string) => boolean,
 ): Promise<Position> {
-  const { head, identity } = timeline.state;
-  const [next] = stretchesOf(timeline, { after: start, until: head });
+  const [next] = stretchesOf(timeline, { after: start, until: timeline.state.head });
   if (next?.step !== null || next.after !== start || !timeline.isInLog(start)) return start;
-  await using reader = await timeline.request.source.reader({
-    ...timeline.request.opening,
-    from: { after: start, identity },
-  });
+  await using reader = await timeline.openLog(start, next.through);
   let position = start;
   for await (const { events, passed } of readThrough(reader, next.through)) {
     const index = events.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));
