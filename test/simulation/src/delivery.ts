@@ -1,6 +1,8 @@
 import { burstScenarioOf } from './burst-scenario.js';
 import { tally } from './figures.js';
 import { found } from './found.js';
+import { found as foundWithGroups } from './groups/found.js';
+import { groupScenarioOf } from './groups/scenario.js';
 import { scenarioOf } from './outage-scenario.js';
 import { overflowScenarioOf } from './overflow-scenario.js';
 import type { Scenario } from './scenario.js';
@@ -44,6 +46,15 @@ export const overflow = new Simulation<Scenario>({
   runs: { default: 5_000, mutant: 1_000 },
   found: [],
   scenarioOf: overflowScenarioOf,
+});
+
+/** The same world and rules with groups, and the rules for their limits, turns and outages. */
+export const groups = new Simulation<Scenario>({
+  ...common,
+  runs: { default: 5_000, mutant: 1_000 },
+  found: foundWithGroups,
+  scenarioOf: groupScenarioOf,
+  ruleOf: (error) => error?.message.split(':')[0] ?? null,
 });
 
 function without(scenario: Scenario, kept: Kept): Scenario {

@@ -86,6 +86,20 @@ export const EXEMPTIONS = {
       'each reopening takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
   },
 
+  // Groups
+  beyondWindow: {
+    page: 'docs/guides/groups.md',
+    sentence: 'An event that is still in the log waits until enough of those before it have settled.',
+  },
+  fullGroup: {
+    page: 'docs/guides/groups.md',
+    sentence: 'Retries, dead letters and calls that have timed out count.',
+  },
+  fewFailingKeys: {
+    page: 'docs/guides/groups.md',
+    sentence: 'Fewer failing keys are retried and parked as usual.',
+  },
+
   // Recovery
   beforeHistory: {
     page: 'docs/reference/promises.md',

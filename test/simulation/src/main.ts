@@ -8,7 +8,7 @@ import { playOnThreads } from './threads.js';
 
 const { values } = parseArgs({
   options: {
-    /** `delivery`, `bursts`, `overflow` or `recovery`. Default: all. */
+    /** `delivery`, `bursts`, `overflow`, `groups`, `recovery` or `projections`. Default: all. */
     only: { type: 'string' },
     seed: { type: 'string', default: String(testSeed) },
     runs: { type: 'string' },
@@ -31,7 +31,7 @@ const names = Object.keys(simulations)
   .filter(isSimulationName)
   .filter((name) => (values.only ?? name) === name);
 if (names.length === 0)
-  refuse(`--only takes delivery, bursts, overflow, recovery or projections, not ${String(values.only)}.`);
+  refuse(`--only takes delivery, bursts, overflow, groups, recovery or projections, not ${String(values.only)}.`);
 
 if (values['record-mutations']) {
   const survivors = await recordSeeds(print);

@@ -418,7 +418,7 @@ const bursts: readonly Mutation[] = [
   {
     name: 'nothing is probed beyond the window',
     file: 'delivery/dead-letters/ahead-probes.js',
-    line: 'const isNeeded = gate.openFor > WINDOW_FIRST',
+    line: 'const isNeeded = gate.outageFor > WINDOW_FIRST',
     becomes: 'const isNeeded = false',
   },
   {
@@ -466,7 +466,7 @@ const bursts: readonly Mutation[] = [
   {
     name: 'an outage overflows to the table',
     file: 'delivery/dead-letters/isolation.js',
-    line: 'return gate.isPaused && !isBlind;',
+    line: 'return (gate.isPaused || gate.outageFor > 0) && !isBlind;',
     becomes: 'return false;',
   },
   {
@@ -497,6 +497,8 @@ const overflow: readonly Mutation[] = [
     becomes: "chunk, 'behind', retryAt",
   },
 ];
+
+const groups: readonly Mutation[] = [];
 
 const recovery: readonly Mutation[] = [
   {
@@ -965,6 +967,7 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   delivery,
   bursts,
   overflow,
+  groups,
   recovery,
   projections,
 };

@@ -96,6 +96,10 @@ export class Promises {
     return this.#of(row).starts;
   }
 
+  stateOf(row: Row): Readonly<RowState> {
+    return this.#of(row);
+  }
+
   /** A process has claimed the offset and received the reply. */
   owns(owner: Machine, offset: Offset): void {
     this.#trace(() => `${owner.name} owns epoch ${String(offset.epoch)} from ${rangesOf(offset)}`);

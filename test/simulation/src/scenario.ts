@@ -5,6 +5,8 @@ export interface PlannedCommit {
   /** Milliseconds since the start. */
   readonly at: number;
   readonly keys: readonly string[];
+  /** The group that each row names. Empty text stands for none. */
+  readonly groups?: readonly string[];
 }
 
 /** A fault or an operator command. `member` is the index of a process. */
@@ -17,6 +19,9 @@ export type PlannedFault = { readonly at: number } & (
   | { readonly kind: 'offsets away' | 'letters away'; readonly lasts: number }
   /** Every handler call that starts meanwhile fails. */
   | { readonly kind: 'outage'; readonly lasts: number }
+  | { readonly kind: 'group outage'; readonly group: string; readonly lasts: number }
+  /** Every call of the group that starts meanwhile gets a 429, which asks the group to wait for `delay` ms. */
+  | { readonly kind: 'throttle'; readonly group: string; readonly lasts: number; readonly delay: number }
   | { readonly kind: 'retry' | 'skip' | 'discard'; readonly key: string }
   /** An operator holds a key or pauses the pipeline for `lasts` ms. `hold here` runs in that process, the others outside. */
   | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
@@ -68,13 +73,29 @@ export interface Scenario {
   readonly unattended?: Unattended;
   readonly batching?: Batching;
   readonly burst?: Burst;
+  readonly grouping?: Grouping;
+}
+
+/** The limits of the option `groups`, and how the groups behave. */
+export interface Grouping {
+  readonly concurrency?: number;
+  readonly rateLimit?: number;
+  /** By group, the milliseconds that each of its calls takes. */
+  readonly slow: Readonly<Record<string, number>>;
+  /**
+   * Set if the waits are measured. No call to a store is lost then. `overflows`: a backlog beyond the window belongs to groups
+   * that wait, so it must overflow and let the others be read.
+   */
+  readonly timed: { readonly overflows: boolean } | null;
 }
 
 /** What replaces the short delays and the failure policy of `options` in a burst of failing keys. */
 export interface Burst {
   /** The option `retry`. */
-  readonly retry: Readonly<Partial<Record<'attempts' | 'maxElapsed' | 'initialDelay' | 'maxDelay', number>>>;
-  readonly onFailure: 'park' | 'skip' | undefined;
+  readonly retry: Readonly<Partial<Record<'attempts' | 'maxElapsed' | 'initialDelay' | 'maxDelay', number>>> & {
+    readonly jitter?: 'none';
+  };
+  readonly onFailure: 'park' | 'skip' | 'halt' | undefined;
   /** Only the first event of each poison key fails, so its later events are healthy. */
   readonly onlyFirst: boolean;
 }
@@ -212,7 +233,7 @@ function drawFaults(
   hasLetters: boolean,
   { span, faults: most }: Size,
 ): PlannedFault[] {
-  const kinds: Exclude<FaultKind, CommandKind | 'outage'>[] = [
+  const kinds: Exclude<FaultKind, CommandKind | 'outage' | 'group outage' | 'throttle'>[] = [
     'kill',
     'kill',
     'stop',

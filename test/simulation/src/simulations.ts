@@ -1,8 +1,9 @@
-/** Each is loaded when it is played, so that the first three run in a tree without the packages `recovery` and `pipeline`. */
+/** Each is loaded when it is played, so that the first four run in a tree without the packages `recovery` and `pipeline`. */
 export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
   bursts: async () => (await import('./delivery.js')).bursts,
   overflow: async () => (await import('./delivery.js')).overflow,
+  groups: async () => (await import('./delivery.js')).groups,
   recovery: async () => (await import('./recovery/recovery.js')).recovery,
   projections: async () => (await import('./projections/projections.js')).projections,
 } as const;

@@ -56,7 +56,10 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
       calls.call(() =>
         noted(store.park(fence, key, letters, where, limits, retryAt), () => {
           if (letters.some(({ reason }) => reason === 'crash')) promises.suspects('blame');
-          for (const { event } of letters) promises.stored(event);
+          for (const { event, reason } of letters) {
+            promises.stored(event);
+            world.groups?.stored(event, reason === 'failed');
+          }
         }),
       ),
     skip: (fence, letter, limits) =>
@@ -79,7 +82,11 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
         }),
       ),
     failed: (fence, letter, failure, retryAt) =>
-      calls.call(() => store.failed(fence, letter, failure, retryAt)),
+      calls.call(() =>
+        noted(store.failed(fence, letter, failure, retryAt), () => {
+          world.groups?.stored(letter.event, true);
+        }),
+      ),
     unpark: (fence, key) => calls.call(() => store.unpark(fence, key)),
     released: (fence, limit) => calls.call(() => store.released(fence, limit), { onlyReads: true }),
     prune: (fence, isSettled, limit) => calls.call(() => store.prune(fence, isSettled, limit)),

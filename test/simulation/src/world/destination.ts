@@ -10,6 +10,8 @@ const CALLS_TO_OPEN = 30;
 export class Destination {
   /** How many outages are in progress. */
   outages = 0;
+  /** The outages and throttles of single groups that are in progress. A throttle has the delay that it asks for. */
+  readonly ofGroups = new Set<{ readonly group: string; readonly delay?: number }>();
   readonly poisonKeys: Set<string>;
   /** Keys that have met a permanent error or an operator's decision. In an unattended scenario only these get help. */
   readonly needOperator = new Set<string>();
@@ -26,9 +28,18 @@ export class Destination {
   readonly isPoison = ({ event, nth }: Row): boolean =>
     this.poisonKeys.has(event.key) && (nth === 0 || !this.#onlyFirst);
 
+  isDown(group: string): boolean {
+    return this.outages > 0 || [...this.ofGroups].some((one) => one.group === group && one.delay === undefined);
+  }
+
+  /** The delay that a 429 asks of the group if a call starts now, or null. */
+  throttleOf(group: string): number | null {
+    return [...this.ofGroups].find((one) => one.group === group && one.delay !== undefined)?.delay ?? null;
+  }
+
   /** The rows that fail in a call that starts now, with their errors. */
   refusals(rows: readonly Row[]): Map<Row, Error> {
-    const isDown = this.outages > 0;
+    const isDown = this.isDown(rows[0]?.group ?? '');
     if (isDown) {
       this.refusedCalls += 1;
       for (const { event } of rows) this.refusedKeys.add(event.key);

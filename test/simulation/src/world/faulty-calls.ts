@@ -102,10 +102,10 @@ export class FaultyCalls {
   }
 
   #fate(): Fate {
-    const { draws, isQuiet } = this.#world;
+    const { draws, isQuiet, scenario } = this.#world;
     const { purpose, fates, isAway } = this.#options;
     if (isAway()) return 'lost';
-    if (isQuiet) return 'answered';
+    if (isQuiet || scenario.grouping?.timed) return 'answered';
     const drawn = draws.unit(purpose, this.#member.life, this.#count) / FAULTS;
     return drawn >= 1 ? 'answered' : (fates[Math.floor(drawn * fates.length)] ?? 'answered');
   }

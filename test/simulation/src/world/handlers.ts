@@ -18,6 +18,10 @@ export interface Call {
   readonly rows: readonly Row[];
   readonly ctx: HandlerContext;
   readonly began: number;
+  /** The number of its ownership session. */
+  readonly session: number;
+  /** The delay that it asks of its group, or null. */
+  readonly throttle: number | null;
 }
 
 /** The share of the calls with reported failures that also throw. */
@@ -43,7 +47,7 @@ export class Handlers {
   readonly handle = (event: OutboxEvent, ctx: HandlerContext): unknown => this.handleBatch([event], ctx);
 
   readonly handleBatch = (events: readonly OutboxEvent[], ctx: HandlerContext): unknown => {
-    const { clock, log, promises, scenario } = this.#world;
+    const { clock, destination, log, promises, scenario } = this.#world;
     // A process that has just died runs no further handler.
     if (this.#member.isDead) return new Promise(() => undefined);
     const rows = events.map((event) => log.rowOf(event));
@@ -51,11 +55,14 @@ export class Handlers {
     const nth = head === undefined ? 0 : promises.startsOf(head);
     const groups = scenario.batching?.acrossKeys && head !== undefined ? byKey(rows).values() : [rows];
     for (const group of groups) promises.started(this.#member, this.#member.mayNotStart, group);
-    promises.holds(this.#member.pipeline.status().unsettled, scenario.options.window);
+    const { unsettled, breaker } = this.#member.pipeline.status();
+    promises.holds(unsettled, scenario.options.window);
     this.#checkOverlap(rows);
     this.#checkBatch(rows, ctx.attempt);
     if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
-    const call = { member: this.#member, events, rows, ctx, began: clock.now };
+    const [session, throttle] = [promises.seen.terms, destination.throttleOf(head?.group ?? '')];
+    const call = { member: this.#member, events, rows, ctx, began: clock.now, session, throttle };
+    this.#world.groups?.started(call, breaker?.openings ?? 0);
     // The breaker takes a timeout for a failure, whatever the call does afterwards.
     if (scenario.unattended?.kind === 'outage' && scenario.options.handlerTimeout < Infinity)
       ctx.signal.addEventListener('abort', () => {
@@ -111,10 +118,12 @@ export class Handlers {
       return new Promise(() => undefined);
     }
     const style = draws.unit('handler time', n, nth);
-    if (!isQuiet && style > 1 - behaviour.hangs) return this.#hang(call, drawn < 0.5);
-    if (style < behaviour.answersAtOnce) return this.#endNow(call, result);
+    const slow = scenario.grouping?.slow[call.rows[0]?.group ?? ''];
+    // A call that hangs ends as a success, so it cannot carry a 429.
+    if (!isQuiet && style > 1 - behaviour.hangs && call.throttle === null) return this.#hang(call, drawn < 0.5);
+    if (slow === undefined && style < behaviour.answersAtOnce) return this.#endNow(call, result);
     return new Promise((resolve, reject) => {
-      this.#world.clock.answer(this.#member, style * behaviour.longest, () => {
+      this.#world.clock.answer(this.#member, slow ?? style * behaviour.longest, () => {
         this.#end(call, result);
         if (result.thrown === null) resolve(undefined);
         else reject(result.thrown);
@@ -122,8 +131,12 @@ export class Handlers {
     });
   }
 
-  #drawResult({ rows, ctx }: Call, drawn: number, nth: number): CallResult {
+  #drawResult({ rows, ctx, throttle }: Call, drawn: number, nth: number): CallResult {
     const { destination, draws, scenario, isQuiet } = this.#world;
+    if (throttle !== null) {
+      ctx.retryAfter(throttle, { rateLimited: 'group' });
+      return { ...SUCCESS, thrown: new Error('too many requests of this group') };
+    }
     const n = rows[0]?.n ?? 0;
     const failures = destination.refusals(rows);
     const culprit = rows[Math.floor(draws.unit('culprit', n, nth) * rows.length)];
@@ -166,7 +179,7 @@ export class Handlers {
       const others = this.#suspects.get(row) ?? [];
       return exempt('sharedBatch', others.length > 0) ? others : [row.event.key];
     });
-    const entry = { member: this.#member, keys, end: (): void => undefined };
+    const entry = { member: this.#member, call, keys, end: (): void => undefined };
     hung.add(entry);
     return new Promise((resolve, reject) => {
       entry.end = () => {
@@ -189,7 +202,9 @@ export class Handlers {
     this.#world.calls.delete(call);
     const groups = byKey(rows);
     const [{ threshold }, { now }] = [this.#member, this.#world.clock];
-    if (result.thrown === null && result.reported.size === 0) threshold.succeeded(call.began, now);
+    const hasSucceeded = result.thrown === null && result.reported.size === 0;
+    this.#world.groups?.ended(call, hasSucceeded);
+    if (hasSucceeded) threshold.succeeded(call.began, now);
     else threshold.failed(groups.keys(), now);
     for (const [index, row] of rows.entries()) {
       const event = events[index];

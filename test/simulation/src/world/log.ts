@@ -6,6 +6,8 @@ export interface Row {
   readonly n: number;
   /** Its index among the rows of its key. */
   readonly nth: number;
+  /** Empty if it names no group. */
+  readonly group: string;
   readonly event: OutboxEvent;
 }
 
@@ -46,10 +48,10 @@ export class Log {
   }
 
   /** Commits a transaction with one row per key. */
-  commit(keys: readonly string[]): void {
+  commit(keys: readonly string[], groups: readonly string[] = []): void {
     this.#commit += STRIDE;
     keys.forEach((key, index) => {
-      this.#append(key, `${String(this.#commit)}/${String(index + 1)}`);
+      this.#append(key, groups[index] ?? '', `${String(this.#commit)}/${String(index + 1)}`);
     });
     const ownEnd = this.ownEnd || keys.length === 0;
     this.items.push({ passed: `${String(this.#commit)}/${String(keys.length + (ownEnd ? 1 : 0))}` });
@@ -80,10 +82,11 @@ export class Log {
     return index < 0 ? this.items.length : index;
   }
 
-  #append(key: string, position: Position): void {
+  #append(key: string, group: string, position: Position): void {
     const ofKey = this.#perKey.get(key) ?? [];
     this.#perKey.set(key, ofKey);
-    const row = { n: this.rows.length, nth: ofKey.length, event: toEvent(key, this.rows.length, position) };
+    const n = this.rows.length;
+    const row = { n, nth: ofKey.length, group, event: toEvent(key, group, n, position) };
     ofKey.push(row);
     this.rows.push(row);
     this.items.push({ row });
@@ -94,7 +97,7 @@ export function positionOf(item: Item): Position {
   return 'row' in item ? item.row.event.position : item.passed;
 }
 
-function toEvent(key: string, n: number, position: Position): OutboxEvent {
+function toEvent(key: string, group: string, n: number, position: Position): OutboxEvent {
   return {
     id: String(n),
     key,
@@ -104,7 +107,7 @@ function toEvent(key: string, n: number, position: Position): OutboxEvent {
     payloadFormat: 'json',
     headers: {},
     headersText: null,
-    columns: {},
+    columns: group === '' ? {} : { tenant: group },
     position,
     table: 'public.outbox',
     transaction: { id: position, ordinal: 1, commitTime: '2026-01-01T00:00:00.000000Z' },

@@ -60,7 +60,7 @@ export class Member implements Machine {
 
 /** The configuration that all processes share. Each replaces the source, stores and handler with its own. */
 export function configOf(world: World): PipelineConfig {
-  const { options, unattended, batching, burst } = world.scenario;
+  const { options, unattended, batching, burst, grouping } = world.scenario;
   const placeholder = new Member(world, 0, 0, null);
   const common = {
     name: PIPELINE,
@@ -97,7 +97,12 @@ export function configOf(world: World): PipelineConfig {
   const across = batching?.acrossKeys && { across: 'keys', ...batching.acrossKeys };
   const batch = options.batch === 1 ? undefined : { max: options.batch, ...across };
   const inBurst = burst && { retry: burst.retry, onFailure: burst.onFailure, parking: undefined };
-  const drawn = { ...common, ...defaults, ...inBurst, batch };
+  const groups = grouping && {
+    by: { column: 'tenant' },
+    concurrency: grouping.concurrency,
+    rateLimit: grouping.rateLimit,
+  };
+  const drawn = { ...common, ...defaults, ...inBurst, batch, groups };
   return configure(drawn as PipelineOptions);
 }
 

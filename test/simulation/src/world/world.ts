@@ -7,6 +7,7 @@ import { Clock } from '../clock.js';
 import { ALL_KEYS, Promises, type Seen } from '../promises.js';
 import { Draws } from '../draws.js';
 import { exempt } from '../exemptions.js';
+import { GroupOracle } from '../groups/oracle.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
 import { Destination, problemOfOutage } from './destination.js';
 import type { Call } from './handlers.js';
@@ -44,6 +45,8 @@ export class World {
   readonly server: Server;
   readonly destination: Destination;
   readonly promises: Promises;
+  /** Null without groups. */
+  readonly groups: GroupOracle | null;
   readonly offsets: OffsetStore;
   readonly letters: MemoryDeadLetters;
   readonly unfinishedLetters = new UnfinishedWork();
@@ -52,6 +55,7 @@ export class World {
   /** Handlers that do not end. */
   readonly hung = new Set<{
     readonly member: Member;
+    readonly call: Call;
     readonly keys: readonly string[];
     readonly end: () => void;
   }>();
@@ -84,6 +88,7 @@ export class World {
         this.#traceLine(line);
       },
     );
+    this.groups = scenario.grouping === undefined ? null : new GroupOracle(this, scenario.grouping);
     this.offsets = memoryOffsets({ storage: this.#storage });
     this.letters = new MemoryDeadLetters(() => this.clock.wall, {
       checkpoints: scenario.checkpoints === true,
@@ -95,13 +100,18 @@ export class World {
     return this.promises.seen;
   }
 
+  /** The process that owns the log, if one does. */
+  get owner(): Member | null {
+    return this.#processes.find((member) => member !== null && this.promises.isOwner(member)) ?? null;
+  }
+
   /** Plays the faults, and then a quiet period in which all work must finish. Throws the first violation. */
   async play(): Promise<void> {
     const { commits, faults, processes } = this.scenario;
-    for (const { at, keys } of commits)
+    for (const { at, keys, groups } of commits)
       this.clock.after(at, () => {
         this.#traceLine(() => `commits ${keys.join(' ')}`);
-        this.log.commit(keys);
+        this.log.commit(keys, groups);
       });
     for (const fault of faults)
       this.clock.after(fault.at, () => {
@@ -110,6 +120,7 @@ export class World {
     for (let index = 0; index < processes; index += 1) this.#boot(index);
     const last = Math.max(0, commits.at(-1)?.at ?? 0, ...faults.map((fault) => fault.at + lengthOf(fault)));
     await this.#until(() => this.clock.now > last, last + 1);
+    if (this.scenario.grouping?.timed) await this.#groupsAreServed();
     this.#traceLine(() => 'the faults are over');
     this.isQuiet = true;
     this.promises.quietSince = this.clock.now;
@@ -221,6 +232,11 @@ export class World {
       case 'outage':
         this.#outage(fault.lasts);
         return;
+      case 'group outage':
+      case 'throttle':
+        this.destination.ofGroups.add(fault);
+        this.clock.after(fault.lasts, () => this.destination.ofGroups.delete(fault));
+        return;
       case 'retry':
       case 'skip':
       case 'discard':
@@ -308,6 +324,16 @@ export class World {
       this.promises.broken ??= `a healthy event waits behind failing keys: row ${String(row.n)} of ${row.event.key}, after ${String(allowed)} ms`;
     this.#raise();
     this.#traceLine(() => 'the poison keys recover');
+    for (const key of poisonKeys) needOperator.add(key);
+    poisonKeys.clear();
+  }
+
+  /** The backlogs drain without an operator, while the waits are measured. Then the poison keys recover, and get one. */
+  async #groupsAreServed(): Promise<void> {
+    const { poisonKeys, needOperator } = this.destination;
+    for (let left = QUIET; left > 0 && this.groups?.hasWork === true; left -= 500)
+      await this.#until(() => false, 500);
+    this.groups?.stopTiming();
     for (const key of poisonKeys) needOperator.add(key);
     poisonKeys.clear();
   }
@@ -430,6 +456,7 @@ export class World {
     const { concurrency, window, maxPerKey, overflow } = this.scenario.options;
     const stuck = new Set([...this.hung].flatMap(({ keys }) => keys));
     if (stuck.size === 0) return;
+    for (const key of this.groups?.limits.keysBehindHungCalls() ?? []) stuck.add(key);
     const calls = this.promises.seen.parked > 0 ? Math.min(concurrency, PARKING_CONCURRENCY) : concurrency;
     if (exempt('noFreeCall', this.hung.size >= calls)) return;
     // Every other value of `overflow` comes with the option `maxPerKey`.

@@ -1,0 +1,110 @@
+import type { OutboxEvent } from '@strandline/core';
+import type { Grouping, PlannedFault } from '../scenario.js';
+import type { Call } from '../world/handlers.js';
+import type { Member } from '../world/member.js';
+import type { World } from '../world/world.js';
+import { Limits } from './limits.js';
+import { Outages } from './outages.js';
+import { Turns } from './turns.js';
+
+/** Milliseconds between the checks of a timed schedule. */
+const CHECK_EVERY = 100;
+/** Milliseconds within which an owner has noticed the end of a fault, and within which a new one calls its handler. */
+const AFTER_FAULT = 1_500;
+const AFTER_TAKEOVER = 100;
+/** The failures after which the default retry policy gives an event up. */
+const ATTEMPTS = 10;
+const OF_DESTINATION: ReadonlySet<PlannedFault['kind']> = new Set(['outage', 'group outage', 'throttle']);
+
+/** Checks the promises of the guide to groups. It sees handler calls, writes to the dead-letter table, and `status()`. */
+export class GroupOracle {
+  readonly limits: Limits;
+  readonly #world: World;
+  readonly #grouping: Grouping;
+  readonly #outages: Outages;
+  /** Null unless waits are being measured. */
+  #turns: Turns | null;
+  /** The keys that have failed often enough to be halted. */
+  readonly #exhausted = new Set<string>();
+  #session = 0;
+  #calmFrom = Infinity;
+
+  constructor(world: World, grouping: Grouping) {
+    this.#world = world;
+    this.#grouping = grouping;
+    this.limits = new Limits(world, grouping);
+    this.#outages = new Outages(world);
+    this.#turns = grouping.timed === null ? null : new Turns(world, this.limits, grouping);
+    if (grouping.timed !== null) this.#checkLater();
+  }
+
+  /** Whether a timed schedule has events that must start without an operator. */
+  get hasWork(): boolean {
+    return this.#turns !== null && (this.#calmFor() < 0 || this.#turns.hasWork);
+  }
+
+  /** An operator takes over, who restarts processes and retries keys. */
+  stopTiming(): void {
+    this.#turns = null;
+  }
+
+  /** @param openings of the pipeline's breaker in the call's process */
+  started(call: Call, openings: number): void {
+    this.#outages.sawOpenings(call.member, openings);
+    this.#outages.started(call);
+    if (openings > 0 || this.#calmFor() < 0) this.#turns?.forgetReady();
+    this.#turns?.started(call);
+    this.limits.started(call);
+  }
+
+  ended(call: Call, hasSucceeded: boolean): void {
+    this.limits.ended(call);
+    this.#turns?.ended(call, hasSucceeded);
+    if (hasSucceeded) return;
+    this.#outages.failed(call);
+    if (call.ctx.attempt >= ATTEMPTS) for (const { event } of call.rows) this.#exhausted.add(event.key);
+  }
+
+  /** The dead-letter table has stored an event, or the failure of one that it had. */
+  stored(event: OutboxEvent, hasFailed: boolean): void {
+    this.#outages.stored(this.#world.log.rowOf(event), hasFailed);
+    if (hasFailed) this.#gaveUp(event.key);
+  }
+
+  #gaveUp(key: string): void {
+    this.#turns?.gaveUp(key);
+    if (this.#grouping.timed !== null) this.#world.destination.needOperator.add(key);
+  }
+
+  #checkLater(): void {
+    this.#world.clock.after(CHECK_EVERY, () => {
+      if (this.#turns === null) return;
+      const { owner } = this.#world;
+      if (owner === null || this.#calmFor() < 0) this.#turns.reset();
+      else this.#check(owner);
+      this.#checkLater();
+    });
+  }
+
+  #check(owner: Member): void {
+    const { breaker, halted } = owner.pipeline.status();
+    this.#outages.sawOpenings(owner, breaker?.openings ?? 0);
+    this.#outages.check(breaker?.state === 'open', halted, this.#calmFor());
+    if (halted > 0) for (const key of this.#exhausted) this.#gaveUp(key);
+    this.#turns?.check(this.#outages.hasOpened(owner));
+  }
+
+  /** Milliseconds since the owner has got over the last fault. Negative before that. */
+  #calmFor(): number {
+    const { clock, promises, scenario } = this.#world;
+    if (this.#session !== promises.seen.terms) {
+      this.#session = promises.seen.terms;
+      // A new owner leaves room for the last call of the previous one.
+      this.#calmFrom = clock.now + AFTER_TAKEOVER + 1_000 / (this.#grouping.rateLimit ?? Infinity);
+    }
+    const ends = scenario.faults
+      .filter(({ at, kind }) => at <= clock.now && !OF_DESTINATION.has(kind))
+      .map((fault) => fault.at + ('lasts' in fault ? fault.lasts + AFTER_FAULT : AFTER_TAKEOVER));
+    return clock.now - Math.max(this.#calmFrom, ...ends);
+  }
+}
