@@ -24,7 +24,11 @@ interface Write {
 
 /** Most schedules are short and full of faults. Every fourth is timed, and every eighth is long enough for keys to overflow. */
 export function groupScenarioOf(seed: number): Scenario {
-  const base = drawScenario(seed);
+  const drawn = drawScenario(seed);
+  const { attempts, initialDelay } = drawn.options;
+  // Endless retries without a delay would stop the manual clock during an outage.
+  const options = { ...drawn.options, initialDelay: attempts === Infinity ? 10 : initialDelay };
+  const base = { ...drawn, options };
   const random = new Random(seed ^ 0x6709);
   if (seed % 4 === 0) return timed(base, random);
   return seed % 8 === 1 ? overflowing(base, random) : faulty(base, random);

@@ -44,15 +44,15 @@ export class Turns {
   readonly #nearSince = new Map<Row, number>();
 
   constructor(world: World, limits: Limits, { slow, timed }: Grouping) {
-    const { commits, behaviour } = world.scenario;
+    const { commits, behaviour, options } = world.scenario;
     const groups = new Set(commits.flatMap((commit) => commit.groups ?? []));
     const slowCalls = Object.values(slow);
     this.#world = world;
     this.#limits = limits;
     this.#overflows = timed?.overflows === true;
-    // A slot must become free, and then each group may take it once.
-    this.#round =
-      Math.max(0, ...slowCalls) * (slowCalls.length + 1) + behaviour.longest * (groups.size + 1) + READ;
+    // A slot must become free, and then each group may take it once. After a window of events, reading waits for a save.
+    const calls = Math.max(0, ...slowCalls) * (slowCalls.length + 1) + behaviour.longest * (groups.size + 1);
+    this.#round = calls + READ + options.commitInterval;
   }
 
   /** The call is not among those of the world yet. */
