@@ -48,8 +48,8 @@ export class Group {
   probe: Probe | null = null;
   /** A call has failed in a way that an outage could explain, and none has succeeded since. */
   isFailing = false;
-  /** It has had work since the last sweep. */
-  isUsed = true;
+  /** The sweeps since it last had a new event or the end of a call. */
+  sweeps = 0;
 
   constructor(
     readonly name: string,
@@ -68,6 +68,11 @@ export class Group {
 
   get hasReady(): boolean {
     return this.live.size + this.stored.size > 0;
+  }
+
+  /** It has had nothing to run for a whole period between sweeps. It may have events, such as those of held keys. */
+  get isDormant(): boolean {
+    return this.sweeps > 1 && this.running === 0 && !this.hasReady;
   }
 
   get isIdle(): boolean {

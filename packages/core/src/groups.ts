@@ -67,7 +67,7 @@ export class Groups {
   ended(group: Group, wasStuck: boolean): void {
     group.running -= 1;
     if (wasStuck) group.stuck -= 1;
-    group.isUsed = true;
+    group.sweeps = 0;
     this.#update(group);
   }
 
@@ -100,8 +100,8 @@ export class Groups {
 
   /** Forgets the groups that have had no work since the previous sweep. */
   sweep(): void {
-    this.#forget(({ isUsed }) => !isUsed);
-    for (const group of this.#byName.values()) group.isUsed = false;
+    for (const group of this.#byName.values()) group.sweeps += 1;
+    this.#forget(({ isDormant }) => isDormant);
   }
 
   #of(event: OutboxEvent): Group {
@@ -112,7 +112,7 @@ export class Groups {
       group = new Group(name, this.#concurrency);
       this.#byName.set(name, group);
     }
-    group.isUsed = true;
+    group.sweeps = 0;
     return group;
   }
 

@@ -108,7 +108,9 @@ export class LoadedPages {
     const events = letters.map(({ event }) => event);
     const strand = executor.strands.load(stored.key, events, 'table');
     const { attempts } = stored;
-    const storedError = letters[0]?.failure?.history.at(-1)?.error;
+    // The keys of a group overflow during its outage too. After a restart, their error must open its breaker again.
+    const mayBeOutage = executor.groups !== null && letters[0]?.reason === 'overflow';
+    const storedError = mayBeOutage ? undefined : letters[0]?.failure?.history.at(-1)?.error;
     const isResumed = attempts !== null && resumeAttempts(this.#context, strand, attempts);
     if (stored.isPoison) gate.failedBefore(strand.head.event);
     else if (!isResumed && storedError !== undefined) gate.storedWith(strand.head.event, storedError);

@@ -91,9 +91,9 @@ export class GroupGate {
     const { config, groups } = this.#options;
     if (this.#suspects.size >= (config.breaker?.keys ?? Infinity)) return true;
     let failing = 0;
-    for (const { isFailing } of groups.values()) {
-      if (!isFailing) return false;
-      failing += 1;
+    for (const { isFailing, isDormant } of groups.values()) {
+      if (isFailing) failing += 1;
+      else if (!isDormant) return false;
     }
     return failing > 1 && this.#suspects.size > 0;
   }
