@@ -498,7 +498,98 @@ const overflow: readonly Mutation[] = [
   },
 ];
 
-const groups: readonly Mutation[] = [];
+const groups: readonly Mutation[] = [
+  {
+    name: 'a group at its limit keeps its turns',
+    file: 'core/group-turns.js',
+    line: 'group.waits ? 0 : queue.size',
+    becomes: 'queue.size',
+  },
+  {
+    name: 'a group keeps its place in the line after its turn',
+    file: 'core/group-turns.js',
+    line: 'const strand = queue.shift();',
+    becomes: 'const strand = queue.shift(); this.update(queue.group); return strand;',
+  },
+  {
+    name: 'a slow group takes more than its share',
+    file: 'core/group-turns.js',
+    line: 'queue.group.running - queue.group.stuck <= share',
+    becomes: 'true',
+  },
+  {
+    name: 'a call that has timed out does not count for the cap',
+    file: 'core/group.js',
+    line: 'this.running >= this.concurrency',
+    becomes: 'this.running - this.stuck >= this.concurrency',
+  },
+  {
+    name: 'a batch holds several groups',
+    file: 'core/groups.js',
+    line: 'strand.inFlight = count;',
+    becomes: ';',
+  },
+  {
+    name: 'the dead letters of a group ignore its limits',
+    file: 'core/groups.js',
+    line: 'this.stored.update(group);',
+    becomes: '',
+  },
+  {
+    name: 'a group that has nothing to run shows that the others work',
+    file: 'delivery/engine/group-gate.js',
+    line: 'else if (!isDormant)',
+    becomes: 'else',
+  },
+  {
+    name: 'one group opens the breaker of the pipeline',
+    file: 'delivery/engine/group-gate.js',
+    line: 'return failing > 1 &&',
+    becomes: 'return failing > 0 &&',
+  },
+  {
+    name: 'a new owner does not wait for the rate limit',
+    file: 'delivery/engine/group-gate.js',
+    line: 'return this.#startTimer === undefined;',
+    becomes: 'return true;',
+  },
+  {
+    name: 'a 429 does not make its group wait',
+    file: 'delivery/engine/group-gate.js',
+    line: 'this.#restrain(group).destination.throttle(delay);',
+    becomes: '',
+  },
+  {
+    name: 'nothing starts when a group has waited long enough',
+    file: 'delivery/engine/group-gate.js',
+    line: 'this.#options.dispatch();',
+    becomes: '',
+  },
+  {
+    name: 'one group takes all the loaded keys',
+    file: 'delivery/dead-letters/release-queue.js',
+    line: 'if (loaded >= (isOpen ? Math.min(share, KEYS_WHILE_PAUSED) : share))',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'the keys of a group that waits do not overflow',
+    file: 'delivery/dead-letters/isolation.js',
+    line: '(waits || waitsForGroup(strand))',
+    becomes: 'waits',
+  },
+  {
+    name: 'a group overflows before another has succeeded',
+    file: 'delivery/dead-letters/isolation.js',
+    line: '(gate.isPaused || gate.outageFor > 0) &&',
+    becomes: 'gate.isPaused &&',
+  },
+  {
+    name: 'an event that overflowed in an outage is poison after a restart',
+    file: 'delivery/dead-letters/loaded-pages.js',
+    line: 'mayBeOutage ? undefined :',
+    becomes: 'false ? undefined :',
+  },
+];
 
 const recovery: readonly Mutation[] = [
   {

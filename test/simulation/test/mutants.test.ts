@@ -14,6 +14,7 @@ describe.each([
   { name: 'delivery', runs: 3_000 },
   { name: 'bursts', runs: 60 },
   { name: 'overflow', runs: 90 },
+  { name: 'groups', runs: 600 },
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
 ] as const)('$name', ({ name, runs }) => {

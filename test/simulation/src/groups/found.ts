@@ -1,4 +1,57 @@
-import type { Scenario } from '../scenario.js';
+import type { FoundScenario } from '../found.js';
+import { named } from '../outage-scenario.js';
+import type { PlannedCommit, Scenario } from '../scenario.js';
+
+const timed: Omit<Scenario, 'keys' | 'commits' | 'faults'> = {
+  seed: 1,
+  processes: 1,
+  ownership: 'slot',
+  ownEnd: true,
+  behaviour: { fails: 0, permanently: 0, answersAtOnce: 0, hangs: 0, longest: 2 },
+  poison: null,
+  options: {
+    hasLetters: true,
+    concurrency: 8,
+    batch: 1,
+    window: 24,
+    maxPerKey: Infinity,
+    overflow: 'automatic',
+    onFailure: 'park',
+    schedule: false,
+    attempts: 10,
+    initialDelay: 10,
+    jitter: 'none',
+    handlerTimeout: Infinity,
+    commitInterval: 250,
+  },
+  unattended: { kind: 'mixed', poisonKeys: [], breakerKeys: 10, defers: 0 },
+  burst: { retry: { maxDelay: 250 }, onFailure: undefined, onlyFirst: false },
+  grouping: { slow: {}, timed: { overflows: true } },
+};
+
+function writes(at: number, group: string, keys: readonly string[]): PlannedCommit {
+  return { at, keys, groups: keys.map(() => group) };
+}
+
+function schedule(commits: readonly PlannedCommit[], rest: Pick<Scenario, 'faults'> & Partial<Scenario>): Scenario {
+  return { ...timed, keys: [...new Set(commits.flatMap(({ keys }) => keys))], commits, ...rest };
+}
 
 /** Schedules with groups that have failed before. */
-export const found: readonly { readonly name: string; readonly scenario: Scenario }[] = [];
+export const found: readonly FoundScenario[] = [
+  {
+    name: "a group whose only event waited behind another group's kept the pipeline's breaker closed",
+    scenario: schedule([writes(1, 'a', named('a', 10)), writes(1, 'c', ['a0']), writes(1, 'b', named('b', 10))], {
+      faults: [{ at: 0, kind: 'outage', lasts: 13_000 }],
+    }),
+  },
+  {
+    name: 'after a restart, the keys that had overflowed in the outage of their group were taken for poison',
+    scenario: schedule([writes(1, 'a', named('a', 20)), writes(1, 'b', ['b0']), writes(2_000, 'b', ['b0']), writes(2_000, 'a', named('c', 6)), writes(2_000, 'b', ['b1'])], {
+      faults: [
+        { at: 0, kind: 'group outage', group: 'a', lasts: 9_000 },
+        { at: 5_000, kind: 'kill', member: 0 },
+      ],
+    }),
+  },
+];

@@ -82,9 +82,13 @@ export class Outages {
 
   /** @param calmFor milliseconds since a fault last disturbed the owner */
   check(isOpen: boolean, halted: number, calmFor: number): void {
-    const { clock, destination, promises } = this.#world;
+    const { clock, destination, promises, scenario } = this.#world;
     const { totalSince, refusedKeys } = this.#current();
-    const waited = Math.min(calmFor, clock.now - totalSince);
+    // Such an event waits behind another of its key, so its group has not failed.
+    const uncalled = scenario.commits.findLast(
+      ({ at, groups = [] }) => at <= clock.now && groups.some((group) => !refusedKeys.has(group)),
+    );
+    const waited = Math.min(calmFor, clock.now - Math.max(totalSince, uncalled?.at ?? 0));
     if (destination.outages > 0 && !isOpen && waited > REMEMBERED.most + NEXT_FAILURE)
       promises.broken ??= `an outage of all groups has not opened the pipeline's breaker`;
     const groups = [...refusedKeys.keys()];

@@ -156,7 +156,7 @@ function timed(base: Scenario, random: Random): Scenario {
   const grouping = groupingOf(trouble, busy, window, hasLetters, random);
   const commits = inOrder([
     ...bursts.map((writes) => commitOf(at + 1, writes)),
-    ...drawQuietCommits(random, quiet, first, at, lasts),
+    ...drawQuietCommits(random, quiet, first, at, isTotal ? random.pick([2_000, lasts]) : lasts),
   ]);
   const troubled = busy.slice(0, random.pick([1, 3]));
   const troubles: Partial<Record<Trouble, PlannedFault[]>> = {

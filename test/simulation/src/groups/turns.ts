@@ -10,6 +10,8 @@ const READ = 200;
 /** Milliseconds more for an event in the table or behind an overflow: once, and for each window of events before it. */
 const DETOUR = 2_500;
 const PER_WINDOW = 2_000;
+/** The default of `retry.initialDelay`. */
+const FIRST_BACKOFF = 100;
 /** The window of the schedules in which no key can overflow. */
 const LARGE_WINDOW = 1_000;
 
@@ -34,6 +36,7 @@ export class Turns {
   readonly #round: number;
   /** The session in which each row has last succeeded. */
   readonly #succeededIn = new Map<Row, number>();
+  readonly #backoffEnds = new Map<Row, number>();
   /** Groups whose calls have failed. They may be in backoff, or ramping up. */
   readonly #troubled = new Set<string>();
   /** Keys that may wait for an operator or a slow retry. */
@@ -67,8 +70,13 @@ export class Turns {
   }
 
   ended(call: Call, hasSucceeded: boolean): void {
+    const { clock, scenario } = this.#world;
     if (hasSucceeded) for (const row of call.rows) this.#succeededIn.set(row, call.session);
     else this.#troubled.add(groupOf(call));
+    // Only with `skip` does an outage spend attempts, those of one key at a time, and so cause a long backoff.
+    if (hasSucceeded || scenario.burst?.onFailure !== 'skip') return;
+    const backoff = Math.min(scenario.burst.retry.maxDelay ?? Infinity, FIRST_BACKOFF * 2 ** (call.ctx.attempt - 1));
+    for (const row of call.rows) this.#backoffEnds.set(row, clock.now + backoff);
   }
 
   gaveUp(key: string): void {
@@ -126,7 +134,7 @@ export class Turns {
   }
 
   #due(): Due[] {
-    const { destination, log, promises, scenario } = this.#world;
+    const { clock, destination, log, promises, scenario } = this.#world;
     // Reading resumes when an eighth of the window is free.
     const horizon = (scenario.options.window * 7) / 8 - 1;
     const poisoned = new Set(log.rows.filter(destination.isPoison).map(({ group }) => group));
@@ -144,6 +152,7 @@ export class Turns {
       const isInWindow = behind < horizon;
       const isHealthy = !destination.isDown(row.group) && !poisoned.has(row.group);
       const isHidden = exempt('beyondWindow', !isInWindow && !this.#overflows);
+      if (clock.now < (this.#backoffEnds.get(row) ?? 0)) blocked.add(key);
       if (!blocked.has(key) && !hasSucceeded && isHealthy && !isHidden)
         due.push({ row, behind, isNear: isInWindow && !storedKeys.has(key) && !this.#troubled.has(row.group) });
       blocked.add(key);
