@@ -37,8 +37,23 @@ function schedule(commits: readonly PlannedCommit[], rest: Pick<Scenario, 'fault
   return { ...timed, keys: [...new Set(commits.flatMap(({ keys }) => keys))], commits, ...rest };
 }
 
-/** Schedules with groups that have failed before. */
+/** Schedules with groups that have failed before, or that detect a mutation that few seeds do. */
 export const found: readonly FoundScenario[] = [
+  {
+    name: 'a rate limit holds through several takeovers in a second',
+    scenario: schedule([writes(1, 'a', named('a', 4))], {
+      faults: [150, 300, 450].map((at) => ({ at, kind: 'kill', member: 0 })),
+      grouping: { rateLimit: 2, slow: {}, timed: null },
+    }),
+  },
+  {
+    name: 'a slow group leaves a fast one its share of the slots',
+    scenario: schedule([writes(1, 'a', named('a', 30)), writes(1, 'b', named('b', 60))], {
+      faults: [],
+      options: { ...timed.options, window: 1_000 },
+      grouping: { slow: { a: 400, b: 40 }, timed: { overflows: false } },
+    }),
+  },
   {
     name: "a group whose only event waited behind another group's kept the pipeline's breaker closed",
     scenario: schedule([writes(1, 'a', named('a', 10)), writes(1, 'c', ['a0']), writes(1, 'b', named('b', 10))], {

@@ -59,7 +59,7 @@ export class GroupOracle {
 
   ended(call: Call, hasSucceeded: boolean): void {
     this.limits.ended(call);
-    this.#turns?.ended(call, hasSucceeded);
+    this.#turns?.ended(call, hasSucceeded, this.#outages.excuses(call));
     if (hasSucceeded) return;
     this.#outages.failed(call);
     if (call.ctx.attempt >= ATTEMPTS) for (const { event } of call.rows) this.#exhausted.add(event.key);

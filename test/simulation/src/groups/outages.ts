@@ -45,6 +45,12 @@ export class Outages {
     return (this.#openings.get(member) ?? 0) > 0;
   }
 
+  /** With `skip`, one key at a time spends its attempts in any outage. */
+  excuses(call: Call): boolean {
+    if (this.#world.scenario.burst?.onFailure === 'skip') return false;
+    return this.hasOpened(call.member) || this.#isExcused(groupOf(call));
+  }
+
   started(call: Call): void {
     const { clock, scenario } = this.#world;
     this.#current().calledAt.set(groupOf(call), clock.now);

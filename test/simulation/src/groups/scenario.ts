@@ -159,9 +159,16 @@ function timed(base: Scenario, random: Random): Scenario {
     ...drawQuietCommits(random, quiet, first, at, isTotal ? random.pick([2_000, lasts]) : lasts),
   ]);
   const troubled = busy.slice(0, random.pick([1, 3]));
+  const alsoDown = quiet.slice(0, random.pick([0, 0, 1, 12]));
+  // By then the keys of a limited group have overflowed.
+  const later = troubled
+    .filter(() => random.chance(0.4))
+    .map((group): PlannedFault => ({ at: at + lasts / 3, kind: 'group outage', group, lasts: lasts / 2 }));
   const troubles: Partial<Record<Trouble, PlannedFault[]>> = {
+    capped: later,
+    rate: later,
     'all down': [{ at, kind: 'outage', lasts }],
-    down: troubled.map((group) => ({ at, kind: 'group outage', group, lasts })),
+    down: [...troubled, ...alsoDown].map((group) => ({ at, kind: 'group outage', group, lasts })),
     throttled: troubled.map((group) => ({ at, kind: 'throttle', group, lasts, delay: lasts / 2 })),
   };
   // With these delays, a key uses up its attempts within the outage of a group, unless the outage excuses them.
@@ -205,7 +212,7 @@ function groupingOf(
   const pace = window === 24 ? 400 : 100;
   const slow = (groups: readonly string[]): Grouping['slow'] =>
     Object.fromEntries(groups.map((group) => [group, pace]));
-  if (trouble === 'slow') return { slow: slow(busy.slice(0, random.pick([1, 2]))), timed };
+  if (trouble === 'slow') return { slow: { busy0: 400, busy1: 100 }, timed };
   // Together they leave a slot free. Otherwise they would wait for the pipeline, as slow groups do.
   if (trouble === 'capped') return { concurrency: 1, slow: slow(busy.slice(0, 2)), timed };
   if (trouble === 'rate') return { rateLimit: 1_000 / pace, slow: {}, timed };

@@ -69,13 +69,13 @@ export class Turns {
       promises.broken ??= `a group takes more than its share: "${group}", while row ${String(other.n)} waits`;
   }
 
-  ended(call: Call, hasSucceeded: boolean): void {
+  /** @param isExcused a failure spends no attempt, and so causes no long backoff */
+  ended(call: Call, hasSucceeded: boolean, isExcused: boolean): void {
     const { clock, scenario } = this.#world;
     if (hasSucceeded) for (const row of call.rows) this.#succeededIn.set(row, call.session);
     else this.#troubled.add(groupOf(call));
-    // Only with `skip` does an outage spend attempts, those of one key at a time, and so cause a long backoff.
-    if (hasSucceeded || scenario.burst?.onFailure !== 'skip') return;
-    const backoff = Math.min(scenario.burst.retry.maxDelay ?? Infinity, FIRST_BACKOFF * 2 ** (call.ctx.attempt - 1));
+    if (hasSucceeded || isExcused) return;
+    const backoff = Math.min(scenario.burst?.retry.maxDelay ?? Infinity, FIRST_BACKOFF * 2 ** (call.ctx.attempt - 1));
     for (const row of call.rows) this.#backoffEnds.set(row, clock.now + backoff);
   }
 
