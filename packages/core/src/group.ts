@@ -23,6 +23,8 @@ export class Member<Strand extends Queued<Strand>> {
   constructor(
     readonly group: GroupOf<Strand>,
     readonly event: OutboxEvent,
+    /** Its number among the admitted events of all groups. */
+    readonly ordinal: number,
   ) {}
 }
 

@@ -23,6 +23,7 @@ export class Groups {
   readonly #concurrency: number;
   readonly #byName = new Map<string, Group>();
   #forgetAt = MAX_ADDED;
+  #events = 0;
   #calls = 0;
 
   /** @param slots the concurrency that all groups share */
@@ -44,7 +45,7 @@ export class Groups {
   /** Counts an admitted event for its group, until `Progress` settles it. */
   track(entry: Entry): void {
     const group = this.#of(entry.event);
-    entry.member = new Member(group, entry.event);
+    entry.member = new Member(group, entry.event, (this.#events += 1));
     group.unsettled.add(entry.member);
   }
 

@@ -52,8 +52,10 @@ export class Progress {
   }
 
   /** Oldest first. */
-  *unsettledEvents(): Generator<OutboxEvent> {
-    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) yield mark.event;
+  unsettledEvents(): OutboxEvent[] {
+    const events: OutboxEvent[] = [];
+    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) events.push(mark.event);
+    return events;
   }
 
   get unsettled(): number {

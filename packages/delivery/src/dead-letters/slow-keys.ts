@@ -12,6 +12,7 @@ const SLOW_QUEUE = 10_000;
  * share of the throughput. Random keys in a plain backlog seldom differ that much.
  */
 const DISPROPORTION = 4;
+const FEW_EVENTS = 16;
 const BLOCKED: ReadonlySet<Strand['state']> = new Set(['backoff', 'halted', 'held']);
 
 export interface SlowKey {
@@ -55,7 +56,7 @@ export class SlowKeys {
     const slow: SlowKey[] = [];
     this.#checks += 1;
     const observed = executor.strands.filter(
-      (strand) => strand.origin === 'log' && !(isSaturated && this.#needsOneBatch(strand)),
+      (strand) => strand.origin === 'log' && !(isSaturated && this.#onlyQueues(strand)),
     );
     for (const strand of observed) {
       const since = this.#observations.get(strand);
@@ -73,8 +74,13 @@ export class SlowKeys {
     return slow;
   }
 
-  /** Across keys, such a key only waits for its call like any other, however many events it has. */
-  #needsOneBatch({ state, length, inFlight, attempt }: Strand): boolean {
+  /**
+   * Whether the key only waits for its call like any other: in a group that may run, with a few events; or across keys, with
+   * as many as fit in one batch. The window may be full of such keys, and measuring them all would slow every call.
+   */
+  #onlyQueues({ state, length, inFlight, attempt, group }: Strand): boolean {
+    if (group !== undefined)
+      return state === 'ready' && attempt === 0 && length <= FEW_EVENTS && !group.isLimited;
     const { batches } = this.#context.executor;
     if (batches === null) return false;
     return state === 'ready'

@@ -38,7 +38,8 @@ interface Backlog {
   readonly name: string;
   readonly group: Group | undefined;
   storedKeys: number;
-  oldestCommit: string;
+  /** The oldest commit time among those keys. */
+  storedSince: string | null;
 }
 
 /** Empty without the option `groups`, to be spread into a status. Groups whose events are still in the log are unknown. */
@@ -46,25 +47,23 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   const groups = session?.executor.groups ?? null;
   if (session === null || groups === null) return {};
   const backlogs = new Map<string, Backlog>();
-  for (const group of groups.values()) {
-    const { name, unsettled } = group;
-    const oldestCommit = unsettled.oldest?.event.transaction.commitTime;
-    if (oldestCommit !== undefined) backlogs.set(name, { name, group, storedKeys: 0, oldestCommit });
-  }
-  for (const { group: name, commitTime } of session.deadLetters?.releasedHeads() ?? []) {
-    const backlog = backlogs.get(name) ?? {
-      name,
-      group: groups.get(name),
-      storedKeys: 0,
-      oldestCommit: commitTime,
-    };
+  const backlogOf = (name: string, group = groups.get(name)): Backlog => {
+    const backlog = backlogs.get(name) ?? { name, group, storedKeys: 0, storedSince: null };
     backlogs.set(name, backlog);
+    return backlog;
+  };
+  for (const group of groups.values()) if (group.unsettled.size > 0) backlogOf(group.name, group);
+  for (const { group, commitTime } of session.deadLetters?.releasedHeads() ?? []) {
+    const backlog = backlogOf(group);
     backlog.storedKeys += 1;
-    if (commitTime < backlog.oldestCommit) backlog.oldestCommit = commitTime;
+    if (backlog.storedSince === null || commitTime < backlog.storedSince) backlog.storedSince = commitTime;
   }
   const all = [...backlogs.values()];
   const failing = all.filter(({ group }) => (group?.probe ?? null) !== null);
-  const oldest = top(all, ({ oldestCommit }) => -Date.parse(oldestCommit));
+  // An event makes its commit time on demand, which is too slow for thousands of groups.
+  const firstRead = top(all, ({ group }) => -(group?.unsettled.oldest?.ordinal ?? Infinity));
+  const candidates = new Set([...firstRead, ...all.filter(({ storedKeys }) => storedKeys > 0)]);
+  const oldest = top([...candidates], (backlog) => -Date.parse(oldestCommitOf(backlog)));
   const listed = [...new Set([...top(failing, sizeOf), ...top(all, sizeOf), ...oldest])]
     .sort((a, b) => sizeOf(b) - sizeOf(a))
     .map((backlog) => statusOf(backlog, session));
@@ -75,16 +74,19 @@ function sizeOf({ group, storedKeys }: Backlog): number {
   return (group?.unsettled.size ?? 0) + storedKeys;
 }
 
+function oldestCommitOf({ group, storedSince }: Backlog): string {
+  const inWindow = group?.unsettled.oldest?.event.transaction.commitTime ?? null;
+  return [inWindow, storedSince].filter((time) => time !== null).sort()[0] ?? '';
+}
+
 function top(backlogs: readonly Backlog[], weightOf: (backlog: Backlog) => number): Backlog[] {
   const heaviest = new TopN<Backlog>(LISTED_GROUPS);
   for (const backlog of backlogs) heaviest.offer(backlog, weightOf(backlog));
   return heaviest.items;
 }
 
-function statusOf(
-  { name, group, storedKeys, oldestCommit }: Backlog,
-  { dispatcher }: SessionView,
-): GroupStatus {
+function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
+  const { name, group, storedKeys } = backlog;
   const destination = dispatcher.gate.groups?.destinationOf(group);
   const isOutage = destination?.isOpen === true;
   const isLimited = group?.waits === true && group.hasReady;
@@ -100,7 +102,7 @@ function statusOf(
     events: group?.unsettled.size ?? 0,
     storedKeys,
     running: group?.running ?? 0,
-    oldestCommit,
+    oldestCommit: oldestCommitOf(backlog),
     error: isOutage ? destination.status().lastError : null,
   };
 }

@@ -6,7 +6,7 @@ export interface EntryList extends Iterable<HistoryEntry> {
   at(index: number): HistoryEntry | undefined;
   slice(from: number, to?: number): EntryList;
   /** Cheaper than reading whole entries. */
-  idsAmong?(ids: ReadonlySet<string>): string[];
+  idsAmong?(ids: Pick<ReadonlySet<string>, 'has' | 'size'>): string[];
 }
 
 /** The numbers of one entry. Its six texts are stored as one, and each of the first five numbers is where one of them ends. */
@@ -166,7 +166,7 @@ class Range implements EntryList {
     return new Range(this.#queue, this.#from + from, this.#from + Math.min(to, this.length));
   }
 
-  idsAmong(ids: ReadonlySet<string>): string[] {
+  idsAmong(ids: Pick<ReadonlySet<string>, 'has' | 'size'>): string[] {
     const found: string[] = [];
     for (let index = 0; index < this.length && ids.size > 0; index += 1) {
       const id = this.#queue.idOf(this.#from + index);

@@ -11,20 +11,23 @@ import {
 import { PipelineError } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { withSource } from './spans.js';
+import { UnsettledIds } from './unsettled-ids.js';
 
 /** The owner's copy of the spans and pending ids. All writes of them go through it. */
 export class OwnedHistory {
   readonly store: HistoryStore;
   readonly fence: HistoryFence;
   spans: readonly HistorySpan[];
-  /** The ids of the events that the session has not settled. To be set before writing. */
-  unsettled: ReadonlySet<string> = new Set();
+  /** The ids of the events that the session has not settled, as of `noteUnsettled`. */
+  readonly unsettled = new UnsettledIds();
   readonly #stream: Pick<SourceStream, 'identity'>;
   #revision: number;
   /** Marked pending by earlier sessions, and not read again by this one. */
   readonly #inherited: Set<string>;
   /** Marked pending, and read by this session, which therefore knows when they settle. */
   readonly #pending = new Set<string>();
+  /** Those of them that may have settled. */
+  readonly #ended = new Set<string>();
 
   constructor(
     claimed: { readonly store: HistoryStore; readonly fence: HistoryFence; readonly state: HistoryState },
@@ -56,7 +59,16 @@ export class OwnedHistory {
   /** Notes that the session has read these events, whether or not they are recorded already. */
   seen(entries: EntryList): void {
     if (this.#inherited.size === 0) return;
-    for (const { id } of entries) if (this.#inherited.delete(id)) this.#pending.add(id);
+    for (const { id } of entries) {
+      if (!this.#inherited.delete(id)) continue;
+      this.#pending.add(id);
+      this.#ended.add(id);
+    }
+  }
+
+  /** To be called before writing, with the ids in log order. */
+  noteUnsettled(ids: readonly string[]): void {
+    for (const id of this.unsettled.update(ids)) if (this.#pending.has(id)) this.#ended.add(id);
   }
 
   /** Appends entries, and returns the span as it is then. */
@@ -99,7 +111,8 @@ export class OwnedHistory {
   }
 
   #settled(): string[] {
-    return [...this.#pending].filter((id) => !this.unsettled.has(id));
+    for (const id of this.#ended) if (this.unsettled.has(id)) this.#ended.delete(id);
+    return [...this.#ended];
   }
 
   async #write(
@@ -125,7 +138,10 @@ export class OwnedHistory {
       throw new PipelineError('HISTORY_CHANGED', problem, 'The write is retried.', { transient: true });
     }
     this.#revision += 1;
-    for (const id of settled) this.#pending.delete(id);
+    for (const id of settled) {
+      this.#pending.delete(id);
+      this.#ended.delete(id);
+    }
     const saved = new Map([...this.spans, ...spans].map((span) => [span.id, span]));
     this.spans = [...saved.values()];
   }

@@ -128,18 +128,10 @@ export class HistoryRecorder implements Recorder {
   async #write(): Promise<void> {
     const { progress } = this.#context.executor;
     const { watermark } = progress;
-    const unsettled = new Set<string>();
+    const unsettled = progress.unsettledEvents();
     const queue = this.#queue;
-    let { end } = queue;
-    // An event before the watermark can share its id with an unsettled one, so their number limits what is kept back.
-    let least = end;
-    for (const { id } of progress.unsettledEvents()) {
-      unsettled.add(id);
-      least -= 1;
-    }
-    least = Math.max(least, this.#written);
-    if (!this.isFull) while (end > least && unsettled.has(queue.idOf(end - 1))) end -= 1;
-    this.#owned.unsettled = unsettled;
+    const end = queue.end - (this.isFull ? 0 : this.#unsettledTail(unsettled));
+    this.#owned.noteUnsettled(unsettled.map(({ id }) => id));
     await this.#record(end, watermark);
     await this.#owned.saveSettled();
     await this.#reuse?.check(end);
@@ -149,6 +141,21 @@ export class HistoryRecorder implements Recorder {
     if (end - RECENT <= queue.first) return;
     this.#recentAfter = queue.get(end - RECENT - 1).position;
     queue.first = end - RECENT;
+  }
+
+  /**
+   * How many of the newest entries are unsettled and not written. The nth entry from the end is the nth unsettled event from
+   * the end exactly if none has settled in between, so a binary search finds that. It compares positions, since ids can be reused.
+   */
+  #unsettledTail(unsettled: readonly OutboxEvent[]): number {
+    const { end } = this.#queue;
+    let [low, high] = [0, Math.min(unsettled.length, end - this.#written)];
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      if (this.#queue.get(end - middle).position === unsettled.at(-middle)?.position) low = middle;
+      else high = middle - 1;
+    }
+    return low;
   }
 
   async #record(end: number, watermark: Position): Promise<void> {

@@ -33,7 +33,10 @@ function writes(at: number, group: string, keys: readonly string[]): PlannedComm
   return { at, keys, groups: keys.map(() => group) };
 }
 
-function schedule(commits: readonly PlannedCommit[], rest: Pick<Scenario, 'faults'> & Partial<Scenario>): Scenario {
+function schedule(
+  commits: readonly PlannedCommit[],
+  rest: Pick<Scenario, 'faults'> & Partial<Scenario>,
+): Scenario {
   return { ...timed, keys: [...new Set(commits.flatMap(({ keys }) => keys))], commits, ...rest };
 }
 
@@ -56,17 +59,29 @@ export const found: readonly FoundScenario[] = [
   },
   {
     name: "a group whose only event waited behind another group's kept the pipeline's breaker closed",
-    scenario: schedule([writes(1, 'a', named('a', 10)), writes(1, 'c', ['a0']), writes(1, 'b', named('b', 10))], {
-      faults: [{ at: 0, kind: 'outage', lasts: 13_000 }],
-    }),
+    scenario: schedule(
+      [writes(1, 'a', named('a', 10)), writes(1, 'c', ['a0']), writes(1, 'b', named('b', 10))],
+      {
+        faults: [{ at: 0, kind: 'outage', lasts: 13_000 }],
+      },
+    ),
   },
   {
     name: 'after a restart, the keys that had overflowed in the outage of their group were taken for poison',
-    scenario: schedule([writes(1, 'a', named('a', 20)), writes(1, 'b', ['b0']), writes(2_000, 'b', ['b0']), writes(2_000, 'a', named('c', 6)), writes(2_000, 'b', ['b1'])], {
-      faults: [
-        { at: 0, kind: 'group outage', group: 'a', lasts: 9_000 },
-        { at: 5_000, kind: 'kill', member: 0 },
+    scenario: schedule(
+      [
+        writes(1, 'a', named('a', 20)),
+        writes(1, 'b', ['b0']),
+        writes(2_000, 'b', ['b0']),
+        writes(2_000, 'a', named('c', 6)),
+        writes(2_000, 'b', ['b1']),
       ],
-    }),
+      {
+        faults: [
+          { at: 0, kind: 'group outage', group: 'a', lasts: 9_000 },
+          { at: 5_000, kind: 'kill', member: 0 },
+        ],
+      },
+    ),
   },
 ];
