@@ -23,7 +23,7 @@ export class Member<Strand extends Queued<Strand>> {
   constructor(
     readonly group: GroupOf<Strand>,
     readonly event: OutboxEvent,
-    /** Its number among the admitted events of all groups. */
+    /** Its number in arrival order. */
     readonly ordinal: number,
   ) {}
 }

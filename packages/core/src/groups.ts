@@ -23,7 +23,6 @@ export class Groups {
   readonly #concurrency: number;
   readonly #byName = new Map<string, Group>();
   #forgetAt = MAX_ADDED;
-  #events = 0;
   #calls = 0;
 
   /** @param slots the concurrency that all groups share */
@@ -45,7 +44,7 @@ export class Groups {
   /** Counts an admitted event for its group, until `Progress` settles it. */
   track(entry: Entry): void {
     const group = this.#of(entry.event);
-    entry.member = new Member(group, entry.event, (this.#events += 1));
+    entry.member = new Member(group, entry.event, entry.ordinal);
     group.unsettled.add(entry.member);
   }
 

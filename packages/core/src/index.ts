@@ -190,3 +190,4 @@ export { eventsIn } from './events-in.js';
 export type { GroupOptions, Groups } from './groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { LinkedSet, type Linked } from './linked-set.js';
+export type { Progress } from './progress.js';

@@ -73,15 +73,15 @@ export class LiveStrands {
   }
 
   /** The strands that exist when the iteration starts, oldest first, without those that are deleted meanwhile. */
-  *values(): Generator<Strand> {
-    for (const strand of this.filter(() => true))
+  *values(limit?: number): Generator<Strand> {
+    for (const strand of this.filter(() => true, limit))
       if (strand.older !== null || strand === this.#oldest) yield strand;
   }
 
   /** Oldest first. Unlike `values`, it allocates nothing for a strand that does not match. */
-  filter(matches: (strand: Strand) => boolean): Strand[] {
+  filter(matches: (strand: Strand) => boolean, limit = Infinity): Strand[] {
     const strands: Strand[] = [];
-    for (let strand = this.#oldest; strand !== null; strand = strand.newer)
+    for (let strand = this.#oldest; strand !== null && strands.length < limit; strand = strand.newer)
       if (matches(strand)) strands.push(strand);
     return strands;
   }

@@ -12,6 +12,10 @@ export class Progress {
   /** Dead letters that a handler has finished since the start. They were settled when they were stored. */
   redelivered = 0;
   readonly #watermark: Watermark;
+  /** Ordinals: the highest that has settled, and the highest at the last `takeChanges`. */
+  #newestSettled = 0;
+  #taken = 0;
+  readonly #settledSince: string[] = [];
 
   constructor(start: Position) {
     this.#watermark = new Watermark(start);
@@ -31,6 +35,8 @@ export class Progress {
   settle(entry: Entry): void {
     this.bytes -= entry.event.bytes;
     this.settled += 1;
+    if (entry.ordinal > this.#newestSettled) this.#newestSettled = entry.ordinal;
+    if (entry.ordinal <= this.#taken) this.#settledSince.push(entry.event.id);
     entry.member?.group.unsettled.remove(entry.member);
     this.#watermark.settle(entry);
   }
@@ -52,10 +58,31 @@ export class Progress {
   }
 
   /** Oldest first. */
-  unsettledEvents(): OutboxEvent[] {
-    const events: OutboxEvent[] = [];
-    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) events.push(mark.event);
-    return events;
+  *unsettledEvents(): Generator<OutboxEvent> {
+    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) yield mark.event;
+  }
+
+  /** Events tracked since the start. */
+  get tracked(): number {
+    return this.#watermark.appended;
+  }
+
+  /** How many of the events that were tracked last are all unsettled. */
+  get unsettledTail(): number {
+    return this.tracked - this.#newestSettled;
+  }
+
+  /** The ids of the unsettled events that no call has returned yet, and of the returned ones that have settled since the last. */
+  takeChanges(): { readonly added: readonly string[]; readonly settled: readonly string[] } {
+    const added: string[] = [];
+    for (
+      let mark = this.#watermark.newest;
+      mark instanceof Entry && mark.ordinal > this.#taken;
+      mark = mark.older
+    )
+      added.push(mark.event.id);
+    this.#taken = this.tracked;
+    return { added, settled: this.#settledSince.splice(0) };
   }
 
   get unsettled(): number {

@@ -68,8 +68,8 @@ export class StrandTable {
   }
 
   /** In order of creation, so slow, hot and failing keys come first. */
-  values(): Iterable<Strand> {
-    return this.#byKey.values();
+  values(limit?: number): Iterable<Strand> {
+    return this.#byKey.values(limit);
   }
 
   /** In the order of `values`. */

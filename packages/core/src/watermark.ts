@@ -1,4 +1,5 @@
 import { invariant } from './errors.js';
+import { LinkedSet, type Linked } from './linked-set.js';
 import type { Position, PositionRange } from './position.js';
 
 /** Has a position, which can be dear to make: it is asked for only where it is told. */
@@ -7,9 +8,11 @@ export interface Positioned {
 }
 
 /** A run of settled positions between two unsettled ones. */
-interface Run {
+interface Run extends Linked<Run> {
   first: Positioned;
   last: Positioned;
+  /** The ordinal of a mark in it or directly before it, by which runs are sorted. */
+  readonly ordinal: number;
 }
 
 /** The place of one unsettled event in arrival order. Embedded in the executor's entry: no object of its own. */
@@ -20,6 +23,8 @@ export abstract class Mark implements Positioned {
   /** What is settled directly before this mark, back to the next older one. */
   runBefore: Run | null = null;
   settled = false;
+  /** Its number in arrival order, from 1. */
+  ordinal = 0;
 
   abstract readonly position: Position;
 
@@ -34,7 +39,7 @@ export abstract class Mark implements Positioned {
  *
  * The unsettled marks form a list in arrival order; between two of them lies at most one run of settled
  * positions. Settling a mark joins the run before it, the mark itself and the run after it into one; when the
- * oldest mark settles, the joined run moves the watermark. So each step is O(1), nothing is sorted, and the
+ * oldest mark settles, the joined run moves the watermark. So each step is O(1), and the
  * memory follows what is unsettled, not what was settled above a slow event in the hours since.
  *
  * Invariant: watermark < oldest < runBefore(next) < next < … < newest < tail, in arrival order. Nothing is
@@ -47,7 +52,10 @@ export class Watermark {
   #newest: Mark | null = null;
   /** What is settled after the newest unsettled mark. */
   #tail: Run | null = null;
+  /** All runs, in no order. Walking 100,000 marks to find a few runs would take 10 ms of every commit. */
+  readonly #runs = new LinkedSet<Run>();
   #unsettled = 0;
+  #appended = 0;
 
   constructor(start: Position) {
     this.#reached = { position: start };
@@ -63,6 +71,15 @@ export class Watermark {
     return this.#oldest;
   }
 
+  get newest(): Mark | null {
+    return this.#newest;
+  }
+
+  /** The ordinal of the latest mark, settled or not. */
+  get appended(): number {
+    return this.#appended;
+  }
+
   /** How many marks wait to be settled. */
   get unsettled(): number {
     return this.#unsettled;
@@ -71,6 +88,8 @@ export class Watermark {
   /** Adds the next position in arrival order, not settled yet. */
   append(mark: Mark): void {
     invariant(!mark.settled && !this.#holds(mark), () => `position ${mark.position} was appended twice`);
+    this.#appended += 1;
+    mark.ordinal = this.#appended;
     mark.runBefore = this.#tail;
     mark.older = this.#newest;
     if (this.#newest === null) this.#oldest = mark;
@@ -88,7 +107,7 @@ export class Watermark {
   pass(position: Position): void {
     if (this.#newest === null) this.#reached = { position };
     else if (position === this.#newest.position) return;
-    else if (this.#tail === null) this.#tail = { first: { position }, last: { position } };
+    else if (this.#tail === null) this.#tail = this.#newRun({ position }, this.#newest);
     else this.#tail.last = { position };
   }
 
@@ -108,7 +127,8 @@ export class Watermark {
     const after = newer === null ? this.#tail : newer.runBefore;
     let joined: Run | null = null;
     if (older === null) this.#reached = after === null ? mark.kept : after.last;
-    else joined = joinedRun(mark, after);
+    else joined = this.#joinedRun(mark, after);
+    if (after !== null && after !== joined) this.#runs.remove(after);
     if (newer === null) this.#tail = joined;
     else newer.runBefore = joined;
     mark.older = null;
@@ -118,29 +138,31 @@ export class Watermark {
 
   /** The settled runs above the watermark, in arrival order: at most one behind each unsettled mark. */
   completed(): PositionRange[] {
-    const runs: PositionRange[] = [];
-    for (let mark = this.#oldest; mark !== null; mark = mark.newer) {
-      if (mark.runBefore !== null) runs.push(rangeOf(mark.runBefore));
+    return [...this.#runs].sort((a, b) => a.ordinal - b.ordinal).map(rangeOf);
+  }
+
+  /** The run before the mark, the mark and the run after it as one. */
+  #joinedRun(mark: Mark, after: Run | null): Run {
+    const { runBefore, kept } = mark;
+    if (runBefore !== null) {
+      runBefore.last = after?.last ?? kept;
+      return runBefore;
     }
-    if (this.#tail !== null) runs.push(rangeOf(this.#tail));
-    return runs;
+    if (after === null) return this.#newRun(kept, mark);
+    after.first = kept;
+    return after;
+  }
+
+  #newRun(only: Positioned, { ordinal }: Mark): Run {
+    const run = { first: only, last: only, ordinal, older: null, newer: null };
+    this.#runs.add(run);
+    return run;
   }
 
   /** Whether the mark is in the list: every mark but the oldest has an older one. */
   #holds(mark: Mark): boolean {
     return mark.older !== null || mark === this.#oldest;
   }
-}
-
-/** The run before the mark, the mark and the run after it as one. */
-function joinedRun({ runBefore, kept }: Mark, after: Run | null): Run {
-  if (runBefore !== null) {
-    runBefore.last = after?.last ?? kept;
-    return runBefore;
-  }
-  if (after === null) return { first: kept, last: kept };
-  after.first = kept;
-  return after;
 }
 
 function rangeOf({ first, last }: Run): PositionRange {

@@ -26,7 +26,7 @@ const delivery: readonly Mutation[] = [
   {
     name: 'a run of settled positions is forgotten when its neighbours join',
     file: 'core/watermark.js',
-    line: 'joined = joinedRun(mark, after);',
+    line: 'joined = this.#joinedRun(mark, after);',
     becomes: 'joined = after;',
   },
   {

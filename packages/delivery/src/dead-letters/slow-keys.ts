@@ -13,6 +13,8 @@ const SLOW_QUEUE = 10_000;
  */
 const DISPROPORTION = 4;
 const FEW_EVENTS = 16;
+/** While few keys need watching, a larger window is scanned less often, so that a check costs no more than this many strands. */
+const STRANDS_PER_CHECK = 10_000;
 const BLOCKED: ReadonlySet<Strand['state']> = new Set(['backoff', 'halted', 'held']);
 
 export interface SlowKey {
@@ -39,6 +41,7 @@ export class SlowKeys {
   readonly #context: SessionContext;
   #observations = new WeakMap<Strand, Observation>();
   #checks = 0;
+  #nextScan = 0;
 
   constructor(context: SessionContext) {
     this.#context = context;
@@ -47,6 +50,7 @@ export class SlowKeys {
   reset(): void {
     if (this.#checks > 0) this.#observations = new WeakMap();
     this.#checks = 0;
+    this.#nextScan = 0;
   }
 
   /** To be called every `CHECK_INTERVAL`. */
@@ -55,9 +59,12 @@ export class SlowKeys {
     const ofAll = executor.progress.settled + executor.progress.redelivered;
     const slow: SlowKey[] = [];
     this.#checks += 1;
+    if (this.#checks < this.#nextScan) return slow;
     const observed = executor.strands.filter(
       (strand) => strand.origin === 'log' && !(isSaturated && this.#onlyQueues(strand)),
     );
+    if (observed.length < STRANDS_PER_CHECK / 10)
+      this.#nextScan = this.#checks + executor.counts().strands / STRANDS_PER_CHECK;
     for (const strand of observed) {
       const since = this.#observations.get(strand);
       if (since !== undefined) {

@@ -12,7 +12,7 @@ import {
   MAX_REASON_LENGTH,
   type InstanceDetails,
 } from './instance-details.js';
-import { LISTED_KEYS, notableKeys, seconds, type FailureNotes } from './notable-keys.js';
+import { LISTED_KEYS, MAX_SCANNED, notableKeys, seconds, type FailureNotes } from './notable-keys.js';
 import type { PruneStatus } from './prune-status.js';
 import { RateMeter } from './rates.js';
 import { NO_COUNTS, NO_DEAD_LETTERS, NO_REPAIRS } from './status.js';
@@ -161,7 +161,7 @@ export class Observer {
 }
 
 function* keysOf({ executor, deadLetters }: SessionView): Generator<FailingKey> {
-  yield* executor.strands.values();
+  yield* executor.strands.values(MAX_SCANNED + 1);
   yield* deadLetters?.failingKeys() ?? [];
 }
 

@@ -66,9 +66,9 @@ export class OwnedHistory {
     }
   }
 
-  /** To be called before writing, with the ids in log order. */
-  noteUnsettled(ids: readonly string[]): void {
-    for (const id of this.unsettled.update(ids)) if (this.#pending.has(id)) this.#ended.add(id);
+  /** To be called before writing. */
+  noteUnsettled(changes: Parameters<UnsettledIds['update']>[0]): void {
+    for (const id of this.unsettled.update(changes)) if (this.#pending.has(id)) this.#ended.add(id);
   }
 
   /** Appends entries, and returns the span as it is then. */

@@ -39,6 +39,9 @@ export class HistoryRecorder implements Recorder {
   /** The numbers of the first entry that is not written, and of the first one after the rows of a snapshot or repair. */
   #written = 0;
   #tableEnd = 0;
+  /** The number after the last entry that needed no call, and the executor's count of events at the latest entry. */
+  #untrackedEnd = 0;
+  #tracked = 0;
   /** The queue has every event that was read after this position. */
   #recentAfter: Position;
   /** The size of the content in the queue. */
@@ -61,6 +64,9 @@ export class HistoryRecorder implements Recorder {
     const entry = entryOf(event, this.#payloads, filtered);
     this.#reuse?.add(entry, this.#queue.end);
     this.#queue.push(entry);
+    const { tracked } = this.#context.executor.progress;
+    if (tracked === this.#tracked) this.#untrackedEnd = this.#queue.end;
+    this.#tracked = tracked;
     if (!isLogPosition(event.position)) this.#tableEnd = this.#queue.end;
     if (this.#payloads) this.#bytes += event.bytes;
   }
@@ -128,10 +134,10 @@ export class HistoryRecorder implements Recorder {
   async #write(): Promise<void> {
     const { progress } = this.#context.executor;
     const { watermark } = progress;
-    const unsettled = progress.unsettledEvents();
     const queue = this.#queue;
-    const end = queue.end - (this.isFull ? 0 : this.#unsettledTail(unsettled));
-    this.#owned.noteUnsettled(unsettled.map(({ id }) => id));
+    const keptBack = this.isFull ? 0 : progress.unsettledTail;
+    const end = Math.max(queue.end - keptBack, this.#untrackedEnd, this.#written);
+    this.#owned.noteUnsettled(progress.takeChanges());
     await this.#record(end, watermark);
     await this.#owned.saveSettled();
     await this.#reuse?.check(end);
@@ -141,21 +147,6 @@ export class HistoryRecorder implements Recorder {
     if (end - RECENT <= queue.first) return;
     this.#recentAfter = queue.get(end - RECENT - 1).position;
     queue.first = end - RECENT;
-  }
-
-  /**
-   * How many of the newest entries are unsettled and not written. The nth entry from the end is the nth unsettled event from
-   * the end exactly if none has settled in between, so a binary search finds that. It compares positions, since ids can be reused.
-   */
-  #unsettledTail(unsettled: readonly OutboxEvent[]): number {
-    const { end } = this.#queue;
-    let [low, high] = [0, Math.min(unsettled.length, end - this.#written)];
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if (this.#queue.get(end - middle).position === unsettled.at(-middle)?.position) low = middle;
-      else high = middle - 1;
-    }
-    return low;
   }
 
   async #record(end: number, watermark: Position): Promise<void> {

@@ -1,9 +1,7 @@
-/**
- * The ids of the events that were unsettled at the last `update`. Building a set of them for each commit took most of the
- * processor once the window held 100,000 events, so this compares two lists in log order and changes only what differs.
- */
+import type { Progress } from '@strandline/core';
+
+/** The ids of the events that were unsettled at the last `update`. An update costs what has changed, however large the window is. */
 export class UnsettledIds {
-  #ids: readonly string[] = [];
   /** An id can be reused while its first event is still unsettled. */
   readonly #counts = new Map<string, number>();
 
@@ -15,21 +13,10 @@ export class UnsettledIds {
     return this.#counts.has(id);
   }
 
-  /**
-   * Returns the ids that are no longer unsettled.
-   *
-   * @param ids oldest first: those of the last update that have not settled, and then the new ones
-   */
-  update(ids: readonly string[]): string[] {
-    const gone: string[] = [];
-    let kept = 0;
-    for (const id of this.#ids) {
-      if (id === ids[kept]) kept += 1;
-      else gone.push(id);
-    }
-    for (const id of ids.slice(kept)) this.#counts.set(id, (this.#counts.get(id) ?? 0) + 1);
-    this.#ids = ids;
-    return gone.filter((id) => this.#drop(id));
+  /** Returns the ids that are no longer unsettled. */
+  update({ added, settled }: ReturnType<Progress['takeChanges']>): string[] {
+    for (const id of added) this.#counts.set(id, (this.#counts.get(id) ?? 0) + 1);
+    return settled.filter((id) => this.#drop(id));
   }
 
   /** True if that was the id's last event. */

@@ -6,10 +6,13 @@ function recorderOverNothing(): HistoryRecorder {
   const context = {
     config: { window: { events: 10_000, bytes: Infinity } },
     stream: { offset: { watermark: '0:0' }, compare: () => 0 },
-    executor: { progress: { watermark: '0:0', unsettledEvents: () => [] } },
+    executor: { progress: { watermark: '0:0', tracked: 0, unsettledTail: 0, takeChanges: () => null } },
   };
   const done = () => Promise.resolve();
-  const opened = { owned: { spans: [], seen: () => undefined, saveSettled: done }, writer: { write: done } };
+  const opened = {
+    owned: { spans: [], seen: () => undefined, noteUnsettled: () => undefined, saveSettled: done },
+    writer: { write: done },
+  };
   return new HistoryRecorder(context as never, opened as never);
 }
 
