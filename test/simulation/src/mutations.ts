@@ -566,10 +566,16 @@ const groups: readonly Mutation[] = [
     becomes: '',
   },
   {
-    name: 'one group takes all the loaded keys',
+    name: 'a key that was released keeps its share of the loaded keys',
     file: 'delivery/dead-letters/release-queue.js',
-    line: 'if (loaded >= (isOpen ? Math.min(share, KEYS_WHILE_PAUSED) : share))',
-    becomes: 'if (false)',
+    line: '(this.#loaded.get(name) ?? 0) - 1',
+    becomes: '(this.#loaded.get(name) ?? 0)',
+  },
+  {
+    name: 'the loaded keys of a group that waits make no room for others',
+    file: 'delivery/dead-letters/release-queue.js',
+    line: 'return this.#lines.has(this.#taken.get(stored));',
+    becomes: 'return false;',
   },
   {
     name: 'the keys of a group that waits do not overflow',

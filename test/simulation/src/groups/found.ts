@@ -47,6 +47,16 @@ export const found: readonly FoundScenario[] = [
     }),
   },
   {
+    name: 'after a restart, the stored keys of a throttled group do not keep those of another in the table',
+    scenario: schedule([writes(1, 'a', named('a', 40)), writes(1, 'b', named('b', 10)), writes(1, 'c', named('c', 40))], {
+      faults: [
+        { at: 0, kind: 'throttle', group: 'a', lasts: 7_000, delay: 9_000 },
+        { at: 0, kind: 'throttle', group: 'b', lasts: 100, delay: 9_000 },
+        { at: 6_000, kind: 'kill', member: 0 },
+      ],
+    }),
+  },
+  {
     name: 'a slow group leaves a fast one its share of the slots',
     scenario: schedule([writes(1, 'a', named('a', 30)), writes(1, 'b', named('b', 60))], {
       faults: [],

@@ -22,6 +22,8 @@ class Session {
   readonly refusedCalls = new Map<string, { count: number; readonly since: number }>();
   /** When enough keys and groups had failed in an outage of all groups. */
   totalSince = Infinity;
+  /** The keys that were halted before every group that is down had enough failing keys for its breaker. */
+  mayBeHalted = Infinity;
 
   constructor(readonly number: number) {}
 }
@@ -66,6 +68,7 @@ export class Outages {
     this.#failedIn(call.member).add(group);
     if (!scenario.grouping?.timed || call.session !== session.number || !destination.isDown(group)) return;
     const keys = session.refusedKeys.get(group) ?? new Set();
+    if (keys.size === 0) session.mayBeHalted = Infinity;
     session.refusedKeys.set(group, keys.add(call.rows[0]?.event.key ?? ''));
     if (destination.outages === 0) this.#countProbe(group);
     else if (session.refusedKeys.size > 1 && this.#refusedKeys() >= this.#threshold)
@@ -89,7 +92,8 @@ export class Outages {
   /** @param calmFor milliseconds since a fault last disturbed the owner */
   check(isOpen: boolean, halted: number, calmFor: number): void {
     const { clock, destination, promises, scenario } = this.#world;
-    const { totalSince, refusedKeys } = this.#current();
+    const session = this.#current();
+    const { totalSince, refusedKeys } = session;
     // Such an event waits behind another of its key, so its group has not failed.
     const uncalled = scenario.commits.findLast(
       ({ at, groups = [] }) => at <= clock.now && groups.some((group) => !refusedKeys.has(group)),
@@ -97,9 +101,10 @@ export class Outages {
     const waited = Math.min(calmFor, clock.now - Math.max(totalSince, uncalled?.at ?? 0));
     if (destination.outages > 0 && !isOpen && waited > REMEMBERED.most + NEXT_FAILURE)
       promises.broken ??= `an outage of all groups has not opened the pipeline's breaker`;
+    if (halted > session.mayBeHalted) promises.broken ??= 'the outage of a group has halted a key';
     const groups = [...refusedKeys.keys()];
-    if (halted > 0 && groups.length > 0 && groups.every((group) => this.#isExcused(group)))
-      promises.broken ??= 'the outage of a group has halted a key';
+    const areExcused = groups.length > 0 && groups.every((group) => this.#isExcused(group));
+    session.mayBeHalted = areExcused ? halted : Infinity;
   }
 
   /** A row has entered the dead-letter table. */

@@ -14,7 +14,7 @@ const UNNAMED = '';
 const TOTAL_OUTAGE = 14_000;
 
 /** What is wrong with the busy groups of a timed schedule. */
-const TROUBLES = ['none', 'slow', 'capped', 'rate', 'throttled', 'down', 'down', 'poison', 'all down'] as const;
+const TROUBLES = ['none', 'slow', 'capped', 'rate', 'throttled', 'down', 'down', 'poison', 'all down', 'assorted'] as const;
 type Trouble = (typeof TROUBLES)[number];
 
 interface Write {
@@ -138,7 +138,7 @@ function overflowing(base: Scenario, random: Random): Scenario {
 function timed(base: Scenario, random: Random): Scenario {
   const trouble = random.pick(TROUBLES);
   const isTotal = trouble === 'all down';
-  const busy = named('busy', random.pick([1, 1, 2, 3]));
+  const busy = named('busy', random.pick(trouble === 'assorted' ? [2, 3] : [1, 1, 2, 3]));
   const quiet = [...named('g', random.pick([0, 2, 2, 8, 27])), UNNAMED];
   const window = random.pick([24, 1_000]);
   const hasLetters = random.chance(0.85);
@@ -165,6 +165,12 @@ function timed(base: Scenario, random: Random): Scenario {
     .filter(() => random.chance(0.4))
     .map((group): PlannedFault => ({ at: at + lasts / 3, kind: 'group outage', group, lasts: lasts / 2 }));
   const troubles: Partial<Record<Trouble, PlannedFault[]>> = {
+    assorted: busy.map((group) =>
+      random.pick<PlannedFault>([
+        { at, kind: 'group outage', group, lasts },
+        { at, kind: 'throttle', group, lasts, delay: lasts },
+      ]),
+    ),
     capped: later,
     rate: later,
     'all down': [{ at, kind: 'outage', lasts }],
