@@ -19,7 +19,7 @@ export class AheadProbes {
   readonly #context: SessionContext;
   readonly #lookAhead: LookAhead;
   readonly #settledAhead: SettledAhead;
-  /** The strands that are loaded, and their events. There are several only while probes are slow. */
+  /** The strands that are loaded, and their events. There are several only while probes are slow or their groups wait. */
   readonly #loaded = new Map<Strand, OutboxEvent>();
   /** By key, the probes that have failed. */
   readonly #failed = new Map<string, SavedAttempts & { readonly isFinal: boolean }>();
@@ -50,8 +50,10 @@ export class AheadProbes {
     if (counters.exhausted !== this.#exhausted && !this.#hasCandidate()) this.#lookAhead.cancel();
     this.#exhausted = counters.exhausted;
     this.#lookAhead.search();
-    if ([...this.#loaded.keys()].some(({ state }) => state === 'ready')) return;
-    const event = this.#next();
+    // A probe whose group waits, perhaps for an hour after a 429, must not keep other groups from being tried.
+    const ready = [...this.#loaded.keys()].filter(({ state }) => state === 'ready');
+    if (ready.some(({ group }) => group?.isLimited !== true)) return;
+    const event = this.#next(new Set(ready.map(({ group }) => group?.name)));
     if (event === undefined) return;
     const strand = executor.strands.load(event.key, [event], 'ahead');
     this.#loaded.set(strand, event);
@@ -145,10 +147,12 @@ export class AheadProbes {
     return this.#candidates().length > 0;
   }
 
-  /** The first of the least tried candidates. */
-  #next(): OutboxEvent | undefined {
+  /** The first of the least tried candidates, outside the groups that have a probe ready. */
+  #next(waiting: ReadonlySet<string | undefined>): OutboxEvent | undefined {
     const callsOf = ({ key }: OutboxEvent): number => this.#failed.get(key)?.calls.attempt ?? 0;
-    const [event] = this.#candidates().toSorted((a, b) => callsOf(a) - callsOf(b));
+    const event = this.#candidates()
+      .toSorted((a, b) => callsOf(a) - callsOf(b))
+      .find((candidate) => !waiting.has(this.#context.config.groups?.nameOf(candidate)));
     if (event !== undefined) this.#loads += 1;
     return event;
   }
