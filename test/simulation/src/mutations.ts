@@ -578,6 +578,12 @@ const groups: readonly Mutation[] = [
     becomes: 'return false;',
   },
   {
+    name: 'a probe that waits for its group keeps other groups from being tried',
+    file: 'delivery/dead-letters/ahead-probes.js',
+    line: 'group?.isLimited !== true',
+    becomes: 'true',
+  },
+  {
     name: 'the keys of a group that waits do not overflow',
     file: 'delivery/dead-letters/isolation.js',
     line: '(waits || waitsForGroup(strand))',

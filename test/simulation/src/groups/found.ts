@@ -33,7 +33,10 @@ function writes(at: number, group: string, keys: readonly string[]): PlannedComm
   return { at, keys, groups: keys.map(() => group) };
 }
 
-function schedule(commits: readonly PlannedCommit[], rest: Pick<Scenario, 'faults'> & Partial<Scenario>): Scenario {
+function schedule(
+  commits: readonly PlannedCommit[],
+  rest: Pick<Scenario, 'faults'> & Partial<Scenario>,
+): Scenario {
   return { ...timed, keys: [...new Set(commits.flatMap(({ keys }) => keys))], commits, ...rest };
 }
 
@@ -48,13 +51,28 @@ export const found: readonly FoundScenario[] = [
   },
   {
     name: 'after a restart, the stored keys of a throttled group do not keep those of another in the table',
-    scenario: schedule([writes(1, 'a', named('a', 40)), writes(1, 'b', named('b', 10)), writes(1, 'c', named('c', 40))], {
-      faults: [
-        { at: 0, kind: 'throttle', group: 'a', lasts: 7_000, delay: 9_000 },
-        { at: 0, kind: 'throttle', group: 'b', lasts: 100, delay: 9_000 },
-        { at: 6_000, kind: 'kill', member: 0 },
-      ],
-    }),
+    scenario: schedule(
+      [writes(1, 'a', named('a', 40)), writes(1, 'b', named('b', 10)), writes(1, 'c', named('c', 40))],
+      {
+        faults: [
+          { at: 0, kind: 'throttle', group: 'a', lasts: 7_000, delay: 9_000 },
+          { at: 0, kind: 'throttle', group: 'b', lasts: 100, delay: 9_000 },
+          { at: 6_000, kind: 'kill', member: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a probe from beyond the window waited for its throttled group, and no other group was tried',
+    scenario: schedule(
+      [writes(1, 'a', named('a', 20)), writes(1, 'b', named('b', 8)), writes(1, 'c', ['c0'])],
+      {
+        faults: [
+          { at: 0, kind: 'group outage', group: 'a', lasts: 7_000 },
+          { at: 0, kind: 'throttle', group: 'b', lasts: 100, delay: 7_000 },
+        ],
+      },
+    ),
   },
   {
     name: 'a slow group leaves a fast one its share of the slots',
@@ -66,17 +84,29 @@ export const found: readonly FoundScenario[] = [
   },
   {
     name: "a group whose only event waited behind another group's kept the pipeline's breaker closed",
-    scenario: schedule([writes(1, 'a', named('a', 10)), writes(1, 'c', ['a0']), writes(1, 'b', named('b', 10))], {
-      faults: [{ at: 0, kind: 'outage', lasts: 13_000 }],
-    }),
+    scenario: schedule(
+      [writes(1, 'a', named('a', 10)), writes(1, 'c', ['a0']), writes(1, 'b', named('b', 10))],
+      {
+        faults: [{ at: 0, kind: 'outage', lasts: 13_000 }],
+      },
+    ),
   },
   {
     name: 'after a restart, the keys that had overflowed in the outage of their group were taken for poison',
-    scenario: schedule([writes(1, 'a', named('a', 20)), writes(1, 'b', ['b0']), writes(2_000, 'b', ['b0']), writes(2_000, 'a', named('c', 6)), writes(2_000, 'b', ['b1'])], {
-      faults: [
-        { at: 0, kind: 'group outage', group: 'a', lasts: 9_000 },
-        { at: 5_000, kind: 'kill', member: 0 },
+    scenario: schedule(
+      [
+        writes(1, 'a', named('a', 20)),
+        writes(1, 'b', ['b0']),
+        writes(2_000, 'b', ['b0']),
+        writes(2_000, 'a', named('c', 6)),
+        writes(2_000, 'b', ['b1']),
       ],
-    }),
+      {
+        faults: [
+          { at: 0, kind: 'group outage', group: 'a', lasts: 9_000 },
+          { at: 5_000, kind: 'kill', member: 0 },
+        ],
+      },
+    ),
   },
 ];

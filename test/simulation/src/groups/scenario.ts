@@ -14,7 +14,18 @@ const UNNAMED = '';
 const TOTAL_OUTAGE = 14_000;
 
 /** What is wrong with the busy groups of a timed schedule. */
-const TROUBLES = ['none', 'slow', 'capped', 'rate', 'throttled', 'down', 'down', 'poison', 'all down', 'assorted'] as const;
+const TROUBLES = [
+  'none',
+  'slow',
+  'capped',
+  'rate',
+  'throttled',
+  'down',
+  'down',
+  'poison',
+  'all down',
+  'assorted',
+] as const;
 type Trouble = (typeof TROUBLES)[number];
 
 interface Write {
@@ -45,7 +56,10 @@ function faulty(base: Scenario, random: Random): Scenario {
     group: random.chance(changes) ? random.pick(groups) : (groups[keys.indexOf(key) % groups.length] ?? ''),
   });
   const busy = random.pick(groups);
-  const burst = Array.from({ length: random.between(2, 16) }, () => ({ key: random.pick(keys), group: busy }));
+  const burst = Array.from({ length: random.between(2, 16) }, () => ({
+    key: random.pick(keys),
+    group: busy,
+  }));
   const commits = [
     ...base.commits.map(({ at, keys: written }) => commitOf(at, written.map(write))),
     commitOf(random.pick([0, 60]), burst),
