@@ -31,7 +31,9 @@ const names = Object.keys(simulations)
   .filter(isSimulationName)
   .filter((name) => (values.only ?? name) === name);
 if (names.length === 0)
-  refuse(`--only takes delivery, bursts, overflow, groups, recovery or projections, not ${String(values.only)}.`);
+  refuse(
+    `--only takes delivery, bursts, overflow, groups, recovery or projections, not ${String(values.only)}.`,
+  );
 
 if (values['record-mutations']) {
   const survivors = await recordSeeds(print);

@@ -92,7 +92,9 @@ export interface Grouping {
 /** What replaces the short delays and the failure policy of `options` in a burst of failing keys. */
 export interface Burst {
   /** The option `retry`. */
-  readonly retry: Readonly<Partial<Record<'attempts' | 'maxElapsed' | 'initialDelay' | 'maxDelay', number>>> & {
+  readonly retry: Readonly<
+    Partial<Record<'attempts' | 'maxElapsed' | 'initialDelay' | 'maxDelay', number>>
+  > & {
     readonly jitter?: 'none';
   };
   readonly onFailure: 'park' | 'skip' | 'halt' | undefined;

@@ -75,7 +75,10 @@ export class Turns {
     if (hasSucceeded) for (const row of call.rows) this.#succeededIn.set(row, call.session);
     else this.#troubled.add(groupOf(call));
     if (hasSucceeded || isExcused) return;
-    const backoff = Math.min(scenario.burst?.retry.maxDelay ?? Infinity, FIRST_BACKOFF * 2 ** (call.ctx.attempt - 1));
+    const backoff = Math.min(
+      scenario.burst?.retry.maxDelay ?? Infinity,
+      FIRST_BACKOFF * 2 ** (call.ctx.attempt - 1),
+    );
     for (const row of call.rows) this.#backoffEnds.set(row, clock.now + backoff);
   }
 
@@ -154,7 +157,11 @@ export class Turns {
       const isHidden = exempt('beyondWindow', !isInWindow && !this.#overflows);
       if (clock.now < (this.#backoffEnds.get(row) ?? 0)) blocked.add(key);
       if (!blocked.has(key) && !hasSucceeded && isHealthy && !isHidden)
-        due.push({ row, behind, isNear: isInWindow && !storedKeys.has(key) && !this.#troubled.has(row.group) });
+        due.push({
+          row,
+          behind,
+          isNear: isInWindow && !storedKeys.has(key) && !this.#troubled.has(row.group),
+        });
       blocked.add(key);
       if (letter === 'none' || !isAcknowledged) behind += 1;
     }

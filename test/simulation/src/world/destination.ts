@@ -29,7 +29,9 @@ export class Destination {
     this.poisonKeys.has(event.key) && (nth === 0 || !this.#onlyFirst);
 
   isDown(group: string): boolean {
-    return this.outages > 0 || [...this.ofGroups].some((one) => one.group === group && one.delay === undefined);
+    return (
+      this.outages > 0 || [...this.ofGroups].some((one) => one.group === group && one.delay === undefined)
+    );
   }
 
   /** The delay that a 429 asks of the group if a call starts now, or null. */

@@ -120,7 +120,8 @@ export class Handlers {
     const style = draws.unit('handler time', n, nth);
     const slow = scenario.grouping?.slow[call.rows[0]?.group ?? ''];
     // A call that hangs ends as a success, so it cannot carry a 429.
-    if (!isQuiet && style > 1 - behaviour.hangs && call.throttle === null) return this.#hang(call, drawn < 0.5);
+    if (!isQuiet && style > 1 - behaviour.hangs && call.throttle === null)
+      return this.#hang(call, drawn < 0.5);
     if (slow === undefined && style < behaviour.answersAtOnce) return this.#endNow(call, result);
     return new Promise((resolve, reject) => {
       this.#world.clock.answer(this.#member, slow ?? style * behaviour.longest, () => {
