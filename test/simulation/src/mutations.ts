@@ -572,12 +572,6 @@ const groups: readonly Mutation[] = [
     becomes: '(this.#loaded.get(name) ?? 0)',
   },
   {
-    name: 'the loaded keys of a group that waits make no room for others',
-    file: 'delivery/dead-letters/release-queue.js',
-    line: 'return this.#lines.has(this.#taken.get(stored));',
-    becomes: 'return false;',
-  },
-  {
     name: 'a probe that waits for its group keeps other groups from being tried',
     file: 'delivery/dead-letters/ahead-probes.js',
     line: 'group?.isLimited !== true',

@@ -52,11 +52,11 @@ export const found: readonly FoundScenario[] = [
   {
     name: 'after a restart, the stored keys of a throttled group do not keep those of another in the table',
     scenario: schedule(
-      [writes(1, 'a', named('a', 40)), writes(1, 'b', named('b', 10)), writes(1, 'c', named('c', 40))],
+      [writes(1, 'a', named('a', 48)), writes(1, 'b', named('b', 24)), writes(1, 'c', ['c0'])],
       {
         faults: [
           { at: 0, kind: 'throttle', group: 'a', lasts: 7_000, delay: 9_000 },
-          { at: 0, kind: 'throttle', group: 'b', lasts: 100, delay: 9_000 },
+          { at: 0, kind: 'throttle', group: 'b', lasts: 5_000, delay: 9_000 },
           { at: 6_000, kind: 'kill', member: 0 },
         ],
       },
