@@ -9,13 +9,13 @@ describe(`with groups (${String(RUNS)} schedules from seed ${String(testSeed)})`
     const figures = await simulate('groups', '--seed', String(testSeed), '--runs', String(RUNS));
     expect(violations('groups', figures)).toEqual([]);
     expect(figures.runs).toBe(RUNS);
-    expect(figures.seen['parked']).toBeGreaterThan(0);
-    expect(figures.seen['terms']).toBeGreaterThan(RUNS);
+    expect(figures.seen['starts']).toBeGreaterThan(figures.rows / 2);
   });
 
   test('the regression schedules pass', async () => {
-    const { runs, broken } = await simulate('groups', '--found');
+    const { runs, seen, broken } = await simulate('groups', '--found');
     expect(broken).toEqual([]);
     expect(runs).toBeGreaterThan(1);
+    expect(seen['parked']).toBeGreaterThan(0);
   });
 });

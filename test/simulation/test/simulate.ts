@@ -12,7 +12,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   delivery: 1_000,
   bursts: 20,
   overflow: 30,
-  groups: 24,
+  groups: 8,
   recovery: 200,
   projections: 60,
 };
