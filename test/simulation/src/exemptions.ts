@@ -89,7 +89,7 @@ export const EXEMPTIONS = {
   // Groups
   beyondWindow: {
     page: 'docs/guides/groups.md',
-    sentence: 'An event that is still in the log waits until enough of those before it have settled.',
+    sentence: 'Groups take turns only among the events in the window.',
   },
   fullGroup: {
     page: 'docs/guides/groups.md',
