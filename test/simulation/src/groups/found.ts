@@ -50,6 +50,31 @@ export const found: readonly FoundScenario[] = [
     }),
   },
   {
+    name: 'after a restart, the stored keys of a throttled group do not keep those of another in the table',
+    scenario: schedule(
+      [writes(1, 'a', named('a', 48)), writes(1, 'b', named('b', 24)), writes(1, 'c', ['c0'])],
+      {
+        faults: [
+          { at: 0, kind: 'throttle', group: 'a', lasts: 7_000, delay: 9_000 },
+          { at: 0, kind: 'throttle', group: 'b', lasts: 5_000, delay: 9_000 },
+          { at: 6_000, kind: 'kill', member: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a probe from beyond the window waited for its throttled group, and no other group was tried',
+    scenario: schedule(
+      [writes(1, 'a', named('a', 20)), writes(1, 'b', named('b', 8)), writes(1, 'c', ['c0'])],
+      {
+        faults: [
+          { at: 0, kind: 'group outage', group: 'a', lasts: 7_000 },
+          { at: 0, kind: 'throttle', group: 'b', lasts: 100, delay: 7_000 },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a slow group leaves a fast one its share of the slots',
     scenario: schedule([writes(1, 'a', named('a', 30)), writes(1, 'b', named('b', 60))], {
       faults: [],
