@@ -220,10 +220,11 @@ export class Executor {
     const lane = slots.acquireNext(strands.queueOf('live').size > 0, strands.queueOf('stored').size > 0);
     if (lane === null) return null;
     const group = this.groups?.[lane].first?.group;
-    if (group === undefined || group.probe === null) return strands.startNext(lane);
+    const probe = group?.probe ?? null;
+    if (probe === null) return strands.startNext(lane);
     // Its probe may be in either lane.
     slots.release(lane, false);
-    return this.startProbe(group.probe, group);
+    return this.startProbe(probe, group);
   }
 
   #probeCandidates({ key }: Probe, lanes: readonly Lane[], own: Group | undefined): Strand[] {

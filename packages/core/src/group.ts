@@ -33,8 +33,8 @@ export class Member<Strand extends Queued<Strand>> {
  * to its key: a strand queues in the group of its head, and so moves to another group when its next event names one.
  */
 export class GroupOf<Strand extends Queued<Strand>> {
-  readonly live: GroupQueue<Strand> = new GroupQueue(this);
-  readonly stored: GroupQueue<Strand> = new GroupQueue(this);
+  readonly live = new GroupQueue<Strand>(this);
+  readonly stored = new GroupQueue<Strand>(this);
   /** Its events in the window, oldest first. */
   readonly unsettled = new LinkedSet<Member<Strand>>();
   /** Its handler calls that have not ended, and those among them that have timed out. */

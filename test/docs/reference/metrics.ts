@@ -56,10 +56,15 @@ function ownerSnapshot(): Snapshot {
     handle: () => undefined,
   });
   return {
-    status: { ...pipeline.status(), owned: true, breaker: { state: 'closed' } },
+    status: {
+      ...pipeline.status(),
+      owned: true,
+      breaker: { state: 'closed' },
+      groups: { active: 1, failing: 0, listed: [{ group: "the group's name" }] },
+    },
     totals: pipeline.totals(),
     server: { letters: { waiting: 0, skipped: 0 } },
-  } as Snapshot;
+  } as unknown as Snapshot;
 }
 
 function labelsOf({ name, labels, read }: Instrument, snapshot: Snapshot): string {

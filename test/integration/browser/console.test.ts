@@ -354,5 +354,4 @@ test('shows the outage of one group as one problem, and lists the group', async 
   const row = panel(page, 'Groups with a backlog: 1').getByRole('row').filter({ hasText: 'acme' });
   expect((await row.getByRole('cell').allTextContents()).slice(0, 3)).toEqual(['acme', 'outage', '40']);
   expect(await page.getByRole('listitem').filter({ hasText: 'acme-' }).count()).toBe(0);
-  await page.screenshot({ path: '/tmp/groups.png', fullPage: true });
 });

@@ -118,7 +118,7 @@ export class GroupGate {
   /** Makes a strand the next probe of its group, without the delay, if that group's breaker is open. */
   probeWith({ key, group }: Strand): void {
     const probes = this.probesOf(group);
-    if (probes === undefined || group === undefined || group.probe === null) return;
+    if (probes === undefined || !group?.probe) return;
     probes.urgent = key;
     this.#update(group);
   }

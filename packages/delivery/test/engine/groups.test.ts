@@ -1,8 +1,7 @@
-import { asRefusal, PermanentError, type OutboxEvent } from '@strandline/core';
+import { PermanentError, type OutboxEvent } from '@strandline/core';
 import { ScriptedPartitions } from '@strandline/test-kit';
 import { describe, expect, it } from 'vitest';
 import type { GroupsOptions } from '../../src/config/groups.js';
-import type { PipelineOptions } from '../../src/config/options.js';
 import { configure } from '../../src/configure.js';
 import { redacted } from '../../src/state/redact.js';
 import { Observer } from '../../src/status/observer.js';
@@ -75,7 +74,7 @@ describe('the option', () => {
       offsets: new FakeStore(),
       handle: () => undefined,
       ...options,
-    } as PipelineOptions);
+    });
   const sample = {
     ...event('k', 1),
     payloadText: '{"customer":{"ids":[7]}}',
@@ -96,19 +95,21 @@ describe('the option', () => {
     [{ payload: 'customer.name.first' }, '', 'found no group'],
     [{ payload: 'customer' }, '', 'neither text nor a number'],
     [() => Promise.reject(new Error('late')), '', 'neither text nor a number'],
-    [() => JSON.parse('secret'), '', 'failed with SyntaxError. Such'],
+    [() => JSON.parse('secret') as unknown, '', 'failed with SyntaxError. Such'],
   ])('names a group by %o', (given, name, warning) => {
     const { groups, mistakes } = define({ groups: { by: given } });
     expect(groups?.nameOf(sample)).toBe(name);
     expect(mistakes.list()).toEqual(
-      warning === null ? [] : [{ code: 'EVENT_GROUP_UNKNOWN', message: expect.stringContaining(warning) }],
+      warning === null
+        ? []
+        : [{ code: 'EVENT_GROUP_UNKNOWN', message: expect.stringContaining(warning) as unknown }],
     );
   });
 
   it.each([
     [{ groups: 'tenant' }, "{ by: { header: 'tenant' } }"],
     [{ groups: { by: 'tenant' } }, 'must be { header }'],
-    [{ groups: { by: async () => await Promise.resolve('a') } }, 'synchronous function'],
+    [{ groups: { by: async () => (await Promise.resolve('a')).trim() } }, 'synchronous function'],
     [{ groups: { by: { payload: 'a..b' } } }, 'must be a path'],
     [{ groups: { by, concurrency: 0 } }, 'groups.concurrency'],
     [{ groups: { by }, batch: { across: 'keys' } }, 'batch.across'],
@@ -297,7 +298,9 @@ describe('in a session', () => {
     it("release the keys that a tenant's wrong credentials have parked", async () => {
       const tenants = await Tenants.start();
       tenants.behave = ({ key }) =>
-        key === 'b' ? undefined : Promise.reject(asRefusal(new PermanentError('401')));
+        key === 'b'
+          ? undefined
+          : Promise.reject(Object.assign(new PermanentError('401'), { isRefusal: true }));
       tenants.put([...keysOf('a', 30), 'b']);
       await pass(5_000);
       expect(tenants.report.groups?.failing).toBe(1);
