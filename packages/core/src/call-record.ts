@@ -23,6 +23,8 @@ export interface CallRecord {
   readonly outboxServer?: string | null;
   /** The `CheckpointStore.instance` of this session, and then those that this process has known before, one on each line. */
   readonly storeServers?: string | null;
+  /** The pipeline has the option `groups`. */
+  readonly hasGroups?: boolean;
   /** A route has handled an event of this batch, which has several. */
   readonly hasProgress?: boolean;
   /** An event of this batch has failed at a rate limit that applies to the whole pipeline. */

@@ -21,7 +21,9 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const { retryable } = retry;
   const mistakes = new Mistakes(parsed.onMistake === 'fail');
   refuseInvalidText(mistakes.fails);
-  const pool = threads && new ThreadPool({ threads, handlerTimeout, batch, mistakes });
+  const pool =
+    threads &&
+    new ThreadPool({ threads, handlerTimeout, batch, hasGroups: parsed.groups !== undefined, mistakes });
   const callable = (given: Handler | URL): Handler => {
     if (!(given instanceof URL)) return given;
     invariant(pool !== undefined, 'a module has no thread to run in');

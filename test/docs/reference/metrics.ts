@@ -8,7 +8,7 @@ const METRICS = `
 \`strandline run --admin 9464\` serves \`/metrics\`. In your own program, call [\`prometheusMetrics\`](configuration.md#prometheusmetrics) or
 [\`openTelemetryMetrics\`](configuration.md#opentelemetrymetrics) before the pipelines start, because histograms record only from then on.
 
-- Every metric has the label \`pipeline\`. Other labels have fixed values, and are never keys.
+- Every metric has the label \`pipeline\`. Other labels, except \`group\`, have fixed values, and are never keys.
 - Only the owner reports lag and other figures about the log. Replays appear only in \`strandline_handler_duration_seconds\`.
 - A scrape never waits for a server. \`strandline_letters\`, \`strandline_parked_keys\` and the log's sizes come from the last successful poll.
 - Parked events count as settled, so a pipeline that parks everything has no lag. Watch \`strandline_events_succeeded_total\`.

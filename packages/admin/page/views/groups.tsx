@@ -7,7 +7,7 @@ import { span } from '../text/times.ts';
 
 const COLUMNS = [
   ['events', 'Events in memory'],
-  ['storedKeys', 'Stored keys'],
+  ['storedEvents', 'Stored events'],
   ['running', 'Running'],
 ] as const;
 

@@ -34,8 +34,9 @@ export class CatchUp {
     this.#renumbered = claimed.renumbered;
     this.#keys = keys;
     this.#logAt = { position: watermark };
-    for (const { key, position, state } of claimed.keys) {
+    for (const { key, position, state, letters } of claimed.keys) {
       const stored = keys.set(key, { is: 'ahead', first: position });
+      stored.letters = letters;
       stored.isOverflow = state === 'released';
       if (precedesLog(position)) this.#park(stored);
       else this.#parkIfReached(stored, watermark);

@@ -147,11 +147,16 @@ export class DeadLetterQueue {
       }
   }
 
-  /** With groups: the first dead letters of the keys that are being delivered from the table, as far as they are known. */
-  *releasedHeads(): Generator<StoredHead> {
+  /** With groups: the keys that are being delivered from the table, as far as their group is known. */
+  *releasedHeads(): Generator<readonly [StoredHead, letters: number]> {
+    const { strands, groups } = this.#context.executor;
     for (const state of ['delivering', 'queued', 'released'] as const)
-      for (const { head, reportedState } of this.#keys.in(state))
-        if (head !== null && reportedState !== 'parked') yield head;
+      for (const stored of this.#keys.in(state)) {
+        const live = stored.head === null ? strands.get(stored.key) : undefined;
+        if (live !== undefined) stored.noteHead(live, groups);
+        if (stored.head !== null && stored.reportedState !== 'parked')
+          yield [stored.head, Math.max(1, stored.letters)];
+      }
   }
 
   /** Null for a live key. */

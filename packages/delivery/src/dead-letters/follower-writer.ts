@@ -132,13 +132,15 @@ export class FollowerWriter {
   async #store(strand: ParkedStrand): Promise<void> {
     const { executor, log } = this.#context;
     const { key, storing } = strand;
-    const reason = this.#keys.get(key)?.isOverflow === true ? 'overflow' : 'behind';
+    const stored = this.#keys.get(key);
+    const reason = stored?.isOverflow === true ? 'overflow' : 'behind';
     const letters = strand
       .first(storing)
       .map(({ event }): NewDeadLetter => ({ event, reason, failure: null }));
     const result = await this.#table.park(key, letters, 'behind');
     this.#storing -= 1;
     if (result === 'stored') {
+      if (stored !== undefined) stored.letters += storing;
       this.#full.delete(key);
       this.#table.reportStored(
         key,

@@ -158,11 +158,13 @@ export class HeadWriter {
     if (hasFailed) released.retryAfterOutage(strand, strand.lastError);
     const isOverflow = letter.reason === 'overflow' && !wasParked;
     stored.isOverflow ||= isOverflow;
+    const letters = executor.parked.has(key) ? strand.length : 1;
     const result = await (executor.parked.has(key)
       ? this.#parkInFront(strand, letter, retryAt)
       : this.#parkFirst(strand, letter, retryAt));
     if (result !== 'stored') return result;
     keys.set(key, isOverflow ? RELEASED : PARKED);
+    stored.letters += letters;
     stored.isOverflow = isOverflow;
     stored.attempts = isOverflow ? attempts : null;
     emit('strandline:key:parked', () => ({ ...labels, key }));

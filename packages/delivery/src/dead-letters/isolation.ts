@@ -85,7 +85,8 @@ export class Isolation {
     if (executor.holds.paused || guard.unconfirmed || !table.available || crashes.active) return true;
     const moved = executor.progress.settled - this.#settledBeforeOutage;
     const mayMove = moved < config.window.events * Math.floor(gate.outageFor / BLIND_STEP);
-    const isBlind = mayMove && isLogPaused && lookAhead.search() === 'unreadable';
+    // While only some groups are down, the others may wait behind them, as in a repair, which no search can pass.
+    const isBlind = (mayMove || !gate.isPaused) && isLogPaused && lookAhead.search() === 'unreadable';
     return (gate.isPaused || gate.outageFor > 0) && !isBlind;
   }
 

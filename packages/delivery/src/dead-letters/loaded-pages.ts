@@ -196,6 +196,7 @@ export class LoadedPages {
     const { stored } = page;
     page.marked += 1;
     stored.handled += 1;
+    stored.letters -= 1;
     stored.failedRounds = 0;
     stored.isPoison = false;
     if (precedesLog(position)) return;

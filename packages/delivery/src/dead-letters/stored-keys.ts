@@ -52,6 +52,8 @@ export class StoredKey {
   handled = 0;
   /** The furthest position handled. The key is not live before the log has passed it, or the log's copy would run again. */
   furthest: Position | null = null;
+  /** About how many of its dead letters wait. An operator's skip or discard is not seen. */
+  letters = 0;
   /** As of when the key last had a strand. Null without groups, and before its first strand in this session. */
   head: StoredHead | null = null;
 

@@ -62,6 +62,7 @@ export interface HandlerScope {
   readonly storeServers?: string | null | undefined;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  readonly hasGroups?: boolean;
   readonly log: Logger;
   readonly mistakes: PipelineConfig['mistakes'];
   /** Everything that committed before this time is settled and saved. Null when unknown. */
@@ -69,7 +70,13 @@ export interface HandlerScope {
 }
 
 export function handlerScope(
-  { name, batch, replayRun, mistakes }: Pick<PipelineConfig, 'name' | 'batch' | 'replayRun' | 'mistakes'>,
+  {
+    name,
+    batch,
+    groups,
+    replayRun,
+    mistakes,
+  }: Pick<PipelineConfig, 'name' | 'batch' | 'groups' | 'replayRun' | 'mistakes'>,
   log: Logger,
   eventsOf: string = name,
   outboxServer: string | null = null,
@@ -84,6 +91,7 @@ export function handlerScope(
     storeServers,
     isBatched: batch !== undefined,
     acrossKeys: batch?.across !== undefined,
+    hasGroups: groups !== undefined,
     log,
     mistakes,
     settledBefore: null,
@@ -173,6 +181,10 @@ export class CallContext implements HandlerContext, CallRecord {
 
   get sessionId(): string | undefined {
     return this.#scope.sessionId;
+  }
+
+  get hasGroups(): boolean {
+    return this.#scope.hasGroups === true;
   }
 
   get storeServers(): string | null {

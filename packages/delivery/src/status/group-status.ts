@@ -16,8 +16,8 @@ export interface GroupStatus {
   readonly state: 'active' | 'limited' | 'throttled' | 'outage';
   /** Its unsettled events in the window. */
   readonly events: number;
-  /** Its keys that are being delivered through the dead-letter table, each with at least one event there. */
-  readonly storedKeys: number;
+  /** About how many more wait for their turn in the dead-letter table. Those of parked keys do not count. */
+  readonly storedEvents: number;
   /** Its handler calls that have not ended. */
   readonly running: number;
   /** The commit time of its oldest event in either place, ISO 8601 UTC. */
@@ -37,8 +37,8 @@ export interface GroupsStatus {
 interface Backlog {
   readonly name: string;
   readonly group: Group | undefined;
-  storedKeys: number;
-  /** The oldest commit time among those keys. */
+  storedEvents: number;
+  /** The oldest commit time among those. */
   storedSince: string | null;
 }
 
@@ -48,21 +48,21 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   if (session === null || groups === null) return {};
   const backlogs = new Map<string, Backlog>();
   const backlogOf = (name: string, group = groups.get(name)): Backlog => {
-    const backlog = backlogs.get(name) ?? { name, group, storedKeys: 0, storedSince: null };
+    const backlog = backlogs.get(name) ?? { name, group, storedEvents: 0, storedSince: null };
     backlogs.set(name, backlog);
     return backlog;
   };
   for (const group of groups.values()) if (group.unsettled.size > 0) backlogOf(group.name, group);
-  for (const { group, commitTime } of session.deadLetters?.releasedHeads() ?? []) {
+  for (const [{ group, commitTime }, letters] of session.deadLetters?.releasedHeads() ?? []) {
     const backlog = backlogOf(group);
-    backlog.storedKeys += 1;
+    backlog.storedEvents += letters;
     if (backlog.storedSince === null || commitTime < backlog.storedSince) backlog.storedSince = commitTime;
   }
   const all = [...backlogs.values()];
   const failing = all.filter(({ group }) => (group?.probe ?? null) !== null);
   // An event makes its commit time on demand, which is too slow for thousands of groups.
   const firstRead = top(all, ({ group }) => -(group?.unsettled.oldest?.ordinal ?? Infinity));
-  const candidates = new Set([...firstRead, ...all.filter(({ storedKeys }) => storedKeys > 0)]);
+  const candidates = new Set([...firstRead, ...all.filter(({ storedEvents }) => storedEvents > 0)]);
   const oldest = top([...candidates], (backlog) => -Date.parse(oldestCommitOf(backlog)));
   const listed = [...new Set([...top(failing, sizeOf), ...top(all, sizeOf), ...oldest])]
     .sort((a, b) => sizeOf(b) - sizeOf(a))
@@ -70,8 +70,8 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   return { groups: { active: all.length, failing: failing.length, listed } };
 }
 
-function sizeOf({ group, storedKeys }: Backlog): number {
-  return (group?.unsettled.size ?? 0) + storedKeys;
+function sizeOf({ group, storedEvents }: Backlog): number {
+  return (group?.unsettled.size ?? 0) + storedEvents;
 }
 
 function oldestCommitOf({ group, storedSince }: Backlog): string {
@@ -86,7 +86,7 @@ function top(backlogs: readonly Backlog[], weightOf: (backlog: Backlog) => numbe
 }
 
 function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
-  const { name, group, storedKeys } = backlog;
+  const { name, group, storedEvents } = backlog;
   const destination = dispatcher.gate.groups?.destinationOf(group);
   const isOutage = destination?.isOpen === true;
   const isLimited = group?.waits === true && group.hasReady;
@@ -100,7 +100,7 @@ function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
           ? 'limited'
           : 'active',
     events: group?.unsettled.size ?? 0,
-    storedKeys,
+    storedEvents,
     running: group?.running ?? 0,
     oldestCommit: oldestCommitOf(backlog),
     error: isOutage ? destination.status().lastError : null,

@@ -159,7 +159,7 @@ const detailsSchema = z.object({
             group: text,
             state: text,
             events: number,
-            storedKeys: number,
+            storedEvents: number,
             running: number,
             oldestCommit: text,
             error: errorSchema.nullable(),

@@ -9,6 +9,7 @@ export interface ThreadData {
   readonly modules: readonly string[];
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  readonly hasGroups: boolean;
   /** The pipeline has `onMistake: 'fail'`. */
   readonly failsMistakes: boolean;
   /** Milliseconds between heartbeats; null without a `hangTimeout`. */
@@ -52,6 +53,7 @@ export interface ThreadSettings {
   readonly modules: readonly string[];
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  readonly hasGroups: boolean;
   readonly hangTimeout: number;
   readonly mistakes: Mistakes;
   readonly resourceLimits: ResourceLimits | undefined;

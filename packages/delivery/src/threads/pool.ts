@@ -21,6 +21,7 @@ interface ThreadPoolOptions {
   readonly threads: ThreadsConfig;
   readonly handlerTimeout: number;
   readonly batch: BatchConfig | undefined;
+  readonly hasGroups: boolean;
   readonly mistakes: Mistakes;
 }
 
@@ -82,13 +83,14 @@ export class ThreadPool {
   }
 
   get #settings(): ThreadSettings {
-    const { threads, handlerTimeout, batch, mistakes } = this.#options;
+    const { threads, handlerTimeout, batch, hasGroups, mistakes } = this.#options;
     const { resourceLimits } = threads;
     const hangTimeout = hangTimeoutOf(threads, handlerTimeout);
     return {
       modules: [...this.#handlers.keys()],
       isBatched: batch !== undefined,
       acrossKeys: batch?.across !== undefined,
+      hasGroups,
       hangTimeout,
       mistakes,
       resourceLimits,

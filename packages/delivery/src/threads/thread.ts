@@ -70,13 +70,15 @@ export class Thread {
 
   constructor(options: ThreadOptions) {
     this.#options = options;
-    const { modules, isBatched, acrossKeys, hangTimeout, resourceLimits, mistakes } = options.settings;
+    const { modules, isBatched, acrossKeys, hasGroups, hangTimeout, resourceLimits, mistakes } =
+      options.settings;
     const heartbeatInterval = hangTimeout === Infinity ? null : hangTimeout / (2 * CHECKS_PER_TIMEOUT);
     const data: ThreadData = {
       shared: this.#shared.memory,
       modules,
       isBatched,
       acrossKeys,
+      hasGroups,
       failsMistakes: mistakes.fails,
       heartbeatInterval,
     };

@@ -214,7 +214,7 @@ describe('in a session', () => {
       tenants.mostAtOnce = 0;
       await tenants.start({ groups: { by, concurrency: 2 }, ...options });
       await pass(2_000);
-      expect(tenants.report.groups?.listed[0]?.storedKeys).toBeGreaterThan(300);
+      expect(tenants.report.groups?.listed[0]?.storedEvents).toBeGreaterThan(300);
       await tenants.operator.retry('shop', { key: 'c' });
       await pass(1_100);
       expect([tenants.countOf('c'), tenants.mostAtOnce]).toEqual([1, 3]);
@@ -246,10 +246,32 @@ describe('in a session', () => {
         { code: 'GROUPS_FAILING', isOutage: true, error: 'Error: a is down' },
       ]);
       const [listed] = tenants.report.groups?.listed ?? [];
-      expect((listed?.events ?? 0) + (listed?.storedKeys ?? 0)).toBe(keys);
+      expect((listed?.events ?? 0) + (listed?.storedEvents ?? 0)).toBe(keys);
       tenants.down.clear();
       await pass(5_000);
       expect([tenants.isComplete, tenants.rootCauses]).toEqual([true, []]);
+    });
+
+    it('let other tenants be read where the log cannot be searched, as in a snapshot', async () => {
+      const tenants = await Tenants.start({}, { window: SMALL });
+      tenants.log.reader = () => Promise.reject(new Error('no reader'));
+      tenants.down.add('a');
+      tenants.put(keysOf('a', 450));
+      expect(await tenants.waitOf('b', 100)).toBeLessThan(8_000);
+    });
+
+    it("count the events that a tenant's few keys have in the table, also after a restart", async () => {
+      const options = { window: SMALL, groups: { by, rateLimit: 0.1 } };
+      const tenants = await Tenants.start({}, options);
+      const backlog = () => tenants.report.groups?.listed.map((one) => one.events + one.storedEvents);
+      tenants.put(keysOf('a', 5), 100);
+      await tenants.waitOf('b', 100);
+      await pass(500);
+      expect(backlog()).toEqual([500 - tenants.countOf('a')]);
+      await tenants.stop();
+      await tenants.start(options);
+      await pass(3_000);
+      expect(backlog()).toEqual([500 - tenants.countOf('a')]);
     });
 
     it('of two tenants open no breaker while a third is at work', async () => {

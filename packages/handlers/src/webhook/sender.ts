@@ -1,4 +1,5 @@
 import {
+  callRecordOf,
   DeferError,
   type ErrorDetails,
   type HandlerContext,
@@ -60,7 +61,7 @@ export class Sender {
     const delay =
       hasReport || outcome.kind === 'retry' ? delayOf(response.retryAfter, maxRetryAfter, Date.now()) : null;
     if (delay !== null && response.status === TOO_MANY_REQUESTS)
-      this.#slowDown(message.url, delay, retryAfter);
+      this.#slowDown(message.url, delay, ctx, retryAfter);
     else if (delay !== null) retryAfter(delay);
     if (hasReport) {
       const report = parseReport(response.report, message.batchKeys ?? [], message.url, details);
@@ -84,12 +85,13 @@ export class Sender {
     await this.#pools.close(this.#inFlight > 0);
   }
 
-  /** With a fixed URL the whole pipeline waits. With a `url` function, only the keys that go to this origin wait. */
-  #slowDown({ origin }: URL, asked: number, retryAfter: RetryAfter): void {
+  /** With groups, the event's group waits. Otherwise the whole pipeline does, or with a `url` function the keys of this origin. */
+  #slowDown({ origin }: URL, asked: number, ctx: HandlerContext, retryAfter: RetryAfter): void {
     const delay = Math.max(asked, Math.min(SHORTEST_PAUSE, this.#options.maxRetryAfter));
-    const hasOneUrl = this.#options.url !== null;
-    if (!hasOneUrl) this.#pauses.pause(origin, delay);
-    retryAfter(delay, { rateLimited: hasOneUrl ? 'pipeline' : 'key' });
+    const withoutGroups = this.#options.url === null ? 'key' : 'pipeline';
+    const rateLimited = callRecordOf(ctx)?.hasGroups === true ? 'group' : withoutGroups;
+    if (rateLimited === 'key') this.#pauses.pause(origin, delay);
+    retryAfter(delay, { rateLimited });
   }
 
   async #attempt(message: Message, details: ErrorDetails, ctx: HandlerContext): Promise<WebhookResponse> {

@@ -1,4 +1,4 @@
-import { DeferError, PermanentError, recordOf, restoreEvent } from '@strandline/core';
+import { CALL_RECORD, DeferError, PermanentError, recordOf, restoreEvent } from '@strandline/core';
 import { Webhook } from 'standardwebhooks';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { waitUntil } from '@strandline/test-kit';
@@ -174,6 +174,19 @@ describe('a response', () => {
     await handle(event({ key: 'other' }), context());
     expect([busy.received.length, other.received.length]).toEqual([1, 1]);
   });
+
+  it.each(['one URL', 'a function'])(
+    '429 makes only its group wait in a pipeline with groups, with %s',
+    async (kind) => {
+      await using receiver = await TestReceiver.listen();
+      receiver.react = answering(429, { 'retry-after': '600' });
+      const url = receiver.url();
+      const handle = hook(kind === 'one URL' ? { url } : { url: () => url, refusePrivateAddresses: false });
+      const ctx = Object.assign(context(), { [CALL_RECORD]: { hasGroups: true } });
+      for (const key of ['a', 'b']) await failureOf(handle(event({ key }), ctx));
+      expect([ctx.rateLimited, receiver.received.length]).toEqual([['group', 'group'], 2]);
+    },
+  );
 
   it.each(['envelope', 'payload'] as const)('is not requested for invalid JSON as the %s', async (body) => {
     await using receiver = await TestReceiver.listen();

@@ -28,8 +28,8 @@ export const GROUPS: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{event}',
     labels: ['group'],
-    help: 'Events of a group in the window, plus one for each of its keys that overflow. For at most 15 groups',
-    read: byGroup(({ events, storedKeys }) => events + storedKeys),
+    help: 'Events of a group that wait in the window or the dead-letter table, without parked ones. For at most 15 groups',
+    read: byGroup(({ events, storedEvents }) => events + storedEvents),
   },
   {
     name: 'strandline_group_oldest_age_seconds',

@@ -72,10 +72,10 @@ function groupsOf(details: InstanceDetails | null): string[] {
     listed.length < active
       ? `groups (${String(listed.length)} of ${String(active)} with a backlog)`
       : 'groups';
-  return section(title, listed, ({ group, state, events, storedKeys, running, oldestCommit }) => [
+  return section(title, listed, ({ group, state, events, storedEvents, running, oldestCommit }) => [
     visible(group || '(no group)'),
     state,
-    `${amount(events, 'event')}${storedKeys === 0 ? '' : ` and ${amount(storedKeys, 'stored key')}`}`,
+    `${amount(events, 'event')}${storedEvents === 0 ? '' : ` and ${String(storedEvents)} stored`}`,
     `${String(running)} running`,
     `oldest ${durationText(Math.max(0, Math.round((Date.now() - Date.parse(oldestCommit)) / 1_000)))}`,
   ]);

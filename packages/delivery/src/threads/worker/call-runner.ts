@@ -20,6 +20,7 @@ interface CallRunnerOptions {
   readonly handlers: readonly LoadedHandler[];
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  readonly hasGroups: boolean;
   readonly shared: SharedState;
   readonly results: ResultSender;
   readonly logs: LogSender;
@@ -177,6 +178,7 @@ class WorkerScope implements HandlerScope {
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
+  readonly hasGroups: boolean;
   readonly mistakes: HandlerScope['mistakes'];
   readonly #logs: LogSender;
 
@@ -191,7 +193,7 @@ class WorkerScope implements HandlerScope {
       storeServers,
       settledBefore,
     }: CallScope,
-    { isBatched, acrossKeys, logs, mistakes }: CallRunnerOptions,
+    { isBatched, acrossKeys, hasGroups, logs, mistakes }: CallRunnerOptions,
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
@@ -203,6 +205,7 @@ class WorkerScope implements HandlerScope {
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;
     this.acrossKeys = acrossKeys;
+    this.hasGroups = hasGroups;
     this.mistakes = mistakes;
     this.#logs = logs;
   }

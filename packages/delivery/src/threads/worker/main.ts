@@ -22,7 +22,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const shared = new SharedState(data.shared);
   const results = new ResultSender(post);
   const logs = new LogSender(shared, post);
-  const { isBatched, acrossKeys } = data;
+  const { isBatched, acrossKeys, hasGroups } = data;
   const mistakes = new Mistakes(data.failsMistakes, (mistake) => {
     post({ type: 'mistake', mistake });
   });
@@ -31,6 +31,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
     handlers: callable,
     isBatched,
     acrossKeys,
+    hasGroups,
     shared,
     results,
     logs,
