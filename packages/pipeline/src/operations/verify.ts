@@ -102,7 +102,7 @@ export class VerifyOperations {
       await mustNotRun(this.#context, harmless);
     };
     const { at, ...planned } = await withRepairLock(context, async (locked) => {
-      const error = await refuteLog(locked);
+      const error = await refuteLog(locked, 'repair');
       const refuted = error && asGap(error, 'unusable');
       return planRepair({ ...locked, refuted }, { ...options, approve });
     });

@@ -59,11 +59,14 @@ export async function isUnproven(
 }
 
 /** Null if the server needs no check, or the log has passed it. The source may still find that the log begins too late. */
-export async function refuteLog(context: VerifyContext): Promise<PipelineError | null> {
+export async function refuteLog(
+  context: VerifyContext,
+  before: 'start' | 'repair',
+): Promise<PipelineError | null> {
   if (!(await isUnproven(context.recovery, await loadProgress(context.config)))) return null;
   let problem: string | null;
   try {
-    problem = await checkLog(context);
+    problem = await checkLog(context, before);
   } catch (error) {
     // A server that has no replication slot to spare may never get one.
     if (!(error instanceof StrandlineError) || (error.transient && error.code !== 'PG_SLOT_LIMIT'))
@@ -97,7 +100,7 @@ interface FirstEvents {
   readonly followsGap: boolean;
 }
 
-async function checkLog(context: VerifyContext): Promise<string | null> {
+async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Promise<string | null> {
   const { config, source, pipeline, signal, log } = context;
   const opening = { pipeline, signal, log };
   const checked = await loadOffset(context);
@@ -117,15 +120,19 @@ async function checkLog(context: VerifyContext): Promise<string | null> {
     let unexplained = 0;
     for await (const page of comparison.missing()) {
       const rows = await unskipped(context, page, isPassed);
-      // The missing rows of a known gap precede the log. Those that an operator has passed over long ago must not refute every
-      // later server.
-      const [omitted] =
-        report.gap !== null
+      // The missing rows of a gap precede the log, so none of them follows an event of its key there.
+      const [late] =
+        report.gap !== null || hasOpenGap
           ? await sortedAfter(context, rows, [...first.events.values()], 'one of its key')
-          : hasOpenGap
-            ? await sortedAfter(context, rows, comparison.recent.slice(-COMPARED_EVENTS), 'all')
-            : rows;
-      if (omitted !== undefined && !isSkipped) return `it omits row ${omitted.id}`;
+          : rows;
+      // A start obeys the operator. A repair would deliver such a row before the earlier event of its key.
+      if (late !== undefined && (!isSkipped || before === 'repair')) return `it omits row ${late.id}`;
+      // Those that an operator has passed over long ago must not refute every later server.
+      const [newest] =
+        report.gap === null && hasOpenGap && !isSkipped
+          ? await sortedAfter(context, rows, comparison.recent.slice(-COMPARED_EVENTS), 'all')
+          : [];
+      if (newest !== undefined) return `it omits row ${newest.id}`;
       unexplained += rows.length;
     }
     if (report.gap !== null) return null;

@@ -59,7 +59,7 @@ export class OnGap {
     await this.#withContext((context) =>
       withRepairLock(context, async () => {
         const subject = await this.#subjectOf(await loadProgress(this.#config));
-        const error = await refuteLog(context);
+        const error = await refuteLog(context, 'start');
         if (error !== null) throw error;
         this.#checked = subject;
       }),
@@ -164,7 +164,7 @@ export class OnGap {
     const [{ code }, repairs] = [error, this.#config.onGap === 'repair'];
     log.warn({ code, problem: problemOf(error) }, 'the log has a gap; comparing the outbox with the history');
     try {
-      const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context);
+      const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context, 'repair');
       const refuted = refutation && asGap(refutation, 'lost');
       const { found, at, rows } = await planRepair(
         { ...context, refuted },

@@ -30,6 +30,8 @@ export class Faults {
   readonly savedPoints = new Map<Row, number | null>();
   /** Rows that the log has omitted since after they were handled. */
   readonly #omittedLate = new Set<Row>();
+  /** Unread rows that a shift has put before the saved offset, so that the log after it omits them. */
+  readonly #shiftedBehind = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
   /** A row that the history has from a repair, and whose commit the last failover has lost. */
@@ -91,7 +93,8 @@ export class Faults {
 
   warnedOfEarlierGap(): void {
     const { oracle, database } = this.#world;
-    if (exempt('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted]);
+    if (exempt('takenForSkipped', this.wasOffsetSet))
+      oracle.passed([...database.omitted, ...this.#shiftedBehind]);
   }
 
   /** The offset may have passed these rows before the log was checked. */
@@ -119,7 +122,9 @@ export class Faults {
           const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
           for (const row of rows)
             if (!this.savedPoints.has(row)) this.savedPoints.set(row, row.point <= read ? row.point : null);
+          const unread = database.contents.log.filter(({ point }) => point > read);
           database.shift(fault.commits);
+          for (const row of unread) if (row.point <= read) this.#shiftedBehind.add(row);
         });
       case 'prepared failover':
       case 'failover':

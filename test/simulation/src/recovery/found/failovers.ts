@@ -3,6 +3,29 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a repair after a moved offset put a row that the log omits before an earlier event of its key',
+    scenario: scenario(
+      658_002_875,
+      { log: 'slot', stateTables: true, failingCalls: 0.02, checks: true },
+      {
+        commits: [
+          commit(0, 'a'),
+          commit(374, 'bb'),
+          commit(703, 'b'),
+          commit(887, 'a'),
+          { ...commit(1_018, 'y'), open: 1_685 },
+          commit(1_113, 'a'),
+          commit(3_932, 'a'),
+        ],
+        faults: [
+          { at: 1_118, kind: 'omit commits', down: 200, lag: 600 },
+          { at: 2_287, kind: 'restore store', down: 50, lag: 600 },
+        ],
+        commands: [{ at: 1_427, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
     name: 'a repair went on naming a start of the log that a failover had discarded',
     scenario: scenario(
       2,
