@@ -30,8 +30,8 @@ export class Faults {
   readonly savedPoints = new Map<Row, number | null>();
   /** Rows that the log has omitted since after they were handled. */
   readonly #omittedLate = new Set<Row>();
-  /** Unread rows that a shift has put before the saved offset, so that the log after it omits them. */
-  readonly #shiftedBehind = new Set<Row>();
+  /** Where each row was before the latest shift of positions. */
+  readonly #unshifted = new Map<Row, number>();
   readonly #world: World;
   #hasFailedOver = false;
   /** A row that the history has from a repair, and whose commit the last failover has lost. */
@@ -92,9 +92,13 @@ export class Faults {
   }
 
   warnedOfEarlierGap(): void {
-    const { oracle, database } = this.#world;
-    if (exempt('takenForSkipped', this.wasOffsetSet))
-      oracle.passed([...database.omitted, ...this.#shiftedBehind]);
+    const { oracle, database, offsets } = this.#world;
+    const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
+    // The log after the offset also omits an unread row that a shift has put before it.
+    const hidden = [...this.#unshifted].flatMap(([row, point]) =>
+      point > read && row.point <= read ? row : [],
+    );
+    if (exempt('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted, ...hidden]);
   }
 
   /** The offset may have passed these rows before the log was checked. */
@@ -122,9 +126,8 @@ export class Faults {
           const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
           for (const row of rows)
             if (!this.savedPoints.has(row)) this.savedPoints.set(row, row.point <= read ? row.point : null);
-          const unread = database.contents.log.filter(({ point }) => point > read);
+          for (const row of database.contents.log) this.#unshifted.set(row, row.point);
           database.shift(fault.commits);
-          for (const row of unread) if (row.point <= read) this.#shiftedBehind.add(row);
         });
       case 'prepared failover':
       case 'failover':
