@@ -120,6 +120,13 @@ export class Admission {
           throw event.undeliverable(skipAdvice(config, event.position));
         }
         isFiltered = config.filter?.rejects(event) === true;
+        // With groups no limit on ready keys interrupts a long batch, so this lets fast handlers keep up with it.
+        if (config.groups !== undefined && index > 0 && index % YIELD_EVERY === 0) {
+          signals.dispatch();
+          await yieldToEventLoop();
+          if (this.#backpressure.isStopped()) return;
+          known = this.#lookUp(event);
+        }
         if (!isFiltered && this.#backpressure.blocks(event.key)) {
           await this.#backpressure.waitForCapacity(event.key);
           if (this.#backpressure.isStopped()) return;
