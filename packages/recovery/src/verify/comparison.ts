@@ -159,8 +159,11 @@ export class Comparison {
       offset: log.offset,
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
     };
+    // A cut span shows that commits were lost. It may have expired or not be cut yet, and then only their repair is left as a sign.
     const hasLostIds =
-      this.#options.isStrict === true && timeline?.steps.some(({ span }) => isCut(span)) === true;
+      this.#options.isStrict === true &&
+      (repairOf(log.offset.watermark) !== null ||
+        timeline?.steps.some(({ span }) => isCut(span) || repairOf(span.after) !== null) === true);
     this.#check =
       timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
     await this.#addSettled();
