@@ -86,7 +86,8 @@ export class Isolation {
     const moved = executor.progress.settled - this.#settledBeforeOutage;
     const mayMove = moved < config.window.events * Math.floor(gate.outageFor / BLIND_STEP);
     // While only some groups are down, the others may wait behind them, as in a repair, which no search can pass.
-    const isBlind = (mayMove || !gate.isPaused) && isLogPaused && lookAhead.search() === 'unreadable';
+    const isOfGroups = gate.outageFor > 0 && !gate.isPaused;
+    const isBlind = (mayMove || isOfGroups) && isLogPaused && lookAhead.search() === 'unreadable';
     return (gate.isPaused || gate.outageFor > 0) && !isBlind;
   }
 
