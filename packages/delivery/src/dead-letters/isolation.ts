@@ -34,8 +34,9 @@ interface IsolationParts {
 }
 
 /**
- * Keeps slow, failing and held keys, and those of a group that waits, from filling the window: their queued events overflow to the dead-letter table, from
- * where they are released at once. A head stays live, with its attempts, unless heads alone take too much of the window.
+ * Keeps slow, failing and held keys, and those of a group that waits, from filling the window: their queued events overflow to
+ * the dead-letter table, from where they are released at once. A head stays live, with its attempts, unless heads alone take too
+ * much of the window.
  */
 export class Isolation {
   readonly #context: SessionContext;
