@@ -175,7 +175,10 @@ async function readFirstEvents(context: VerifyContext, offset: OffsetSeed): Prom
   return { events, after: reader.start, through, followsGap };
 }
 
-/** Without the rows that an operator has skipped: undeliverable ones, and recorded ones that the offset has passed. */
+/**
+ * Without the rows that an operator has skipped: undeliverable ones, and unsettled ones that the offset has passed. A row that is
+ * missing although its id is settled is another row than the recorded one.
+ */
 async function unskipped(
   { history, pipeline }: VerifyContext,
   rows: readonly MissingRow[],
@@ -186,10 +189,10 @@ async function unskipped(
     rows.map(({ id }) => id),
     { entries: true },
   );
-  return rows.filter(
-    ({ id, undeliverable }) =>
-      undeliverable === null && !(recorded.has(id) && isPassed(recorded.get(id)?.entries ?? [])),
-  );
+  return rows.filter(({ id, undeliverable }) => {
+    const { pending = false, entries = [] } = recorded.get(id) ?? {};
+    return undeliverable === null && !(pending && isPassed(entries));
+  });
 }
 
 /** The rows that their table sorts after some others. */

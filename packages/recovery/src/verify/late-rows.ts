@@ -13,19 +13,19 @@ export type IsPassed = (entries: readonly RecordedEntry[]) => boolean;
 
 /**
  * Whether an event with these entries is of the present log, and lies at or before a watermark in it. If they have expired, it
- * lies before all that the history still has.
+ * lies before all that the history still has. An entry beyond the end of its span is of a commit that a failover has lost.
  */
 export function passedBy(timeline: Timeline | null, watermark: Position): IsPassed {
   if (timeline === null || !isLogPosition(watermark)) return () => false;
   const steps = timeline.steps.filter(({ generation, isTable }) => generation === 0 && !isTable);
   const isPassed = (position: Position): boolean => timeline.compare(position, watermark) <= 0;
   const expiredUpTo = steps.filter(({ span }, index) => index === 0 || hasExpired(span));
+  const isInLog = ({ span: id, position }: RecordedEntry): boolean =>
+    steps.some(({ span }) => span.id === id && timeline.compare(position, span.through) <= 0);
   return (entries) =>
     entries.length === 0
       ? steps.length > 0 && expiredUpTo.every(({ span }) => isPassed(span.after))
-      : entries.some(
-          ({ span, position }) => steps.some((step) => step.span.id === span) && isPassed(position),
-        );
+      : entries.some((entry) => isInLog(entry) && isPassed(entry.position));
 }
 
 /** Finds out whether a repair may deliver a missing row after newer events of its key. */

@@ -3,6 +3,24 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'the check of a new server took a row with the id of a lost commit for delivered, during the repair of that loss',
+    scenario: scenario(
+      659_001_103,
+      { log: 'binlog', expires: true, failingCalls: 0.02, checks: true },
+      {
+        commits: [commit(28, 'aa'), { ...commit(1_870, 'w'), isOld: true }, commit(2_856, 'a')],
+        faults: [
+          { at: 1_403, kind: 'failover', down: 0, lag: 1_403 },
+          { at: 3_306, kind: 'shift positions', down: 200, commits: -1 },
+        ],
+        commands: [
+          { at: 349, kind: 'hold', key: 'a', lasts: 2_500 },
+          { at: 2_732, kind: 'verify' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a repair after a moved offset put a row that the log omits before an earlier event of its key',
     scenario: scenario(
       658_002_875,
