@@ -11,6 +11,7 @@ import {
 } from '@strandline/test-kit';
 import { mysql, postgres } from 'strandline';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { App } from '../shared/source-app.js';
 
 const request = {
   pipeline: 'rows',
@@ -101,6 +102,7 @@ describe.each(databaseKinds)('the outbox reader on %s', (kind) => {
     const key = kind === 'postgres' ? 'key' : '`key`';
     const values = [highest, '-1', lowest].map((id) => `(${id}, 'k', 'p')`).join();
     const forced = kind === 'postgres' ? 'overriding system value' : '';
+    if (kind !== 'postgres') await run(outbox, 'alter table outbox drop token, drop place');
     await run(outbox, `insert into outbox (id, ${key}, payload) ${forced} values ${values}`);
     expect(await scanned(reader.scan('insertion'))).toEqual([lowest, '-1', ...ordinary, highest]);
     await reader.close();
@@ -125,5 +127,30 @@ describe.each(databaseKinds)('the outbox reader on %s', (kind) => {
     expect(await reader.existing(['11999', '2'])).toEqual(['2']);
     await reader.close();
     await expect(reader.existing(['2'])).rejects.toMatchObject({ name: 'AbortError' });
+  });
+});
+
+describe('a scan of a partitioned table on Postgres', () => {
+  const ids = Array.from({ length: 12_000 }, (_, index) => String(index + 1));
+
+  it.each([
+    ['has every partition, in the order of the key', '', ids],
+    [
+      'leaves out what the publication filters',
+      'where (id % 2 = 0)',
+      ids.filter((id) => Number(id) % 2 === 0),
+    ],
+  ])('%s', async (_, filter, expected) => {
+    await using app = await App.withTables(`
+      create table outbox (id bigserial primary key, key text, payload text) partition by hash (id);
+      create table outbox_0 partition of outbox for values with (modulus 2, remainder 0);
+      create table outbox_1 partition of outbox for values with (modulus 2, remainder 1);
+      insert into outbox (key, payload) select 'k', 'p' from generate_series(1, ${String(ids.length)})`);
+    await app.sql(
+      `create publication ${app.source.publication} for table outbox ${filter} with (publish = 'insert', publish_via_partition_root)`,
+    );
+    const reader = await open(postgres({ ...app.source, filtered: filter !== '' }));
+    expect(await scanned(reader.scan('insertion'))).toEqual(expected);
+    await reader.close();
   });
 });
