@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistorySegment, HistorySpan, OutboxReader } from '@strandline/core';
+import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader } from '@strandline/core';
 import { parkable, rowsWithIds, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import { hasChecksum, withAccepted } from './entries.js';
@@ -16,13 +16,12 @@ import {
 import { gapName, HistoryNotes } from './notes.js';
 import { ROWS_PER_QUERY } from './restore.js';
 import { sequenceOf } from './sequence.js';
+import { entriesOfSegment } from './spans.js';
 
 /** Digests that are kept in memory, at about 50 bytes each. A key that was dropped from them is listed once more. */
 const MAX_LISTED = 250_000;
 /** Digests in each page of the rows of remembered ids. */
 const SEED_PAGE = 10_000;
-
-type ExpiredSegment = HistorySegment & { readonly ids: readonly string[] };
 
 interface WriterOptions extends ListAddress {
   readonly epoch: number;
@@ -58,9 +57,8 @@ export class ExpiredKeysWriter {
     let note = stored !== null && isCurrent(stored, notes, spans) ? stored : await this.#seed(notes, spans);
     if (note === null) return;
     if (segment !== null) {
-      const entries = await this.#entriesOf(segment);
-      // A newer owner has deleted the segment.
-      if (entries.at(-1)?.position !== segment.last) return;
+      const entries = await entriesOfSegment(store, pipeline, segment);
+      if (entries === null) return;
       await this.#load(note, notes);
       note = await this.#append(note, segmentPage(segment.id), await this.#keysOf(entries, notes), notes);
     }
@@ -95,17 +93,6 @@ export class ExpiredKeysWriter {
       if (keys.length >= SEED_PAGE) note = await flush();
     }
     return flush();
-  }
-
-  async #entriesOf(segment: ExpiredSegment): Promise<readonly HistoryEntry[]> {
-    const { store, pipeline } = this.#options;
-    const read = { span: segment.span, skip: ({ id }: HistorySegment) => id < segment.id, content: false };
-    const entries: HistoryEntry[] = [];
-    for await (const page of store.read(pipeline, read)) {
-      entries.push(...page);
-      if (entries.length >= segment.ids.length) break;
-    }
-    return entries.slice(0, segment.ids.length);
   }
 
   /** An event that was recorded without a key, or by another mapping, also belongs to the key that its row has now. */

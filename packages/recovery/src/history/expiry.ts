@@ -1,12 +1,13 @@
-import { UNDELIVERABLE_CHECKSUM, type OutboxReader } from '@strandline/core';
+import { UNDELIVERABLE_CHECKSUM, type ExpiredSegment, type OutboxReader } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, type SessionContext } from '@strandline/delivery';
 import { isUnexpired } from './expired-keys.js';
 import { ExpiredKeysWriter } from './expired-keys-writer.js';
+import { isVoid } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
-import { furthestSpan } from './spans.js';
+import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
 const INTERVAL = 60_000;
@@ -85,8 +86,12 @@ export class Expiry {
       if (segment !== null || this.#isListDue) await this.#keys?.update(segment);
       this.#isListDue = segment !== null;
       if (segment === null) break;
-      const existing = await this.#existing(segment.ids);
-      if (new Set(existing).size < new Set(segment.ids).size || hasReusedId(segment.checksums ?? []))
+      const ids = new Set(await this.#committedIds(segment));
+      const existing = await this.#existing([...ids]);
+      if (
+        existing.length < ids.size ||
+        hasReusedId((segment.checksums ?? []).filter(({ id }) => ids.has(id)))
+      )
         await this.#noteDeletion();
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
@@ -94,6 +99,19 @@ export class Expiry {
       remembered += existing.length;
     }
     return remembered;
+  }
+
+  /** Without the ids of commits that a failover has lost. Nobody has deleted their rows, and new rows may have taken the ids. */
+  async #committedIds(segment: ExpiredSegment): Promise<readonly string[]> {
+    const [{ store, fence, spans }, { stream }] = [this.#owned, this.#context];
+    const span = spans.find(({ id }) => id === segment.span);
+    // The positions of another kind of database cannot be compared.
+    if (span === undefined || !isLogSpan(span) || span.identity['source'] !== stream.identity['source'])
+      return segment.ids;
+    if (isVoid(span, spans)) return [];
+    const entries = isCut(span) ? await entriesOfSegment(store, fence.pipeline, segment) : null;
+    const kept = entries?.filter(({ position }) => stream.compare(position, span.through) <= 0);
+    return kept?.map(({ id }) => id) ?? segment.ids;
   }
 
   async #sweep(atLeast: number): Promise<void> {

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type {
+  ExpiredSegment,
   HistoryEntry,
   HistorySpan,
   HistoryStore,
@@ -76,6 +77,18 @@ export async function* entriesBetween(
     if (entries.length > 0) yield entries;
     if (end < page.length) return;
   }
+}
+
+/** The entries of a segment, without content. Null if a newer owner has deleted it. */
+export async function entriesOfSegment(
+  store: HistoryStore,
+  pipeline: string,
+  { id, span, ids, last }: ExpiredSegment,
+): Promise<readonly HistoryEntry[] | null> {
+  const entries: HistoryEntry[] = [];
+  for await (const page of store.read(pipeline, { span, skip: (other) => other.id < id, content: false }))
+    if (entries.push(...page) >= ids.length) break;
+  return entries[ids.length - 1]?.position === last ? entries.slice(0, ids.length) : null;
 }
 
 /** How many of the ordered entries lie at or before a position. Binary search, because comparing parses positions. */

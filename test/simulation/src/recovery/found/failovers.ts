@@ -3,6 +3,17 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'the expiry of lost commits passed for a deletion of rows',
+    scenario: scenario(
+      671_000_390,
+      { log: 'binlog', expires: true, onFailure: 'skip', checks: true },
+      {
+        commits: [commit(616, 'AA'), commit(2_593, 'aC')],
+        faults: [{ at: 664, kind: 'failover', down: 0, lag: 150 }],
+      },
+    ),
+  },
+  {
     name: 'the check of a new server took a row with the id of a lost commit for delivered, during the repair of that loss',
     scenario: scenario(
       659_001_103,
