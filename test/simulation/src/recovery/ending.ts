@@ -93,10 +93,13 @@ function judge({ oracle }: World, rule: string, outcome: Outcome<ReplaySummary>)
 
 async function catchUp(world: World): Promise<void> {
   const { oracle, operator, clock, service } = world;
-  const deadline = clock.now + CATCH_UP;
+  const began = clock.now;
+  // The operator's last command may be a replay that waits for a failed deletion.
+  const deadline = (): number =>
+    CATCH_UP + (exempt('failedDeletion', world.deletionLapsesAt > began) ? world.deletionLapsesAt : began);
   const target = world.database.end;
   let caughtUpAt = Infinity;
-  for (let check = 0; clock.now < deadline; check += 1) {
+  for (let check = 0; clock.now < deadline(); check += 1) {
     const effects = world.effects.length;
     await world.sleep(CHECK);
     // A command can be waiting for a hold that a restore has brought back.

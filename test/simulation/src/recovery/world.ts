@@ -225,7 +225,7 @@ export class World implements Facts {
           resolve(outcome);
         });
       };
-      const lapse = Math.max(0, this.pruneFailedAt + DELETION_LAPSE - this.clock.now);
+      const lapse = Math.max(0, this.deletionLapsesAt - this.clock.now);
       this.clock.after(
         exempt('failedDeletion', timeout === COMMAND_TIMEOUT) ? timeout + lapse : timeout,
         () => {
@@ -247,6 +247,11 @@ export class World implements Facts {
         );
       });
     });
+  }
+
+  /** Until then, a replay may wait for a deletion by pruning that has failed. */
+  get deletionLapsesAt(): number {
+    return this.pruneFailedAt + DELETION_LAPSE;
   }
 
   /** Returns a function that restores the SQL store, with the handler's effects. */
