@@ -179,12 +179,16 @@ function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefine
   if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
 }
 
+/** An entry that a later repair has made of the corrected row does not count. It has another transaction. */
 async function isRecordedWithKey(
   { history, pipeline }: VerifyContext,
   { event }: WaitingLetter,
 ): Promise<boolean> {
   const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
-  return recorded.get(event.id)?.entries?.some(({ key }) => key === event.key) === true;
+  return (recorded.get(event.id)?.entries ?? []).some(
+    ({ key, transaction = event.transaction }) =>
+      key === event.key && transaction.commitTime === event.transaction.commitTime,
+  );
 }
 
 /** The first dead letter of each id. Where the ids have started over, it is that of the row which has the id now. */

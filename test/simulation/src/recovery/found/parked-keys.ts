@@ -547,4 +547,28 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a second repair put rows behind the later dead letters of a key to which a keyless row had moved',
+    scenario: scenario(
+      671_004_435,
+      { log: 'binlog', onGap: 'repair', standby: true, sharedStore: true, stateTables: true, slowest: 400 },
+      {
+        commits: [
+          { at: 426, rows: [{ key: 'b', fate: 'poison' }, ...commit(0, 'bc').rows] },
+          commit(961, 'acB'),
+          {
+            at: 1_108,
+            rows: [{ key: 'c', fate: 'unreadable' }, { key: 'c', fate: 'keyless' }, ...commit(0, 'C').rows],
+          },
+          commit(1_393, 'bc'),
+          commit(1_908, 'cca'),
+        ],
+        faults: [
+          { at: 1_258, kind: 'lose log', down: 100 },
+          { at: 2_323, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 1_172, kind: 'retry' }],
+      },
+    ),
+  },
 ];
