@@ -12,16 +12,7 @@ import type {
   Source,
   SourceStream,
 } from '@strandline/core';
-import {
-  FORKED,
-  gapOf,
-  GONE,
-  lastEventOf,
-  relate,
-  resumePoint,
-  sourceError,
-  UNAVAILABLE,
-} from './continuity.js';
+import { gapOf, GONE, lastEventOf, relate, resumePoint, sourceError, UNAVAILABLE } from './continuity.js';
 import { Cursor } from './cursor.js';
 import { outboxPruner, outboxReader } from './outbox.js';
 import { compare, pointOf, positionOf } from './positions.js';
@@ -211,8 +202,7 @@ export class RecoverySource implements Source {
       return earliest;
     }
     if ('time' in from) throw new Error('the simulated log cannot be read from a time');
-    const point = resumePoint(database, pipeline, { identity: from.identity, watermark: from.after });
-    if (point < pointOf(from.after)) throw sourceError(FORKED, `The log has forked before ${from.after}.`);
-    return point;
+    // Like the real readers, it begins at a fork that has discarded only idle progress.
+    return resumePoint(database, pipeline, { identity: from.identity, watermark: from.after });
   }
 }

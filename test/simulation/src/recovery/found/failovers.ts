@@ -3,6 +3,20 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a new server is checked although the offset lies in idle log beyond the fork',
+    scenario: scenario(
+      671_007_708,
+      { log: 'binlog', sharedStore: true, stateTables: true, checks: true },
+      {
+        commits: [commit(988, 'a')],
+        faults: [
+          { at: 774, kind: 'failover', down: 600, lag: 774 },
+          { at: 1_004, kind: 'shift positions', down: 600, commits: -20 },
+        ],
+      },
+    ),
+  },
+  {
     name: 'the expiry of lost commits passed for a deletion of rows',
     scenario: scenario(
       671_000_390,
