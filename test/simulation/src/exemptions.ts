@@ -128,7 +128,7 @@ export const EXEMPTIONS = {
   undeletedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'A deleted row that a failover or restore brings back counts as missing, and a repair repeats it, if the history is in another database and its entry has expired.',
+      'A deleted row that a failover or restore brings back counts as missing, which can stop a start, and a repair repeats it, if the history is in another database and its entry has expired.',
   },
   supersededRow: {
     page: 'docs/reference/rare-faults.md',

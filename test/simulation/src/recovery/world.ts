@@ -115,7 +115,13 @@ export class World implements Facts {
       this.seen.stops += 1;
       this.faults.reported(code, error.message);
       const asks = this.hasUnaccepted && error.message.includes('The automatic repair was refused');
-      if (!this.faults.needsOperator && !exempt('unacceptedReformat', asks))
+      const omitted = /it omits row (\S+)\./.exec(error.message)?.[1];
+      const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
+      if (
+        !this.faults.needsOperator &&
+        !exempt('unacceptedReformat', asks) &&
+        !exempt('undeletedRow', isUndeleted)
+      )
         this.oracle.broken('the pipeline stops needlessly', error.message);
       this.hasUnaccepted &&= this.reformattedBelow > 0;
       this.operator.recover(code);
