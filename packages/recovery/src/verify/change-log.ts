@@ -18,7 +18,7 @@ export async function restartIfLost(
 ): Promise<Restarted | undefined> {
   await loadOffset(context);
   await loadBaseline(context);
-  const log = await readRemainingLog(context, null, () => Promise.resolve());
+  const log = await readRemainingLog(context, null);
   if (log.gap?.kind !== 'lost' || log.resume !== null || !(await mayRestart(log))) return undefined;
   await context.confirmLock();
   return { ...log, resume: await changeLog(context, log.offset, null) };

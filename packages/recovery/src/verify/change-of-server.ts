@@ -156,7 +156,7 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
 async function readFirstEvents(context: VerifyContext, offset: OffsetSeed): Promise<FirstEvents> {
   const { source, recovery, outbox, pipeline, signal, log } = context;
   const open = (from: LogStart): Promise<LogReader> => source.reader({ pipeline, signal, log, from });
-  let [through, followsGap] = [await outbox.logEnd(), false];
+  let followsGap = false;
   await using reader = await open({ after: offset.watermark, identity: offset.identity }).catch(
     async (error: unknown) => {
       if (recovery.gapOf(error) !== 'lost' || (await recovery.relate?.(offset))?.kind === 'unrelated')
@@ -165,6 +165,8 @@ async function readFirstEvents(context: VerifyContext, offset: OffsetSeed): Prom
       return open('earliest');
     },
   );
+  // After opening: see `readToEnd`.
+  let through = await outbox.logEnd();
   const events = new Map<string, OutboxEvent>();
   for await (const page of eventsUntil(reader, through, signal)) {
     for (const event of page) events.set(event.id, events.get(event.id) ?? event);

@@ -128,10 +128,9 @@ export class Comparison {
         this.#count(ids.length, 'table');
         rowTypes.add(ids);
       },
-      log: async (logEnd) => {
-        const end = await logEnd();
-        if (restarted !== undefined) await readAfter(context, restarted.resume, end, onIds);
-        return restarted ?? readRemainingLog(context, end, onIds);
+      log: async () => {
+        if (restarted !== undefined) await readAfter(context, restarted.resume, onIds);
+        return restarted ?? readRemainingLog(context, onIds);
       },
       stored: (log) => this.#addStored(log, earlier),
     });

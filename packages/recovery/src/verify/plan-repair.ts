@@ -162,10 +162,7 @@ class Planner {
     // Even an empty plan runs: the session that it needs records the new start in the history.
     const rows = await this.#plan.write(plannedRows(context, this.comparison, expected, parked));
     // A row that has taken the id of a missing one since the comparison would have given the plan its own mark.
-    if (rows > 0)
-      await readAfter(context, resume, await context.outbox.logEnd(), (ids) =>
-        expected.addKnown('delivered', ids),
-      );
+    if (rows > 0) await readAfter(context, resume, (ids) => expected.addKnown('delivered', ids));
     const { pending, delivered: reused } = await expected.join(context.signal);
     if (reused > 0) throw idsReused();
     const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);

@@ -21,7 +21,6 @@ export async function recordedRanges(
   if (completed.length === 0) return [];
   const spans = (await history.state(pipeline))?.spans ?? [];
   const pending = new Set(await history.pendingIds(pipeline));
-  const end = await outbox.logEnd();
   await using reader = await source.reader({ pipeline, signal, log, from: { after: watermark, identity } });
   const compare: Compare = (a, b) => reader.compare(a, b);
   const recordedTo = furthestSpan(spans, compare)?.through ?? watermark;
@@ -31,7 +30,7 @@ export async function recordedRanges(
     !(isUndeliverable(event) && config.onUndeliverable === 'stop') &&
     (pending.has(event.id) || compare(event.position, recordedTo) > 0);
   let reached = watermark;
-  for await (const events of eventsUntil(reader, end, signal)) {
+  for await (const events of eventsUntil(reader, await outbox.logEnd(), signal)) {
     for (const event of events) {
       if (settled.lookUp(event.position) === 'settled' && isUnrecorded(event))
         return completed

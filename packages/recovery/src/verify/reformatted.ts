@@ -126,7 +126,7 @@ async function unreadAmong(
   ids: ReadonlySet<string>,
 ): Promise<ReadonlySet<string>> {
   const unread = new Set<string>();
-  const { gap, offset } = await readRemainingLog(context, await context.outbox.logEnd(), (found) => {
+  const { gap, offset } = await readRemainingLog(context, (found) => {
     for (const id of found) if (ids.has(id)) unread.add(id);
     return Promise.resolve();
   });

@@ -5,7 +5,7 @@ import {
   type LogRelation,
   type LogStart,
   type OffsetChange,
-  type Position,
+  type PositionRange,
 } from '@strandline/core';
 import { inLog, problemOf, rangesInLog, relationTo } from '@strandline/delivery';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
@@ -24,47 +24,51 @@ export interface RemainingLog {
 }
 
 /**
- * Passes on the ids of the events between the saved offset and `end`. Reading the log, instead of waiting for the owner,
+ * Passes on the ids of the events between the saved offset and the end of the log. Reading the log, instead of waiting for the owner,
  * gives the same answer whether the pipeline runs, lags or is stopped.
  *
- * @param end null to find out only where the log continues
+ * @param onIds null to find out only where the log continues
  */
-export async function readRemainingLog(
-  context: VerifyContext,
-  end: Position | null,
-  onIds: OnIds,
-): Promise<RemainingLog> {
+export async function readRemainingLog(context: VerifyContext, onIds: OnIds | null): Promise<RemainingLog> {
   const offset = await loadOffset(context);
   if (context.refuted) return { offset, gap: context.refuted, resume: null };
   const resume = inLog(offset);
   try {
-    await readAfter(context, resume, end, onIds);
+    await readAfter(context, resume, onIds);
     return { offset, gap: null, resume };
   } catch (error) {
     const gap = gapOf(context, error);
-    if (gap.kind === 'lost') return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+    if (gap.kind === 'lost') return readBehindGap(context, { offset, gap, resume: null }, onIds);
     const fork = await describeHiddenFork({ source: context.source, opening: context }, offset.saved, offset);
     const problem = `${gap.problem} ${fork}`.trim();
-    return readKeptLog(context, { offset, gap: { ...gap, problem }, resume: null }, end, onIds);
+    return readKeptLog(context, { offset, gap: { ...gap, problem }, resume: null }, onIds);
   }
 }
 
 export async function readAfter(
   context: VerifyContext,
   { watermark: after, identity, completed }: OffsetChange,
-  end: Position | null,
-  onIds: OnIds,
+  onIds: OnIds | null,
 ): Promise<void> {
-  const reader = await openReader(context, { after, identity });
-  await readIds(reader, end ?? reader.start, onIds, context.signal, { completed });
+  await using reader = await openReader(context, { after, identity });
+  await readToEnd(context, reader, onIds, completed);
+}
+
+/** The end is taken once the reader is open. A failover then breaks the reader, which would otherwise wait for an end that is lost. */
+async function readToEnd(
+  { outbox, signal }: VerifyContext,
+  reader: LogReader,
+  onIds: OnIds | null,
+  completed: readonly PositionRange[] = [],
+): Promise<void> {
+  if (onIds !== null) await readIds(reader, await outbox.logEnd(), onIds, signal, { completed });
 }
 
 /** A slot that `pg_upgrade` has kept has the rows of the new server in commit order, also those that were deleted. */
 async function readKeptLog(
   context: VerifyContext,
   unusable: RemainingLog,
-  end: Position | null,
-  onIds: OnIds,
+  onIds: OnIds | null,
 ): Promise<RemainingLog> {
   const { recovery, history, pipeline } = context;
   try {
@@ -74,12 +78,12 @@ async function readKeptLog(
     const { resume } = kept;
     // A slot that was created before a dump was loaded would deliver the whole table again.
     let recorded = 0;
-    if (resume.watermark !== saved.watermark)
-      await readAfter(context, resume, end, async (ids) => {
+    if (onIds !== null && resume.watermark !== saved.watermark)
+      await readAfter(context, resume, async (ids) => {
         if (recorded === 0) recorded = (await history.lookUp(pipeline, ids)).size;
       });
     if (recorded > 0) return unusable;
-    await readAfter(context, resume, end, onIds);
+    await readAfter(context, resume, onIds);
     return { ...unusable, resume, kept };
   } catch (error) {
     if (recovery.gapOf(error) === null) throw error;
@@ -91,8 +95,7 @@ async function readKeptLog(
 async function readBehindGap(
   context: VerifyContext,
   lost: RemainingLog,
-  end: Position | null,
-  onIds: OnIds,
+  onIds: OnIds | null,
 ): Promise<RemainingLog> {
   const { source, pipeline, signal, log } = context;
   // What another log has before its end may have been delivered or not. Only the table and the history can tell.
@@ -102,7 +105,7 @@ async function readBehindGap(
   try {
     reader = await openReader(context, 'earliest');
     const found = await locateGap(context, lost, reader, relation);
-    if (found.resume !== null) await readIds(reader, end ?? reader.start, onIds, context.signal);
+    if (found.resume !== null) await readToEnd(context, reader, onIds);
     return found;
   } catch (error) {
     const gap = gapOf(context, error);

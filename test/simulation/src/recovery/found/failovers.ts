@@ -3,6 +3,22 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'the check of a new server waited for an end of the log that the next failover had lost',
+    scenario: scenario(
+      672_008_095,
+      { log: 'binlog', checks: true },
+      {
+        commits: [{ ...commit(3_224, 'w'), isOld: true }, commit(3_227, 'a')],
+        faults: [
+          { at: 484, kind: 'prepared failover', down: 484, lag: 150 },
+          { at: 3_159, kind: 'shift positions', down: 200, commits: 3 },
+          { at: 3_233, kind: 'failover', down: 0, lag: 20 },
+        ],
+        commands: [{ at: 1_835, kind: 'prune' }],
+      },
+    ),
+  },
+  {
     name: 'a new server is checked although the offset lies in idle log beyond the fork',
     scenario: scenario(
       671_007_708,
