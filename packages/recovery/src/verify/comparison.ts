@@ -5,7 +5,6 @@ import { ROWS_PER_QUERY } from '../history/restore.js';
 import { isCut } from '../history/spans.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
-import { RepairPlan } from '../repair/plan.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
@@ -22,6 +21,7 @@ import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck } from './row-check.js';
+import { unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
 
 const REPORTED_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */
@@ -143,7 +143,9 @@ export class Comparison {
   ): Promise<Omit<Read, 'counts' | 'isRetyped'>> {
     const context = this.#context;
     const { gap } = log;
-    await this.#addUnfinishedRepair(log);
+    if (gap === null)
+      for await (const ids of unfinishedRepair(context, log.offset))
+        await this.#join.addKnown('pending', ids);
     const timeline = await this.#timeline(gap !== null);
     // Only a start finds out whether the new entries name existing tables.
     if (
@@ -157,6 +159,7 @@ export class Comparison {
     const lost = gap && {
       offset: log.offset,
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
+      unrepeated: await unrepeatedIds(context, log.offset, timeline),
     };
     // A cut span shows that commits were lost. It may have expired or not be cut yet, and then only their repair is left as a sign.
     const hasLostIds =
@@ -316,14 +319,6 @@ export class Comparison {
         (await check?.deadLetterIds(letters)) ?? letters.map(({ event }) => event.id),
       );
     }
-  }
-
-  /** After a gap, its remaining rows are missing again. */
-  async #addUnfinishedRepair({ offset, gap }: RemainingLog): Promise<void> {
-    const at = repairOf(offset.watermark);
-    if (at === null || gap !== null) return;
-    const plan = new RepairPlan(this.#context.lists, this.#context.pipeline, at.plan);
-    for await (const ids of plan.remaining(at)) await this.#join.addKnown('pending', ids);
   }
 
   async #addBaseline(): Promise<readonly BaselineList[]> {

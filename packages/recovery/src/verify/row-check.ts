@@ -23,6 +23,8 @@ interface LostLog {
   readonly offset: CheckedOffset;
   /** The ids of the events whose dead letters wait. */
   readonly waiting: ReadonlySet<string>;
+  /** The ids of recorded events that an unfinished repair had still to repeat. */
+  readonly unrepeated: ReadonlySet<string>;
 }
 
 /**
@@ -169,13 +171,14 @@ export class RowCheck {
    *
    * - The log would have repeated it, because the offset has gone back. That includes a checkpoint in place of a lost offset,
    *   which does not show whether an operator had moved it back.
+   * - An unfinished repair would have repeated it for that reason.
    * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a dead letter
    *   behind that event.
    */
   #owedIn({ span, generation, isTable }: Step): (entries: readonly HistoryEntry[]) => HistoryEntry[] {
     if (this.#lost === null) return () => [];
     const { steps, compare } = this.#timeline;
-    const { offset, waiting } = this.#lost;
+    const { offset, waiting, unrepeated } = this.#lost;
     const isOfOffset =
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
@@ -187,7 +190,7 @@ export class RowCheck {
       // Comparing parses both positions, and nearly all entries precede the offset.
       const isPassed = settled === null || compare(entries.at(-1)?.position ?? watermark, watermark) <= 0;
       return entries.filter(({ id, key, position }) => {
-        const isRepeated = !isPassed && settled.lookUp(position) === 'new';
+        const isRepeated = unrepeated.has(id) || (!isPassed && settled.lookUp(position) === 'new');
         if (key !== UNKNOWN_KEY && (isRepeated || (this.#unsettled.has(id) && waiting.has(id))))
           this.#repairedKeys.add(key);
         return isRepeated || ((isTable || waiting.has(id)) && this.#repairedKeys.has(key));

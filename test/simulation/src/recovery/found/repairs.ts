@@ -440,4 +440,35 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a second repair left out what the first had still to repeat after a move back',
+    scenario: scenario(
+      672_009_279,
+      {
+        log: 'binlog',
+        onGap: 'repair',
+        standby: true,
+        sharedStore: true,
+        stateTables: true,
+        failingCalls: 0.02,
+        slowest: 400,
+      },
+      {
+        commits: [
+          commit(329, 'aaa'),
+          commit(496, 'c'),
+          { ...commit(651, 'w'), isOld: true },
+          commit(911, 'w'),
+          commit(2_412, 'bab'),
+          commit(3_152, 'cac'),
+        ],
+        faults: [
+          { at: 834, kind: 'crash', down: 600 },
+          { at: 2_400, kind: 'lose log', down: 0 },
+          { at: 3_156, kind: 'failover', down: 0, lag: 150 },
+        ],
+        commands: [{ at: 2_254, kind: 'offset back' }],
+      },
+    ),
+  },
 ];

@@ -1,0 +1,38 @@
+import type { OffsetSeed } from '@strandline/core';
+import { PipelineError, repairOf } from '@strandline/delivery';
+import { planOf } from '../history/spans.js';
+import type { Timeline } from '../history/timeline.js';
+import { RepairPlan } from '../repair/plan.js';
+import type { VerifyContext } from './context.js';
+
+/** The ids of the rows that follow the offset in its repair, in pages. After a gap, those rows are missing again. */
+export async function* unfinishedRepair(
+  { lists, pipeline }: VerifyContext,
+  { watermark }: OffsetSeed,
+): AsyncGenerator<readonly string[]> {
+  const at = repairOf(watermark);
+  if (at !== null) yield* new RepairPlan(lists, pipeline, at.plan).remaining(at);
+}
+
+/**
+ * Those of them that the history has only from before the repair. If the offset had gone back, the repair was to repeat them, and
+ * it may have repeated an earlier event of their key already.
+ */
+export async function unrepeatedIds(
+  context: VerifyContext,
+  offset: OffsetSeed,
+  timeline: Timeline | null,
+): Promise<ReadonlySet<string>> {
+  const plan = repairOf(offset.watermark)?.plan;
+  const own = timeline?.steps.find(({ span }) => planOf(span) === plan)?.span.id;
+  const found = new Set<string>();
+  try {
+    for await (const ids of unfinishedRepair(context, offset))
+      for (const [id, { spans }] of await context.history.lookUp(context.pipeline, ids))
+        if (own === undefined || !spans.includes(own)) found.add(id);
+  } catch (error) {
+    // The repair of the gap is also the remedy for a lost plan.
+    if (!(error instanceof PipelineError) || error.code !== 'VERIFY_PLAN_LOST') throw error;
+  }
+  return found;
+}
