@@ -20,11 +20,11 @@ import {
   type HistoryConfig,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { rebased, recordedEnd } from './generations.js';
+import { isVoid, rebased, recordedEnd } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import { openUpTo } from './open-log.js';
 import { sequenceOf, type Step } from './sequence.js';
-import { hasExpired, planOf, withMark } from './spans.js';
+import { hasExpired, isCut, planOf, withMark } from './spans.js';
 
 export interface TimelineRequest extends Pick<
   PipelineConfig,
@@ -47,6 +47,8 @@ export class Timeline {
   readonly steps: readonly Step[];
   readonly notes: HistoryNotes;
   readonly nextSpan: number;
+  /** Whether a failover has cut or voided a span, which may be no step any more. */
+  readonly hasLostCommits: boolean;
   /** The saved offset; null for a partition. */
   readonly offset: Offset | null;
   readonly state: LogState;
@@ -75,19 +77,24 @@ export class Timeline {
       offset,
       notes,
       nextSpan,
+      hasLostCommits: spans.some((span) => isCut(span) || isVoid(span, spans)),
       compare,
       steps: sequenceOf(spans, compare),
     });
   }
 
   private constructor(
-    parts: Pick<Timeline, 'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'compare' | 'steps'>,
+    parts: Pick<
+      Timeline,
+      'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'hasLostCommits' | 'compare' | 'steps'
+    >,
   ) {
     this.request = parts.request;
     this.state = parts.state;
     this.offset = parts.offset;
     this.notes = parts.notes;
     this.nextSpan = parts.nextSpan;
+    this.hasLostCommits = parts.hasLostCommits;
     this.compare = parts.compare;
     this.steps = parts.steps;
   }

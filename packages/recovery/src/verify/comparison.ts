@@ -2,7 +2,6 @@ import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent
 import { deadLetterPages, repairOf, rowsWithIds } from '@strandline/delivery';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { ROWS_PER_QUERY } from '../history/restore.js';
-import { isCut } from '../history/spans.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
 import { StartPlan } from '../repair/start-plan.js';
@@ -161,11 +160,10 @@ export class Comparison {
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
       unrepeated: await unrepeatedIds(context, log.offset, timeline),
     };
-    // A cut span shows that commits were lost. It may have expired or not be cut yet, and then only their repair is left as a sign.
+    // The span that shows lost commits may have expired before their repair has ended.
     const hasLostIds =
       this.#options.isStrict === true &&
-      (repairOf(log.offset.watermark) !== null ||
-        timeline?.steps.some(({ span }) => isCut(span) || repairOf(span.after) !== null) === true);
+      (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
     this.#check =
       timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
     await this.#addSettled();
