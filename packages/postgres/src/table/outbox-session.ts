@@ -1,11 +1,12 @@
-import type {
-  OrderedRows,
-  OutboxEvent,
-  Position,
-  RowReference,
-  RowSuccession,
-  ScannedRows,
-  TableSize,
+import {
+  readAhead,
+  type OrderedRows,
+  type OutboxEvent,
+  type Position,
+  type RowReference,
+  type RowSuccession,
+  type ScannedRows,
+  type TableSize,
 } from '@strandline/core';
 import {
   filteredOut,
@@ -21,15 +22,7 @@ import {
   type OutboxSession,
   type OutboxTable,
 } from '@strandline/source-kit';
-import {
-  codeOf,
-  endClient,
-  mayPass,
-  postgresErrorKind,
-  postgresLiteral,
-  quoteName,
-  readAhead,
-} from '@strandline/sql';
+import { codeOf, endClient, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
 import { isTransactionStart, readColumnSupport } from '../catalog/insert-order.js';
@@ -66,6 +59,8 @@ export class PostgresOutboxSession implements OutboxSession {
   readonly #avoided: readonly string[];
   /** The publication, if its row filter leaves rows to other pipelines. */
   readonly #filteredBy: string | null;
+  /** The columns' names and types when they were last found unchanged. */
+  #checkedColumns: string | undefined;
 
   constructor(
     sql: pg.Client,
@@ -94,10 +89,10 @@ export class PostgresOutboxSession implements OutboxSession {
     const rows = await this.#byId(names, ids).catch(async (error: unknown) => {
       // A failed scan has left its transaction open.
       await this.#sql.query('rollback');
-      await checkUnchanged(this.#sql, this.#facts, this.#outbox);
+      await this.#checkUnchanged();
       throw error;
     });
-    await checkUnchanged(this.#sql, this.#facts, this.#outbox);
+    await this.#checkUnchanged();
     await this.#mapper.load(this.#sql, rows);
     return new Map(
       rows.map((cells) => [this.#idOf(cells[idIndex]) ?? '', (reference) => this.#event(cells, reference)]),
@@ -148,6 +143,15 @@ export class PostgresOutboxSession implements OutboxSession {
       const cells = hasLists ? (page[0]?.[0]?.split(',') ?? []) : page.map((row) => row[0]);
       yield cells.map((cell) => this.#idOf(cell)).filter((text) => text !== null);
     }
+  }
+
+  /** Describing the table takes longer than reading a page of its rows. */
+  async #checkUnchanged(): Promise<void> {
+    const text = `select array_agg((attname, atttypid, attgenerated) order by attnum)
+      from pg_attribute where attrelid = to_regclass($1) and attnum > 0`;
+    const columns = (await textRows(this.#sql, { text, values: [this.#facts.sqlName] }))[0]?.[0] ?? '';
+    if (columns !== this.#checkedColumns) await checkUnchanged(this.#sql, this.#facts, this.#outbox);
+    this.#checkedColumns = columns;
   }
 
   #hasIntegerKey(): boolean {

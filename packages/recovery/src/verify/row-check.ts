@@ -1,5 +1,6 @@
 import {
   isUndeliverable,
+  readAhead,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
@@ -10,7 +11,7 @@ import { AlreadySettled, inLog, isSameLog, rowsWithIds, UNKNOWN_KEY } from '@str
 import { checksumOf, hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
 import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';
 import type { Step } from '../history/sequence.js';
-import { entriesOf } from '../history/stretches.js';
+import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import { RecentEntries } from '../coverage/row-order.js';
@@ -112,14 +113,11 @@ export class RowCheck {
     for (const stretch of stretches) {
       const { step } = stretch;
       const owedAmong = this.#owedIn(step);
-      for await (const page of entriesOf(timeline, stretch, { content: true })) {
-        onRecorded(page.map(({ id }) => id));
-        for (const entries of chunksOf(page.filter(hasId))) {
-          const owed = new Set(owedAmong(entries));
-          const found = await kept(entries, step.span.id, () => this.#matching(entries, owed));
-          if (!step.isTable) this.#recent.add(found);
-          yield settled(found.filter((entry) => !owed.has(entry)));
-        }
+      for await (const { entries, rows } of readAhead(this.#withRows(stretch, onRecorded))) {
+        const owed = new Set(owedAmong(entries));
+        const found = await kept(entries, step.span.id, () => this.#matching(entries, rows, owed));
+        if (!step.isTable) this.#recent.add(found);
+        yield settled(found.filter((entry) => !owed.has(entry)));
       }
     }
     // Last, because expiry moves ids from the entries to here.
@@ -198,13 +196,28 @@ export class RowCheck {
     };
   }
 
+  /** The entries of a stretch with their rows. Those that an earlier process has checked come without rows. */
+  async *#withRows(
+    stretch: Stretch,
+    onRecorded: (ids: readonly string[]) => void,
+  ): AsyncGenerator<{ entries: readonly HistoryEntry[]; rows: readonly (OutboxEvent | null)[] }> {
+    let checked = this.counts.entries - this.#passed;
+    for await (const page of entriesOf(this.#timeline, stretch, { content: true })) {
+      onRecorded(page.map(({ id }) => id));
+      for (const entries of chunksOf(page.filter(hasId))) {
+        checked -= entries.length;
+        yield { entries, rows: checked >= 0 ? [] : await this.#context.outbox.read(entries) };
+      }
+    }
+  }
+
   async #matching(
     entries: readonly HistoryEntry[],
+    rows: readonly (OutboxEvent | null)[],
     owed: ReadonlySet<HistoryEntry>,
   ): Promise<readonly HistoryEntry[]> {
-    const { outbox, config, history, pipeline } = this.#context;
+    const { config, history, pipeline } = this.#context;
     const { retention, payloads } = config.history;
-    const rows = await outbox.read(entries);
     // Pruning deletes a row once no replay needs it.
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
     this.counts.deleted += entries.filter(
