@@ -222,7 +222,7 @@ export const EXEMPTIONS = {
   expiredEvents: {
     page: 'docs/guides/replay.md',
     sentence:
-      'Once events have expired from the history, a replay from `earliest` warns and exits with 5; `--from-table` adds them from the outbox.',
+      'Once events have expired from the history, a replay from `earliest` warns and exits with 5; `--from-table` takes them, and all events before a gap, from the outbox.',
   },
 
   // Rebuilds

@@ -76,12 +76,15 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   );
   // A resumed replay reports what it has lost since the hook ran.
   const isWhole = isComplete || clients.at(-1)?.replayStart?.complete === true;
-  // A replay that was not refused may lack only the events that the history lacks, or that have expired.
+  // A replay that was not refused may lack only the events that the history lacks, that have expired, or that the table was to serve.
   const isKept = (row: Row): boolean =>
     option !== 'allowIncomplete' &&
     world.hasHistory &&
     recorded.has(row) &&
-    !exempt('expiredEvents', world.mayHaveExpired(row));
+    !exempt(
+      'expiredEvents',
+      world.mayHaveExpired(row) || (options.fromTable === true && mayHaveGap(world) && !world.isInTable(row)),
+    );
   expected.completed(
     kept.flatMap(({ replayed }) => replayed),
     (row) => isWhole || isKept(row),
@@ -90,12 +93,14 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   return outcome;
 }
 
+function mayHaveGap({ faults, discarded }: World): boolean {
+  return faults.hasLostLog || faults.wasOffsetSet || discarded.size > 0;
+}
+
 /** The row was never recorded, its part of the log was lost, given up or skipped, and nothing shows its deletion. */
 function isTraceless(world: World, row: Row): boolean {
-  const { hasLostLog, wasOffsetSet } = world.faults;
-  const hasGap = hasLostLog || wasOffsetSet || world.discarded.size > 0;
   const isShown = world.showsDeletions() && !world.oracle.traceless.has(row);
-  if (!hasGap || world.isInTable(row) || isShown) return false;
+  if (!mayHaveGap(world) || world.isInTable(row) || isShown) return false;
   const isRecorded = world.store.history
     .all(PIPELINE)
     .some(({ position }) => position === positionOf(row.point));
