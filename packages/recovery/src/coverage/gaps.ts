@@ -115,16 +115,16 @@ export function openGaps(
     if (hasExpired(span) || recorded.has(name) || step === steps[0]) continue;
     recorded.add(name);
     const note = gaps.get(name);
-    // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
-    const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
-    if (isAhead && !(hasGap && note?.state === 'compared')) continue;
     const state = stateOf(timeline, step);
-    // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
-    const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
-    const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
     // The start that noted an unrecorded gap can fail before it records the existing rows. If the log is lost next, no baseline ever
     // hides the rows of the gap, and the repair delivers them. A store that is restored during a start leads here.
     const isUnscanned = hasGap && state === 'unrecorded' && (note?.at ?? '') > scannedAt;
+    // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
+    const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
+    if (isAhead && !isUnscanned && !(hasGap && note?.state === 'compared')) continue;
+    // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
+    const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
+    const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
     const isOpen = state === 'open' || state === 'planned' || isUnscanned;
     if (followsGap && isOpen && !wasDelivered && !isRepairing)
       found.push({ ...open(name, span.id, note, isAhead), span: oldestSpan(steps.slice(index)) });

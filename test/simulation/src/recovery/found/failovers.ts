@@ -3,6 +3,31 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a gap that a start had noted during a failover stayed unrecorded after its repair',
+    scenario: scenario(
+      673_004_606,
+      { log: 'binlog', sharedStore: true, slowest: 400, checks: true },
+      {
+        commits: [
+          commit(253, 'cb'),
+          commit(345, 'a'),
+          commit(445, 'b'),
+          commit(698, 'a'),
+          commit(747, 'c'),
+          commit(1_192, 'c'),
+          { ...commit(1_806, 'w'), isOld: true },
+          commit(2_011, 'C'),
+        ],
+        faults: [
+          { at: 790, kind: 'shift positions', down: 0, commits: -1 },
+          { at: 2_083, kind: 'failover', down: 600, lag: 20 },
+          { at: 2_693, kind: 'lose log', down: 0 },
+          { at: 3_630, kind: 'failover', down: 0, lag: 600 },
+        ],
+      },
+    ),
+  },
+  {
     name: 'the check of a new server waited for an end of the log that the next failover had lost',
     scenario: scenario(
       672_008_095,
