@@ -471,4 +471,20 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a second repair repeats no event that the first has settled behind a held key',
+    scenario: scenario(
+      673_013_732,
+      { log: 'binlog', onGap: 'repair', standby: true, sharedStore: true, stateTables: true, oldRows: 2 },
+      {
+        commits: [commit(314, 'ca'), commit(804, 'c'), commit(939, 'bcb'), commit(1_808, 'cc')],
+        faults: [
+          { at: 941, kind: 'lose log', down: 0 },
+          { at: 1_084, kind: 'lose offsets', down: 0 },
+          { at: 2_606, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 1_227, kind: 'hold', key: 'b', lasts: 2_500 }],
+      },
+    ),
+  },
 ];
