@@ -38,6 +38,8 @@ export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promi
   const { request, notes, state } = timeline;
   // Each of these leaves events of which no id is remembered.
   if (notes.hasUncomparedGap || beganLate(timeline) || hasLostRows(notes)) return true;
+  // The ids do not show whether a position in the midst of that part still means the same place.
+  if (timeline.compare(stretch.after, state.earliest ?? stretch.after) > 0) return true;
   const { opening, history, name } = request;
   const join = new IdJoin();
   try {

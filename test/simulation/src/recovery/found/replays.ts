@@ -816,4 +816,16 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a replay from an expired position took the shifted log of a new server for complete',
+    scenario: scenario(
+      673_008_551,
+      { log: 'binlog', expires: true, checks: true },
+      {
+        commits: [commit(36, 'c')],
+        faults: [{ at: 1_409, kind: 'shift positions', down: 0, commits: -1 }],
+        commands: [{ at: 2_655, kind: 'replay', from: 'middle', key: null, option: 'none', killAfter: null }],
+      },
+    ),
+  },
 ];
