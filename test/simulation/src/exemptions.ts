@@ -229,7 +229,7 @@ export const EXEMPTIONS = {
   refusedOnTheWay: {
     page: 'docs/guides/replay.md',
     sentence:
-      'A replay that loses its log on the way, or cannot finish a key that it has begun, stops with the same error.',
+      'A replay that meets a lost log or a repair on the way, or cannot finish a key that it has begun, stops with the same error.',
   },
   onlyInLog: {
     page: 'docs/guides/cleaning-up.md',

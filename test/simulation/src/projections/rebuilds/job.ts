@@ -1,3 +1,4 @@
+import { SNAPSHOT_PREFIX } from '@strandline/core';
 import type { RebuildOptions, Replay, ReplaySummary } from '@strandline/pipeline';
 import type { Pipeline } from '@strandline/pipeline/parsed';
 import { exempt } from '../../exemptions.js';
@@ -58,6 +59,8 @@ export class Job {
   readonly #processes: Process[] = [];
   /** The lost logs before the latest attempt. */
   #lossesBefore = 0;
+  /** Whether the saved offset was in a repair when that attempt began. */
+  #beganInRepair = false;
 
   constructor(stage: RebuildWorld, command: Command) {
     this.#stage = stage;
@@ -82,6 +85,8 @@ export class Job {
     for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
       const interruption = attempt === 0 ? this.#command.interruption : null;
       this.#lossesBefore = stage.losses.count;
+      this.#beganInRepair =
+        stage.world.offsets.saved(PIPELINE)?.watermark.startsWith(SNAPSHOT_PREFIX) === true;
       stage.attempts += 1;
       const { outcome, process } = await this.#attempt(interruption);
       stage.attempts -= 1;
@@ -199,8 +204,11 @@ export class Job {
     const stage = this.#stage;
     if (REFUSALS.has(code)) {
       stage.seen.refusals += 1;
+      const metRepair = !this.#beganInRepair && message.includes('has not finished reading rows');
       const hasBegun =
-        stage.losses.count > this.#lossesBefore || message.includes('cannot finish one of its keys');
+        stage.losses.count > this.#lossesBefore ||
+        metRepair ||
+        message.includes('cannot finish one of its keys');
       if (this.#table.writers.has(process) && !exempt('refusedOnTheWay', hasBegun))
         stage.broken('a refused command changes the projection', message);
       if (this.#command.partial !== null) return false;
