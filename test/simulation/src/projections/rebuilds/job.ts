@@ -246,8 +246,8 @@ export class Job {
     this.#fromTable ||= addsTable;
     stage.seen.advised += Number(restarts);
     const isLastResort = message.includes('#keys-that-cannot-be-rebuilt');
-    // Other keys may lack events. The error that advised a rebuild of all keys also offered to repeat the first request.
-    this.#mayRepeatFirst ||= message.includes('Repeat its request');
+    // Other keys may lack events. The error that advised a rebuild of all keys, or a restart, also offered to repeat the first request.
+    this.#mayRepeatFirst ||= /Repeat (its|the original) request/.test(message);
     if (isLastResort && this.#mayRepeatFirst && this.#lastResorts === PATIENCE / 2)
       [this.#kind, this.#selection] = [this.#command.kind, this.#command.selection];
     if (isLastResort && (this.#lastResorts += 1) > PATIENCE) this.#takeLastResort(message);
