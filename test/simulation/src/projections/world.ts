@@ -51,6 +51,8 @@ export class ProjectionWorld {
   #bookmark: { readonly name: string; readonly rows: number } | null = null;
   /** The requests that were given up since a replay last completed. The progress of one may still be saved, even after a release. */
   readonly #givenUp = new Set<string>();
+  /** The guide asks for a restart after a release. One that is refused is still due with the next command. */
+  #isRestartDue = false;
   /** The operator runs one command at a time. */
   #commands: Promise<unknown> = Promise.resolve();
 
@@ -177,7 +179,7 @@ export class ProjectionWorld {
     const wanted = new Set(world.rows.slice(bookmark?.rows ?? 0).map(({ key }) => key));
     const request = JSON.stringify({ fromTable, ...selection });
     let clearedBefore = projection.cleared.length;
-    for (let attempt = 0, failures = 0, restart = false; attempt < 40; attempt += 1) {
+    for (let attempt = 0, failures = 0, restart = this.#isRestartDue; attempt < 40; attempt += 1) {
       const timeout = (attempt === 0 ? killAfter : null) ?? COMMAND_TIMEOUT;
       const outcome = await world.runIn(
         define(world, 'replay', this.#application),
@@ -185,6 +187,7 @@ export class ProjectionWorld {
         async (pipeline) =>
           (await pipeline.replay({ from: 'earliest', fromTable, restart, ...selection })).finished,
       );
+      this.#isRestartDue = restart && outcome.kind === 'failed' && outcome.code === 'REPLAY_INCOMPLETE';
       if (outcome.kind === 'done') {
         this.#givenUp.clear();
         this.seen.resumed += Number(attempt > 0);
