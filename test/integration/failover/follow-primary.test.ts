@@ -408,10 +408,8 @@ test('an inbox survives an error that arrives with the login of a new connection
   await query(url, insert(1));
   await service.applied(url, 1);
   remaining = 3;
-  await query(
-    url,
-    "select pg_terminate_backend(pid) from pg_stat_activity where query like 'RELEASE SAVEPOINT%' or query like 'DELETE FROM%inbox%'",
-  );
+  pool.cut();
+  pool.mend();
   await query(url, insert(2));
   await service.applied(url, 1, 2);
   expect(remaining).toBeLessThan(0);
