@@ -2,8 +2,8 @@ import { pass, warn, type LogReaderRequest, type TableSize, type Verdict } from 
 import type { PipelineConfig } from '@strandline/delivery';
 import { listsOf } from '@strandline/recovery';
 
-/** The slowest CPU time after a lost log in the benchmark's part `repair`, and a third more for the server. */
-const ROWS_PER_SECOND = 16_000;
+/** The slowest rate after a lost log in the benchmark's part `repair`. */
+const ROWS_PER_SECOND = 10_000;
 /** Seconds without delivery above which the check warns. */
 const LONGEST_WAIT = 10;
 
