@@ -8,6 +8,7 @@ import type {
   Offset,
   OffsetSeed,
   Position,
+  RecordedEntry,
 } from '@strandline/core';
 import {
   earlierPosition,
@@ -24,7 +25,7 @@ import { isVoid, rebased, recordedEnd } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import { openUpTo } from './open-log.js';
 import { sequenceOf, type Step } from './sequence.js';
-import { hasExpired, isCut, planOf, withMark } from './spans.js';
+import { hasExpired, isCut, isLogSpan, planOf, withMark } from './spans.js';
 
 export interface TimelineRequest extends Pick<
   PipelineConfig,
@@ -47,8 +48,8 @@ export class Timeline {
   readonly steps: readonly Step[];
   readonly notes: HistoryNotes;
   readonly nextSpan: number;
-  /** Whether a failover has cut or voided a span, which may be no step any more. */
-  readonly hasLostCommits: boolean;
+  /** All stored spans, rebased onto the present log. One that a failover has cut or voided may be no step any more. */
+  readonly spans: readonly HistorySpan[];
   /** The saved offset; null for a partition. */
   readonly offset: Offset | null;
   readonly state: LogState;
@@ -77,7 +78,7 @@ export class Timeline {
       offset,
       notes,
       nextSpan,
-      hasLostCommits: spans.some((span) => isCut(span) || isVoid(span, spans)),
+      spans,
       compare,
       steps: sequenceOf(spans, compare),
     });
@@ -86,7 +87,7 @@ export class Timeline {
   private constructor(
     parts: Pick<
       Timeline,
-      'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'hasLostCommits' | 'compare' | 'steps'
+      'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'spans' | 'compare' | 'steps'
     >,
   ) {
     this.request = parts.request;
@@ -94,7 +95,7 @@ export class Timeline {
     this.offset = parts.offset;
     this.notes = parts.notes;
     this.nextSpan = parts.nextSpan;
-    this.hasLostCommits = parts.hasLostCommits;
+    this.spans = parts.spans;
     this.compare = parts.compare;
     this.steps = parts.steps;
   }
@@ -112,6 +113,17 @@ export class Timeline {
   get mayHaveMoved(): boolean {
     if (listsOf(this.request) !== undefined) return this.notes.hasMoved;
     return !this.steps.some(({ span, generation }) => span.id === 1 && generation === 0);
+  }
+
+  get hasLostCommits(): boolean {
+    return this.spans.some((span) => isCut(span) || isVoid(span, this.spans));
+  }
+
+  /** Whether a failover has lost the commit of an entry. False if that cannot be told, as for a row of a repair. */
+  isLost({ span: id, position }: RecordedEntry): boolean {
+    const span = this.spans.find((one) => one.id === id);
+    if (span === undefined || !isLogSpan(span)) return false;
+    return span.obsolete ? isVoid(span, this.spans) : isCut(span) && this.compare(position, span.through) > 0;
   }
 
   /** Whether the source's log has the events after a position of the present generation. */

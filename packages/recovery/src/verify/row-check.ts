@@ -69,8 +69,17 @@ export class RowCheck {
 
   /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
   async checkUnsettled(): Promise<void> {
-    for (const ids of chunksOf([...this.#unsettled]))
-      this.counts.deleted += ids.length - new Set(await this.#context.outbox.existing(ids)).size;
+    const { outbox, history, pipeline } = this.#context;
+    for (const ids of chunksOf([...this.#unsettled])) {
+      const existing = new Set(await outbox.existing(ids));
+      const gone = ids.filter((id) => !existing.has(id));
+      this.counts.deleted += gone.length;
+      if (gone.length === 0 || !this.#timeline.hasLostCommits) continue;
+      // Nobody has deleted the row of a commit that a failover has lost.
+      for (const { entries = [] } of (await history.lookUp(pipeline, gone, { entries: true })).values())
+        if (entries.length > 0 && entries.every((entry) => this.#timeline.isLost(entry)))
+          this.counts.deleted -= 1;
+    }
   }
 
   /** The ids of the settled events that are still the rows of the table, in pages. */

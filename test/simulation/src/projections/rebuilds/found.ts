@@ -29,6 +29,7 @@ const SEEDS: Readonly<Record<string, number>> = {
 };
 
 const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
+  'the unhandled events of lost commits passed for deleted rows at the next lost log': 675_000_577,
   'a repair repeated a rebuilt event that a crashed owner had settled after its checkpoint': 13,
   'pruning deleted the rows of a half rebuilt key': 301,
   'a rebuild took the events of a new timeline for handled, because the offset was beyond the fork': 925,
