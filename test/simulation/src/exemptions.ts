@@ -233,7 +233,7 @@ export const EXEMPTIONS = {
   },
   onlyInLog: {
     page: 'docs/guides/cleaning-up.md',
-    sentence: 'One that reads already deleted rows from the log cannot finish if that log is lost.',
+    sentence: 'If rows were deleted before it began, a lost log can keep it from finishing.',
   },
   ranMeanwhile: {
     page: 'docs/guides/operating.md',
