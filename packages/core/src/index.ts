@@ -191,4 +191,3 @@ export type { GroupOptions, Groups } from './groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { LinkedSet, type Linked } from './linked-set.js';
 export type { Progress } from './progress.js';
-export { readAhead } from './read-ahead.js';

@@ -1,4 +1,4 @@
-// The entry `@strandline/core/timing`: the only file of the core that uses timers. The main entry does not import it.
+// The entry `@strandline/core/timing`: the only file of the core that waits or uses timers. The main entry does not import it.
 // These helpers call the global setTimeout, which the simulation and fake timers replace; `node:timers/promises` bypasses both.
 
 /** Resolves after `milliseconds`, or as soon as `signal` aborts. It never rejects. */
@@ -99,5 +99,16 @@ export class Renewal {
     this.#renewedAt = now;
     this.#dueAt = now + this.#maxAge;
     return true;
+  }
+}
+
+/** Asks for the next page before it yields one, so that the server reads while the caller works. It never closes `pages`. */
+export async function* readAhead<Page>(pages: AsyncGenerator<Page>): AsyncGenerator<Page> {
+  for (let page = await pages.next(); page.done !== true;) {
+    const next = pages.next();
+    // A caller that stops early never sees its error.
+    next.catch(() => undefined);
+    yield page.value;
+    page = await next;
   }
 }

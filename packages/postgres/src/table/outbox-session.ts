@@ -1,13 +1,13 @@
-import {
-  readAhead,
-  type OrderedRows,
-  type OutboxEvent,
-  type Position,
-  type RowReference,
-  type RowSuccession,
-  type ScannedRows,
-  type TableSize,
+import type {
+  OrderedRows,
+  OutboxEvent,
+  Position,
+  RowReference,
+  RowSuccession,
+  ScannedRows,
+  TableSize,
 } from '@strandline/core';
+import { readAhead } from '@strandline/core/timing';
 import {
   filteredOut,
   hasIdPath,

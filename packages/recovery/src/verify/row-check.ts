@@ -1,12 +1,12 @@
 import {
   isUndeliverable,
-  readAhead,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
   type OutboxEvent,
   type RecordedId,
 } from '@strandline/core';
+import { readAhead } from '@strandline/core/timing';
 import { AlreadySettled, inLog, isSameLog, rowsWithIds, UNKNOWN_KEY } from '@strandline/delivery';
 import { checksumOf, hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
 import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';

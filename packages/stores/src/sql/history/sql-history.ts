@@ -1,18 +1,18 @@
-import {
-  readAhead,
-  type DiscardedEvent,
-  type HistoryEntry,
-  type HistoryFence,
-  type HistoryHold,
-  type HistoryRead,
-  type HistorySegment,
-  type HistorySettings,
-  type HistoryState,
-  type HistoryStore,
-  type HistoryWrite,
-  type IdChecksum,
-  type RecordedId,
+import type {
+  DiscardedEvent,
+  HistoryEntry,
+  HistoryFence,
+  HistoryHold,
+  HistoryRead,
+  HistorySegment,
+  HistorySettings,
+  HistoryState,
+  HistoryStore,
+  HistoryWrite,
+  IdChecksum,
+  RecordedId,
 } from '@strandline/core';
+import { readAhead } from '@strandline/core/timing';
 import type { SqlSession } from '../database/dialect.js';
 import { LettersError } from '../database/errors.js';
 import type { GroupAccess } from '../database/group-access.js';
