@@ -211,7 +211,8 @@ export const historyExpires: Act = async ({ config, owner, source }) => {
       return Promise.resolve(false);
     },
   });
-  const stream = source.stream({ identity: IDENTITY, watermark: position(source.head) } as Offset);
+  const offset: Partial<Offset> = { identity: IDENTITY, watermark: position(source.head) };
+  const stream = source.stream(offset as Offset);
   await new Expiry({ config, stream, log: SILENT_LOG }, owner.owned, stopping.signal).run();
   if ((await store.expired('shop')) !== null) throw new Error('The history has not expired.');
   await owner.owned.reload();
