@@ -23,6 +23,10 @@ export const projections = new Simulation<Scenario>({
       { name: 'a replay that was given up refused the next one, which had other options', seed: 651003570 },
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
+    {
+      name: 'a stop beside a rebuild waited for four slow commits',
+      scenario: withSlowCommits(rebuildScenarioOf(741000507)),
+    },
   ],
   scenarioOf: (seed) => {
     if (seed % 2 === 0) return projectionScenarioOf(seed);

@@ -5,6 +5,8 @@ import type { World } from '../recovery/world.js';
 /** Milliseconds until a process is started again, and until one that does not stop is killed. */
 const RESTART = 40;
 const STOP_TIMEOUT = 5_000;
+/** A stop waits for the commits that are running or queued, as for a rebuild, and then makes the last one. */
+const COMMITS_OF_A_STOP = 4;
 
 export interface Instance {
   readonly process: Process;
@@ -21,8 +23,11 @@ export class Supervisor {
   failure: string | null = null;
   readonly #world: World;
   readonly #define: () => Instance;
+  readonly #stopTimeout: number;
 
-  constructor(world: World, define: () => Instance) {
+  /** @param commitDelay the milliseconds that the schedule adds to each commit of the offset */
+  constructor(world: World, define: () => Instance, commitDelay = 0) {
+    this.#stopTimeout = STOP_TIMEOUT + COMMITS_OF_A_STOP * commitDelay;
     this.#world = world;
     this.#define = define;
     this.#startAfter(RESTART);
@@ -51,7 +56,7 @@ export class Supervisor {
     const { instance } = this;
     if (instance === null) return;
     this.instance = null;
-    const outcome = await this.#world.runIn(instance, STOP_TIMEOUT, (pipeline) => pipeline.stop());
+    const outcome = await this.#world.runIn(instance, this.#stopTimeout, (pipeline) => pipeline.stop());
     if (outcome.kind !== 'done') this.#world.oracle.broken('a shutdown fails', JSON.stringify(outcome));
     this.#startAfter(down);
   }

@@ -118,7 +118,11 @@ export class RebuildWorld implements Facts {
   async #run(): Promise<void> {
     const { world } = this;
     const { commits, steps } = this.#scenario;
-    const owner = new Supervisor(world, () => this.application.define(PIPELINE));
+    const owner = new Supervisor(
+      world,
+      () => this.application.define(PIPELINE),
+      this.#scenario.slowCommits?.delay,
+    );
     this.#owner = owner;
     await world.sleep(FIRST_START);
     for (const { at, rows } of commits)
