@@ -204,31 +204,39 @@ describe('Postgres', () => {
     }
   });
 
-  test('a policy that is dropped while verify is connected fails its queries instead of hiding rows', async () => {
-    await using shop = await postgresShop('', null);
-    const { url, admin } = shop;
-    await runSql(
-      url,
-      `grant usage on schema shop to ${admin}; grant select on shop.outbox to ${admin}`,
-      `create policy reads on shop.outbox for select to ${admin} using (true)`,
-    );
-    const source = postgres({
-      url: loginAs(url, admin),
-      outbox: { table: 'shop.outbox', id: 'id', key: 'k' },
-    });
-    const outbox = await source.outbox?.({
-      pipeline: 'shop',
-      signal: new AbortController().signal,
-      log: new TestLog(),
-    });
-    try {
-      await outbox?.existing(['1']);
-      await runSql(url, 'drop policy reads on shop.outbox');
-      await expect(outbox?.existing(['1'])).rejects.toMatchObject({ code: 'PG_PRIVILEGE' });
-    } finally {
-      await outbox?.close();
-    }
-  });
+  test.each(['ids', 'rows'])(
+    'a policy that is dropped while verify reads %s fails its queries',
+    async (what) => {
+      await using shop = await postgresShop('', null);
+      const { url, admin } = shop;
+      await runSql(
+        url,
+        `grant usage on schema shop to ${admin}; grant select on shop.outbox to ${admin}`,
+        `create policy reads on shop.outbox for select to ${admin} using (true)`,
+      );
+      const source = postgres({
+        url: loginAs(url, admin),
+        outbox: { table: 'shop.outbox', id: 'id', key: 'k' },
+      });
+      const outbox = await source.outbox?.({
+        pipeline: 'shop',
+        signal: new AbortController().signal,
+        log: new TestLog(),
+      });
+      const transaction = { id: '1', ordinal: 0, commitTime: '2026-01-01T00:00:00.000Z' };
+      const read = () =>
+        what === 'ids'
+          ? outbox?.existing(['1'])
+          : outbox?.read([{ id: '1', position: '0/0:0', transaction }]);
+      try {
+        await read();
+        await runSql(url, 'drop policy reads on shop.outbox');
+        await expect(read()).rejects.toMatchObject({ code: 'PG_PRIVILEGE' });
+      } finally {
+        await outbox?.close();
+      }
+    },
+  );
 });
 
 const MASTER_USER = `select, insert, update, delete, create, drop, reload, process, references, index, alter, show databases,

@@ -125,7 +125,8 @@ export async function queryBytes(
   timeout?: number,
 ): Promise<(Buffer | null)[][]> {
   const rows = await session.query({ sql, typeCast: false, rowsAsArray: true }, timeout);
-  return rows as (Buffer | null)[][];
+  // The driver's query can reach the old generation, and would keep every row alive until a full collection.
+  return rows.splice(0) as (Buffer | null)[][];
 }
 
 /** mysql2 escapes with backslashes, which is wrong in these sessions because they set NO_BACKSLASH_ESCAPES. */

@@ -55,7 +55,8 @@ export class LongQueries {
     try {
       return await Promise.race([result, lost]);
     } finally {
-      finished.abort();
+      // The default reason is an exception, whose stack would be captured for every page.
+      finished.abort('finished');
     }
   }
 

@@ -271,12 +271,12 @@ export function isSearchable(type: string): boolean {
   );
 }
 
-/** An event's id in SQL. A quoted number would be compared as a double, which cannot tell large ids apart. */
-export function idLiteral(id: string, type: string): string {
-  if (isBinary(type) && /^0x(?:[\da-f]{2})*$/.test(id)) return `x'${id.slice(2)}'`;
-  const digits = isBinary(type) ? uuidDigits(id) : null;
-  if (digits !== null) return `x'${digits}'`;
-  const isNumber = isSerial(type) || baseType(type) === 'decimal';
-  if (isNumber) return /^-?\d+(\.\d+)?$/.test(id) ? id : 'null';
-  return mysqlLiteral(id);
+/** Writes an event's id in SQL. A quoted number would be compared as a double, which cannot tell large ids apart. */
+export function idLiteral(type: string): (id: string) => string {
+  if (INTEGERS.includes(baseType(type))) return (id) => (/^-?\d+(\.\d+)?$/.test(id) ? id : 'null');
+  if (!isBinary(type)) return mysqlLiteral;
+  return (id) => {
+    const digits = /^0x(?:[\da-f]{2})*$/.test(id) ? id.slice(2) : uuidDigits(id);
+    return digits === null ? mysqlLiteral(id) : `x'${digits}'`;
+  };
 }

@@ -29,7 +29,7 @@ export class RowProbe {
       await this.#sql.run("set session autocommit = 1, session transaction_isolation = 'READ-COMMITTED'");
       this.#isPrepared = true;
     }
-    const query = `${this.#select} ${idLiteral(id, this.#idType)} limit 1`;
+    const query = `${this.#select} ${idLiteral(this.#idType)(id)} limit 1`;
     try {
       if ((await queryBytes(this.#sql, query)).length === 0) await this.#sql.run(`${query} for share nowait`);
       return true;

@@ -227,7 +227,7 @@ export class MysqlOutboxSession implements OutboxSession {
   #byIdColumn(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
     if (!isSearchable(type)) return this.#byScan(columns, ids);
-    const list = ids.map((id) => idLiteral(id, type)).join(', ');
+    const list = ids.map(idLiteral(type)).join(', ');
     return this.#connected.queries.bytes(
       `${this.#select(columns)} where ${quoteName(this.#id.name)} in (${list})`,
     );

@@ -146,7 +146,8 @@ export async function queryRows(
 /** Returns the rows of a query as arrays of unparsed text. */
 export async function textRows(sql: pg.Client, query: pg.QueryConfig): Promise<(string | null)[][]> {
   const { rows } = await sql.query<(string | null)[]>({ ...query, rowMode: 'array', types: RAW_TEXT });
-  return rows;
+  // The driver's result can reach the old generation, and would keep every row alive until a full collection.
+  return rows.splice(0);
 }
 
 /**

@@ -60,7 +60,7 @@ export class PostgresOutboxSession implements OutboxSession {
   /** The publication, if its row filter leaves rows to other pipelines. */
   readonly #filteredBy: string | null;
   /** The columns' names and types when they were last found unchanged. */
-  #checkedColumns: string | undefined;
+  #checkedColumns: string | null | undefined;
 
   constructor(
     sql: pg.Client,
@@ -86,7 +86,7 @@ export class PostgresOutboxSession implements OutboxSession {
   async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
     const names = this.#facts.columns.map(({ name }) => name);
     const idIndex = names.indexOf(this.#outbox.id);
-    const rows = await this.#byId(names, ids).catch(async (error: unknown) => {
+    const rows = await this.#unchecked(names, ids).catch(async (error: unknown) => {
       // A failed scan has left its transaction open.
       await this.#sql.query('rollback');
       await this.#checkUnchanged();
@@ -145,13 +145,15 @@ export class PostgresOutboxSession implements OutboxSession {
     }
   }
 
-  /** Describing the table takes longer than reading a page of its rows. */
+  /** Describing the table, or its policies, takes longer than reading a page of its rows. */
   async #checkUnchanged(): Promise<void> {
-    const text = `select array_agg((attname, atttypid, attgenerated) order by attnum)
+    const text = `select array_agg((attname, atttypid, attgenerated) order by attnum), row_security_active($2::oid)
       from pg_attribute where attrelid = to_regclass($1) and attnum > 0`;
-    const columns = (await textRows(this.#sql, { text, values: [this.#facts.sqlName] }))[0]?.[0] ?? '';
+    const values = [this.#facts.sqlName, this.#facts.oid];
+    const [[columns = null, hasPolicies] = []] = await textRows(this.#sql, { text, values });
     if (columns !== this.#checkedColumns) await checkUnchanged(this.#sql, this.#facts, this.#outbox);
     this.#checkedColumns = columns;
+    if (hasPolicies !== 'f') await checkRowsVisible(this.#sql, this.#facts);
   }
 
   #hasIntegerKey(): boolean {
@@ -267,6 +269,13 @@ export class PostgresOutboxSession implements OutboxSession {
   }
 
   async #byId(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
+    const rows = await this.#unchecked(columns, ids);
+    await checkRowsVisible(this.#sql, this.#facts);
+    return rows;
+  }
+
+  /** The caller must rule out that a policy has hidden rows. */
+  #unchecked(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
     if (hasIdPath(this.#outbox)) return this.#byIdPath(columns, ids);
     const isBytes = this.#facts.columns.some(
       ({ name, typeOid }) => name === this.#outbox.id && typeOid === BASE_TYPES.get('bytea'),
@@ -281,12 +290,10 @@ export class PostgresOutboxSession implements OutboxSession {
       return textRows(this.#sql, { ...withoutTimeout(text), values: [cells] });
     };
     const id = quoteName(this.#outbox.id);
-    const rows = await select(id).catch((error: unknown) => {
+    return select(id).catch((error: unknown) => {
       if (!NOT_COMPARABLE.test(codeOf(error))) throw error;
       return select(`${id}::text`);
     });
-    await checkRowsVisible(this.#sql, this.#facts);
-    return rows;
   }
 
   #event(cells: readonly (string | null)[], { position, transaction }: RowReference): OutboxEvent {

@@ -88,12 +88,13 @@ export class IdJoin {
   }
 
   async #join(ofRows: Partitions, ofKnown: Partitions, depth: number, signal: AbortSignal): Promise<void> {
+    const reasons = new IdTable();
     for (const [index, rows] of ofRows.entries()) {
       signal.throwIfAborted();
       const [known, { length }] = [ofKnown[index], this.#file];
       if (known === undefined || rows.size === 0) continue;
       if (known.size <= this.#limits.joined || depth === MAX_DEPTH) {
-        const reasons = new IdTable(Math.min(known.size, this.#limits.joined));
+        reasons.clear(Math.min(known.size, this.#limits.joined));
         for await (const words of known.read()) reasons.add(words);
         for await (const words of rows.read()) this.#match(words, reasons);
         continue;

@@ -11,11 +11,13 @@ let bytes = Buffer.from(record.buffer);
 export function recordOf(id: string, tag: number): Int32Array {
   if (HEAD_BYTES + 2 * id.length + 4 > bytes.length)
     bytes = Buffer.from((record = new Int32Array(id.length)).buffer);
+  // A variable of the module would be loaded and checked again for each character.
   const words = record;
+  const text = bytes;
   let { length } = id;
   let bits = 0;
   words[SIZE + 1 + (length >> 2)] = 0;
-  for (let index = 0; index < length; index += 1) bits |= bytes[HEAD_BYTES + index] = id.charCodeAt(index);
+  for (let index = 0; index < length; index += 1) bits |= text[HEAD_BYTES + index] = id.charCodeAt(index);
   if (bits > 255) length = bytes.write(`${id}\0`, HEAD_BYTES, 'utf16le') - 2;
   words[TAG] = tag;
   words[SIZE] = 2 * length + Number(bits > 255);
@@ -65,14 +67,17 @@ export class Records {
 
 /** A hash table with the lowest tag of each id. In its records, the hash is replaced by a link to the slot's next record. */
 export class IdTable extends Records {
-  readonly #heads: Int32Array;
+  #heads = new Int32Array(0);
   /** A slot is the high bits of a hash, because the records of a partition share the low ones. */
-  readonly #shift: number;
+  #shift = 0;
 
-  constructor(expectedWords: number) {
-    super();
+  /** Call it before each use. It keeps the buffers. */
+  clear(expectedWords: number): void {
+    this.length = 0;
     this.#shift = Math.clz32((expectedWords >> 2) + 1);
-    this.#heads = new Int32Array(2 ** (32 - this.#shift)).fill(-1);
+    const slots = 2 ** (32 - this.#shift);
+    if (this.#heads.length < slots) this.#heads = new Int32Array(slots);
+    this.#heads.fill(-1, 0, slots);
   }
 
   add(words: Int32Array): void {

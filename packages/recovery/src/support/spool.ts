@@ -19,6 +19,8 @@ export class SpoolFile {
   /** The bytes in use. Setting it back gives up the extents after it. */
   length = 0;
   #handle: Promise<FileHandle> | null = null;
+  /** Buffers are used again, because V8 collects the whole heap after every few megabytes of new ones. */
+  readonly #spare: Int32Array[] = [];
 
   async append(words: Int32Array): Promise<Extent> {
     const [position, length] = [this.length, words.byteLength];
@@ -30,8 +32,18 @@ export class SpoolFile {
     return [position, length];
   }
 
-  async read([position, length]: Extent): Promise<Int32Array> {
-    return (await (await this.#opened()).read(new Int32Array(length / 4), 0, length, position)).buffer;
+  /** Reads the extents at once. A page is valid until the next one is asked for. */
+  async *read(extents: readonly Extent[]): AsyncGenerator<Int32Array> {
+    const handle = await this.#opened();
+    const pages = extents.map(async ([position, length]) => {
+      const spare = this.#spare.pop();
+      const words = spare !== undefined && spare.byteLength >= length ? spare : new Int32Array(length / 2);
+      return (await handle.read(words.subarray(0, length / 4), 0, length, position)).buffer;
+    });
+    for (const page of await Promise.all(pages)) {
+      yield page;
+      this.#spare.push(new Int32Array(page.buffer));
+    }
   }
 
   async close(): Promise<void> {
@@ -78,10 +90,12 @@ export class Spool extends Records {
   }
 
   async spill(): Promise<void> {
-    const words = this.buffer.slice(0, this.length);
-    [this.#spilled, this.length] = [this.size, 0];
+    const { buffer, length } = this;
+    // Records that arrive during the write get another buffer.
+    [this.#spilled, this.length, this.buffer] = [this.size, 0, new Int32Array(0)];
     try {
-      this.#extents.push(await this.#file.append(words));
+      this.#extents.push(await this.#file.append(buffer.subarray(0, length)));
+      if (this.buffer.length === 0) this.buffer = buffer;
     } catch (cause) {
       throw new PipelineError(
         'VERIFY_TEMPORARY_FILES',
@@ -92,12 +106,10 @@ export class Spool extends Records {
     }
   }
 
-  /** The records in their order, in pages. */
+  /** The records in their order. A page is valid until the next one is asked for. */
   async *read(): AsyncGenerator<Int32Array> {
     for (let from = 0; from < this.#extents.length; from += READ_AHEAD)
-      yield* await Promise.all(
-        this.#extents.slice(from, from + READ_AHEAD).map((one) => this.#file.read(one)),
-      );
+      yield* this.#file.read(this.#extents.slice(from, from + READ_AHEAD));
     if (this.length > 0) yield this.buffer.subarray(0, this.length);
   }
 }

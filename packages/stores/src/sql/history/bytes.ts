@@ -3,7 +3,7 @@ const KIND = { ascii: 0, utf16: 1, uuid: 2, binary: 3 } as const;
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /** A `binary(16)` value as MySQL prints it. */
 const BINARY = /^0x[0-9a-f]{32}$/;
-const DIGITS = '0123456789abcdef';
+const DIGITS = Buffer.from('0123456789abcdef');
 /** A UUID's text is built here. Each byte has its place between the hyphens. */
 const UUID_TEXT = Buffer.alloc(36, '-');
 const UUID_PLACES = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
@@ -133,9 +133,10 @@ export class ByteReader {
     if (!hasHyphens) return this.#buffer.toString('hex', from, from + 16);
     // Slices of the hexadecimal text would make a chain of strings, which its first reader has to copy.
     for (let index = 0; index < 16; index += 1) {
-      const [byte, at] = [this.#buffer[from + index] ?? 0, UUID_PLACES[index] ?? 0];
-      UUID_TEXT[at] = DIGITS.charCodeAt(byte >> 4);
-      UUID_TEXT[at + 1] = DIGITS.charCodeAt(byte & 15);
+      const byte = this.#buffer[from + index] ?? 0;
+      const at = UUID_PLACES[index] ?? 0;
+      UUID_TEXT[at] = DIGITS[byte >> 4] ?? 0;
+      UUID_TEXT[at + 1] = DIGITS[byte & 15] ?? 0;
     }
     return UUID_TEXT.toString('latin1');
   }
