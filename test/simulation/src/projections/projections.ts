@@ -24,6 +24,10 @@ export const projections = new Simulation<Scenario>({
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {
+      name: 'a repair stored an unsaved dead letter again behind a corrected row',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(741001437))),
+    },
+    {
       name: 'a stop beside a rebuild waited for four slow commits',
       scenario: withSlowCommits(rebuildScenarioOf(741000507)),
     },

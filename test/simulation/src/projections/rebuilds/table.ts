@@ -90,9 +90,10 @@ export class Table {
         .slice(first)
         .filter((entry) => entry.row === row || isOrdered(entry.row))
         .every(({ by: one }) => one.replay === null && facts.hasCrashed(one));
-      // A repair delivers the corrected row, and does not know the dead letter without a key for the same event.
-      const isParkedTwice =
-        !isOrdered(row) && entries[first]?.by.replay === null && facts.isParkedUnsaved(row);
+      // A repair delivers the corrected row, and does not know the dead letter without a key for the same event. It stores
+      // the key's later dead letters again behind that row, so that the key ends on its newest event.
+      const isCorrected = entries.slice(first).some((entry) => !isOrdered(entry.row) && entry.row.n <= row.n);
+      const isParkedTwice = isCorrected && entries[first]?.by.replay === null && facts.isParkedUnsaved(row);
       const isExcused = exempt('repeatedSuffix', isUnsaved) || exempt('repeatedDeadLetter', isParkedTwice);
       if (!(mayRepeat && by.replay === null && isExcused))
         facts.broken('an event takes effect twice', `${nameOf(row)} in ${by.process.name}`);
