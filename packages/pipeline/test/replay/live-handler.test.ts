@@ -321,6 +321,33 @@ describe('a replay', () => {
     expect(cluster.effects).toEqual(['truncate', 'replay a1', 'replay a3', 'a4']);
   });
 
+  it.for([
+    { first: { key: 'a' }, second: {} },
+    { first: {}, second: { key: 'a' } },
+  ])(
+    'of $first keeps a half rebuilt key held when its restart with $second fails',
+    async ({ first, second }) => {
+      const onReplayStart = vi.fn(() => cluster.effects.push('a is cleared'));
+      const owner = await cluster.start({ onReplayStart });
+      cluster.failing.add('replay a3');
+      await replayOn(owner, first);
+      cluster.failing.clear();
+      onReplayStart.mockImplementationOnce(() => {
+        throw new Error('the database is down');
+      });
+      await expect(replayOn(owner, { ...second, restart: true })).rejects.toMatchObject({
+        code: 'REPLAY_HOOK',
+      });
+      await cluster.insert('a');
+      await pass(3);
+      expect(cluster.of('a')).toEqual(['a is cleared', 'replay a1']);
+      await replayOn(owner, second);
+      await pass(3);
+      expect(cluster.of('a').slice(2, 5)).toEqual(['a is cleared', 'replay a1', 'replay a3']);
+      expect(cluster.of('a').at(-1)).toBe('a4');
+    },
+  );
+
   it('waits for an earlier one of the same key', async () => {
     const slow = cluster.block('replay a3');
     await replayOn(cluster.define(), { key: 'a' });

@@ -77,6 +77,13 @@ export function beginTurn(
   return next.every(({ note }, index) => note === held[index]?.note) ? null : next;
 }
 
+/** Whether an earlier attempt holds one of the holder's keys, also under another entry, such as that of all keys. */
+export function inheritsKeys(held: readonly HeldKey[], holder: Holder): boolean {
+  return replayHolds({ held }).some(
+    (hold) => hold.replay === holder.request.name && hold.entry.by !== holder.by && overlaps(hold, holder),
+  );
+}
+
 /** Whether both write the projection of a key. Each named handler has its own. */
 function overlaps({ key, entry }: ReplayHold, { request, entries }: Holder): boolean {
   if (!request.isLive && noteOf(entry)?.handler !== request.handlerName) return false;

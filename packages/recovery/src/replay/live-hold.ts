@@ -12,7 +12,7 @@ import {
   REPLAY_PROCESS,
   type AnyHandler,
 } from '@strandline/delivery';
-import { beginTurn, joinQueue, type Holder } from './hold-queue.js';
+import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
 import { editHolds, heartbeatName, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import { isStrict } from './mode.js';
@@ -63,6 +63,8 @@ export class LiveHold {
   readonly #entries = new Map<string | undefined, HeldKey>();
   #handlers: LiveHandlers | undefined;
   #isSpoiled = false;
+  /** Its entries have replaced those of an earlier attempt, whose keys may be half rebuilt. */
+  #hasInherited = false;
   #spoiling: Promise<void> | undefined;
   /** The processes that held some of the same keys before, as `by` names them. */
   #earlier: readonly string[] = [];
@@ -179,6 +181,7 @@ export class LiveHold {
     await editHolds(this.#options.live, (held) => {
       const joined = joinQueue(held, this.#holder);
       if (joined === 'lost') throw this.#lost();
+      this.#hasInherited ||= inheritsKeys(held, this.#holder);
       this.#earlier = joined?.earlier ?? this.#earlier;
       return joined?.held ?? null;
     });
@@ -263,27 +266,32 @@ export class LiveHold {
   }
 
   /**
-   * Leaves the hold in place, and returns whether it was still ours. Never rejects.
+   * Leaves the hold in place, and warns if live events wait for it. Never rejects.
    *
    * @param automatic whether the pipeline's owner finishes the replay
    * @param isSaved whether the replay's offset has every event that it has delivered
    */
-  keep(automatic: boolean, isSaved = false): Promise<boolean> {
-    return this.#end((entry) => {
+  async keep(automatic: boolean, isSaved = false): Promise<void> {
+    const isKept = await this.#end((entry) => {
       const isClean = isSaved && !this.#isSpoiled && noteOf(entry)?.spoiledBy === this.#by;
       const change = { automatic: automatic && this.#isResumable, ...(isClean && { spoiledBy: undefined }) };
       return [{ ...withNote(entry, change), by: ENDED_REPLAY }];
     }).catch(this.#notUpdated);
+    if (isKept && this.#options.request.isLive)
+      this.#options.log.warn(
+        { remedy: this.#abandonAdvice },
+        'The replay is unfinished, and live events of its keys keep waiting.',
+      );
   }
 
   /** For an attempt that has replayed nothing: only a hold from an earlier attempt stays. Never rejects. */
   async withdraw(automatic: boolean): Promise<void> {
-    if (this.isNew) await this.#end(() => []).catch(this.#notUpdated);
+    if (this.isNew && !this.#hasInherited) await this.#end(() => []).catch(this.#notUpdated);
     else await this.keep(automatic);
   }
 
   /** The command that gives up an unfinished replay. */
-  get abandonAdvice(): string {
+  get #abandonAdvice(): string {
     const { request } = this.#options;
     const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
     const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);

@@ -131,14 +131,9 @@ export class UnitLoop {
   }
 
   async #keepHold(error: unknown): Promise<void> {
-    const { request, isDeployment, log } = this.#replay;
+    const { isDeployment } = this.#replay;
     const { hold = null, work = null } = this.#unit ?? {};
     const isClean = error === undefined || (error instanceof PipelineError && error.code === 'REPLAY_FAILED');
-    const isKept = await hold?.keep(error === undefined && isDeployment(), isClean && work?.isSaved === true);
-    if (isKept === true && request.isLive)
-      log.warn(
-        { remedy: hold?.abandonAdvice },
-        'The replay is unfinished, and live events of its keys keep waiting.',
-      );
+    await hold?.keep(error === undefined && isDeployment(), isClean && work?.isSaved === true);
   }
 }

@@ -10,6 +10,7 @@ import {
 } from './scenario.js';
 
 const SEEDS: Readonly<Record<string, number>> = {
+  'a key without events was named in place of an interrupted replay of all keys': 741_003_491,
   'a restart took an inherited key twice, and waited for a hold that it had released': 15,
   'a poison event among retried dead letters stopped every attempt at a rebuild': 1,
   'a dead letter that got its key after a rebuild took effect twice': 239,
@@ -29,6 +30,7 @@ const SEEDS: Readonly<Record<string, number>> = {
 };
 
 const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
+  'a refused restart of all keys released the half rebuilt key of its first attempt': 741_002_405,
   'the unhandled events of lost commits passed for deleted rows at the next lost log': 675_000_577,
   'a repair repeated a rebuilt event that a crashed owner had settled after its checkpoint': 13,
   'pruning deleted the rows of a half rebuilt key': 301,

@@ -239,6 +239,8 @@ export class Job {
     const stage = this.#stage;
     const [mends, restarts] = [MEND.test(message), message.includes('--restart')];
     const addsTable = message.includes('add --from-table');
+    const isMistyped = message.includes('Write the key exactly');
+    if (isMistyped) this.#selection = this.#command.selection;
     if (mends) await stage.mend();
     if (message.includes('rebuild all keys')) this.#selection = 'all';
     if (message.includes('strandline rebuild --restart')) this.#kind = 'rebuild';
@@ -251,7 +253,7 @@ export class Job {
     if (isLastResort && this.#mayRepeatFirst && this.#lastResorts === PATIENCE / 2)
       [this.#kind, this.#selection] = [this.#command.kind, this.#command.selection];
     if (isLastResort && (this.#lastResorts += 1) > PATIENCE) this.#takeLastResort(message);
-    return mends || restarts || addsTable || isLastResort;
+    return mends || restarts || addsTable || isMistyped || isLastResort;
   }
 
   #takeLastResort(message: string): void {
