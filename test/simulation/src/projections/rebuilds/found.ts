@@ -30,6 +30,7 @@ const SEEDS: Readonly<Record<string, number>> = {
 };
 
 const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
+  'a deletion was under way when a rebuild began, and the log was lost': 741_004_529,
   'a refused restart of all keys released the half rebuilt key of its first attempt': 741_002_405,
   'the unhandled events of lost commits passed for deleted rows at the next lost log': 675_000_577,
   'a repair repeated a rebuilt event that a crashed owner had settled after its checkpoint': 13,

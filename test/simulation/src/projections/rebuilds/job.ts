@@ -45,9 +45,9 @@ export class Job {
   /** The state of the world at the first attempt. */
   readonly #rows: readonly Row[];
   readonly #discarded: ReadonlySet<Row>;
-  readonly #deleted: readonly Row[];
+  #deleted: readonly Row[] = [];
   /** Whether the log had the only copy of a deleted row when the command began. */
-  #needsLog: boolean;
+  #needsLog = false;
   #wasCalled = false;
   #kind: Command['kind'];
   #selection: Selection;
@@ -69,15 +69,15 @@ export class Job {
     this.#bookmark = stage.bookmark;
     this.#rows = [...stage.rows];
     this.#discarded = new Set(stage.discarded);
-    this.#deleted = stage.rows.filter((row) => !stage.world.isInTable(row) && !stage.lost.has(row));
-    this.#needsLog = this.#lacksPayloads();
+    this.#noteDeletedRows();
     this.#kind = command.kind;
     this.#selection = command.selection;
   }
 
-  #lacksPayloads(): boolean {
-    const { world } = this.#stage;
-    return this.#deleted.some((row) => !world.scenario.setup.payloads || !world.isRecorded(row));
+  #noteDeletedRows(): void {
+    const { world, rows, lost } = this.#stage;
+    this.#deleted = rows.filter((row) => !world.isInTable(row) && !lost.has(row));
+    this.#needsLog = this.#deleted.some((row) => !world.scenario.setup.payloads || !world.isRecorded(row));
   }
 
   async run(): Promise<void> {
@@ -133,8 +133,8 @@ export class Job {
     };
     const { process, pipeline } = application.define(this.#command.name, {
       called: () => {
-        // Entries can expire until the replay has pinned them, which it does before its first call. None may expire later.
-        if (!this.#wasCalled) this.#needsLog = this.#lacksPayloads();
+        // Entries can expire, and rows be pruned, until the replay has pinned them, which it does before its first call. None may go later.
+        if (!this.#wasCalled) this.#noteDeletedRows();
         this.#wasCalled = true;
         state.calls += 1;
         interrupt();
