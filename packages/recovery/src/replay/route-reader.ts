@@ -7,12 +7,14 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import { isLogPosition, recordedPosition, storedAs, withFields } from '@strandline/delivery';
+import { isUnchecked } from '../coverage/unchecked-log.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf } from '../history/stretches.js';
 import { withCorrections } from './corrected-log.js';
 import { gapError, unrestorableError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 import type { Leg, RouteRequest } from './route.js';
+import { withoutShifted } from './shifted-events.js';
 
 interface RouteReaderOptions extends Pick<
   RouteRequest,
@@ -117,7 +119,8 @@ export class RouteReader implements LogReader {
     if (!isChecked) await this.#checkNotExpired(leg, step);
   }
 
-  async *#fromLog({ after, through }: Leg, options: ReadOptions): AsyncGenerator<SourceBatch> {
+  async *#fromLog(leg: Leg, options: ReadOptions): AsyncGenerator<SourceBatch> {
+    const [{ after, through }, { timeline, legs }] = [leg, this.#options];
     const log = (this.#log ??= await this.#options.openLog(after));
     const slice = new LogSlice(withCorrections(log, this.#options.restorer), options, {
       until: through,
@@ -125,8 +128,12 @@ export class RouteReader implements LogReader {
     });
     try {
       if (this.#isClosed) return;
+      const mayBeShifted = await isUnchecked(timeline, leg);
       for await (const { events, passed } of slice.read())
-        yield { events, passed: slice.isOver ? null : passed };
+        yield {
+          events: mayBeShifted ? await withoutShifted(events, legs, timeline) : events,
+          passed: slice.isOver ? null : passed,
+        };
     } finally {
       this.#log = null;
       await log.close();

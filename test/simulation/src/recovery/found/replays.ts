@@ -3,6 +3,21 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a replay took a recorded event from a gap too, into which a new server had shifted it',
+    scenario: scenario(
+      742005406,
+      { log: 'binlog', sharedStore: true, stateTables: true, payloads: true, slowest: 2, checks: true },
+      {
+        commits: [commit(1130, 'bbc'), commit(1984, 'b'), commit(2439, 'b'), commit(3011, 'c')],
+        faults: [{ at: 3523, down: 0, kind: 'shift positions', commits: -20 }],
+        commands: [
+          { at: 55, kind: 'offset forward' },
+          { at: 3623, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'reformatted rows are accepted, and a repair does not repeat them',
     scenario: scenario(
       1,
