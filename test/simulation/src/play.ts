@@ -1,3 +1,4 @@
+import { startedPipelines } from '@strandline/delivery/starts';
 import { takeOverTime, type TimeSource } from './clock.js';
 
 /** The world of one schedule. */
@@ -16,6 +17,8 @@ let current: Playable | null = null;
 export async function play(world: Playable): Promise<Error | null> {
   if (current === null) takeOver();
   current = world;
+  // A killed pipeline stays in this list, and would keep its whole world in memory.
+  startedPipelines().clear();
   try {
     await world.play();
     return null;
