@@ -10,6 +10,7 @@ import {
 } from './scenario.js';
 
 const SEEDS: Readonly<Record<string, number>> = {
+  'the events of a key that had changed just before the bookmark expired before a restart': 744_000_163,
   'a key without events was named in place of an interrupted replay of all keys': 741_003_491,
   'a restart took an inherited key twice, and waited for a hold that it had released': 15,
   'a poison event among retried dead letters stopped every attempt at a rebuild': 1,

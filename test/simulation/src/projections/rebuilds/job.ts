@@ -214,7 +214,15 @@ export class Job {
       if (this.#command.partial !== null) return false;
     }
     if (code === 'REPLAY_INCOMPLETE') {
-      if (stage.losses.count === 0 && !this.#wantedKeys().some((key) => this.#mayBeIncomplete(key)))
+      // A bookmark can precede events that were handled but not saved, so the changed keys can be more than the wanted ones.
+      const cleared = KEYS.filter(
+        (key) =>
+          this.#selection === 'changed' && this.#table.current(key).clearedBy?.replay === this.#command.name,
+      );
+      if (
+        stage.losses.count === 0 &&
+        ![...this.#wantedKeys(), ...cleared].some((key) => this.#mayBeIncomplete(key))
+      )
         stage.broken('a rebuild is refused needlessly', message);
       if (!(await stage.isHeldBy(this.#command.name))) return false;
     }
