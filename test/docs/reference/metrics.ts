@@ -60,7 +60,7 @@ function ownerSnapshot(): Snapshot {
       ...pipeline.status(),
       owned: true,
       breaker: { state: 'closed' },
-      groups: { active: 1, failing: 0, listed: [{ group: "the group's name" }] },
+      groups: { active: 1, failing: 0, throttled: 0, listed: [{ group: "the group's name" }] },
     },
     totals: pipeline.totals(),
     server: { letters: { waiting: 0, skipped: 0 } },

@@ -93,7 +93,7 @@ export const EXEMPTIONS = {
   },
   fullGroup: {
     page: 'docs/guides/groups.md',
-    sentence: 'Retries, dead letters and calls that have timed out count.',
+    sentence: 'Retries, dead letters and timed-out calls count.',
   },
   fewFailingKeys: {
     page: 'docs/guides/groups.md',

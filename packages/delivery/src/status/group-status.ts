@@ -24,13 +24,16 @@ export interface GroupStatus {
   readonly oldestCommit: string;
   /** The latest error of its outage; otherwise null. */
   readonly error: ShortError | null;
+  /** Until when the destination has asked it to wait, ISO 8601 UTC; otherwise null. */
+  readonly throttledUntil: string | null;
 }
 
 export interface GroupsStatus {
-  /** The groups that have a backlog, and those among them whose circuit breaker is open. */
+  /** The groups that have a backlog, and those among them in the states `outage` and `throttled`. */
   readonly active: number;
   readonly failing: number;
-  /** Up to five each of those that fail, have the largest backlog, and have the oldest event. The largest backlog is first. */
+  readonly throttled: number;
+  /** Up to five each of those that fail or else are throttled, have the largest backlog, and have the oldest event. The largest backlog is first. */
   readonly listed: readonly GroupStatus[];
 }
 
@@ -60,14 +63,20 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   }
   const all = [...backlogs.values()];
   const failing = all.filter(({ group }) => (group?.probe ?? null) !== null);
+  const throttled = all.filter(({ group }) => group?.probe === null && isThrottled(group, session));
+  const waiting = [...top(failing, sizeOf), ...top(throttled, sizeOf)].slice(0, LISTED_GROUPS);
   // An event makes its commit time on demand, which is too slow for thousands of groups.
   const firstRead = top(all, ({ group }) => -(group?.unsettled.oldest?.ordinal ?? Infinity));
   const candidates = new Set([...firstRead, ...all.filter(({ storedEvents }) => storedEvents > 0)]);
   const oldest = top([...candidates], (backlog) => -Date.parse(oldestCommitOf(backlog)));
-  const listed = [...new Set([...top(failing, sizeOf), ...top(all, sizeOf), ...oldest])]
+  const listed = [...new Set([...waiting, ...top(all, sizeOf), ...oldest])]
     .sort((a, b) => sizeOf(b) - sizeOf(a))
     .map((backlog) => statusOf(backlog, session));
-  return { groups: { active: all.length, failing: failing.length, listed } };
+  return { groups: { active: all.length, failing: failing.length, throttled: throttled.length, listed } };
+}
+
+export function isThrottled(group: Group | undefined, { dispatcher }: SessionView): boolean {
+  return group?.isPaused === true && dispatcher.gate.groups?.destinationOf(group)?.isThrottled === true;
 }
 
 function sizeOf({ group, storedEvents }: Backlog): number {
@@ -104,5 +113,6 @@ function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
     running: group?.running ?? 0,
     oldestCommit: oldestCommitOf(backlog),
     error: isOutage ? destination.status().lastError : null,
+    throttledUntil: destination?.status().throttledUntil ?? null,
   };
 }

@@ -153,6 +153,7 @@ const detailsSchema = z.object({
     .object({
       active: number,
       failing: number,
+      throttled: number,
       listed: z
         .array(
           z.object({
@@ -163,6 +164,7 @@ const detailsSchema = z.object({
             running: number,
             oldestCommit: text,
             error: errorSchema.nullable(),
+            throttledUntil: text.nullable(),
           }),
         )
         .readonly(),

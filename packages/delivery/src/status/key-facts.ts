@@ -81,8 +81,9 @@ export class KeyExplainer {
       if (key === LEFT_OUT) return false;
       // An outage keeps a parked key released once its scheduled retry has begun.
       if (state === 'waiting' || state === 'paused') return hasFailed(this.#stored.get(canonicalKey(key)));
-      // The table does not say which group a key belongs to, but those of a failing group are the ones that overflow.
-      const isInOutage = (details?.groups?.failing ?? 0) > 0 && !this.#reported.some(([one]) => one === key);
+      // The table does not say which group a key belongs to, but those of a waiting group are the ones that overflow.
+      const { failing = 0, throttled = 0 } = details?.groups ?? {};
+      const isInOutage = failing + throttled > 0 && !this.#reported.some(([one]) => one === key);
       if (isInOutage && (state === 'overflowing' || state === 'retrying'))
         return hasFailed(this.#stored.get(canonicalKey(key)));
       // Calls that time out are what opens the breaker.

@@ -66,6 +66,7 @@ export const QUESTIONS = { why: 'Why it waits', resumes: 'Resumes by itself', ac
 const OUTAGES: Readonly<Record<OutageCode, string>> = {
   BREAKER_OPEN: 'The destination is failing for all keys',
   GROUPS_FAILING: 'The destination is failing for its group',
+  GROUPS_THROTTLED: 'The destination has asked its group to wait',
   INBOX_UNAVAILABLE: 'Its inbox cannot use its database',
   THROTTLED: 'The destination has asked all keys to wait',
 };

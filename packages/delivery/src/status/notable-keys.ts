@@ -22,6 +22,7 @@ export interface FailureNotes {
   /** When a halted key is retried, on the monotonic clock; NaN if it waits for an operator. */
   retryAt(key: string): number;
   failsAlone(key: string): boolean;
+  isThrottled(group: FailingKey['group']): boolean;
 }
 
 /**
@@ -43,8 +44,8 @@ export function notableKeys(strands: Iterable<FailingKey>, now: number, notes?: 
     }
     scanned += 1;
     // The outage of a group is one problem, and not that of each of its keys.
-    const isExplained =
-      (strand.group?.probe ?? null) !== null && strand.state !== 'halted' && strand.state !== 'held';
+    const groupWaits = (strand.group?.probe ?? null) !== null || notes?.isThrottled(strand.group) === true;
+    const isExplained = groupWaits && strand.state !== 'halted' && strand.state !== 'held';
     if (isExplained && notes?.failsAlone(strand.key) !== true) continue;
     if (!Number.isNaN(strand.firstFailedAt)) {
       failing.offer(strand, -strand.firstFailedAt);

@@ -4,7 +4,7 @@ import type { RunningCall } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
 import { canonicalKey } from '../support/short-key.js';
 import { NO_OUTCOMES } from '../telemetry/counters.js';
-import { groupsOf } from './group-status.js';
+import { groupsOf, isThrottled } from './group-status.js';
 import {
   MAX_ID_LENGTH,
   MAX_KEY_LENGTH,
@@ -165,8 +165,10 @@ function* keysOf({ executor, deadLetters }: SessionView): Generator<FailingKey> 
   yield* deadLetters?.failingKeys() ?? [];
 }
 
-function notesOf({ executor: { strands }, dispatcher, halted }: SessionView): FailureNotes {
+function notesOf(session: SessionView): FailureNotes {
+  const [{ strands }, { dispatcher, halted }] = [session.executor, session];
   return {
+    isThrottled: (group) => isThrottled(group, session),
     retryAt: (key) => halted.retryAt(strands.get(key)),
     failsAlone(key) {
       const strand = strands.get(key);

@@ -15,7 +15,12 @@ export interface Problem {
 export type ProblemCode = keyof typeof PROBLEMS;
 
 /** The problems during which all keys, or those of a group, wait for a service, and spend no attempts. */
-export type OutageCode = 'BREAKER_OPEN' | 'GROUPS_FAILING' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
+export type OutageCode =
+  | 'BREAKER_OPEN'
+  | 'GROUPS_FAILING'
+  | 'GROUPS_THROTTLED'
+  | 'INBOX_UNAVAILABLE'
+  | 'THROTTLED';
 
 export const NO_ACTION_HERE = 'No action needed here';
 /** Replaces that advice where the config makes the last retry final. */
@@ -190,6 +195,11 @@ export const PROBLEMS = {
     'An outage: the destination has asked all keys to wait, as with a 429.',
     `${NO_ACTION_HERE}: delivery resumes by itself when the destination accepts calls again`,
   ],
+  GROUPS_THROTTLED: [
+    'info',
+    'The destination has asked some groups to wait, as with a 429. The other groups continue.',
+    `${NO_ACTION_HERE}: each group resumes by itself when its time is over`,
+  ],
   CRASH_SEARCH: ['info', 'Events run one at a time, to find the one that crashes the process.', NO_ACTION],
   KEYS_CATCHING_UP: [
     'info',
@@ -213,6 +223,7 @@ export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode
   ['INBOX_UNAVAILABLE', OUTAGE],
   ['THROTTLED', OUTAGE],
   ['GROUPS_FAILING', [...BACKLOG, 'NOTHING_SUCCEEDS']],
+  ['GROUPS_THROTTLED', [...BACKLOG, 'NOTHING_SUCCEEDS']],
   ['NOTHING_SUCCEEDS', FAILURES],
   ['SOURCE_UNREACHABLE', DATABASE],
   ['REOPENING', DATABASE],

@@ -111,8 +111,9 @@ export function outageOf(details: InstanceDetails, group?: string): KeyFacts['ou
   if (breaker?.state === 'open') return { code: 'BREAKER_OPEN', error };
   if (awaitsInbox(details)) return { code: 'INBOX_UNAVAILABLE', error };
   if (isThrottled(details)) return { code: 'THROTTLED', error };
-  const own = details.groups?.listed.find((one) => one.group === group && one.state === 'outage');
-  return own && { code: 'GROUPS_FAILING', error: own.error };
+  const own = details.groups?.listed.find((one) => one.group === group);
+  if (own?.state === 'throttled') return { code: 'GROUPS_THROTTLED', error: null };
+  return own?.state === 'outage' ? { code: 'GROUPS_FAILING', error: own.error } : undefined;
 }
 
 /** Whether a limit in the config gives a failing event up. */
@@ -330,13 +331,20 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   if (details === null) return;
 
   const { halted, full, hung, hungFor, failing, groups } = details;
-  if (groups !== undefined && groups.failing > 0) {
-    const names = groups.listed.flatMap(({ group, state }) =>
-      state === 'outage' ? group || '(no group)' : [],
+  const groupsIn = (wanted: string, number: number): string => {
+    const names =
+      groups?.listed.flatMap(({ group, state }) => (state === wanted ? group || '(no group)' : [])) ?? [];
+    const more = names.length < number ? ', …' : '';
+    const which = stores === undefined || names.length === 0 ? '' : ` (${names.join(', ')}${more})`;
+    return count(number, 'group') + which;
+  };
+  if (groups !== undefined && groups.throttled > 0)
+    yield problem(
+      'GROUPS_THROTTLED',
+      `the destination asked ${groupsIn('throttled', groups.throttled)} to wait`,
     );
-    const more = names.length < groups.failing ? ', …' : '';
-    const which = stores === undefined ? '' : ` (${names.join(', ')}${more})`;
-    const message = `the destination is failing for ${count(groups.failing, 'group')}${which}`;
+  if (groups !== undefined && groups.failing > 0) {
+    const message = `the destination is failing for ${groupsIn('outage', groups.failing)}`;
     yield problem('GROUPS_FAILING', message, isLimited(details, true) ? { action: FIX_IN_TIME } : {});
   }
   if (halted > 0) yield problem('KEYS_HALTED', `${count(halted, 'key')} halted: the offset cannot advance`);

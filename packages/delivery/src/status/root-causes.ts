@@ -14,7 +14,13 @@ export interface RootCause extends Problem {
   readonly isOutage: boolean;
 }
 
-const OUTAGES: readonly ProblemCode[] = ['BREAKER_OPEN', 'GROUPS_FAILING', 'INBOX_UNAVAILABLE', 'THROTTLED'];
+const OUTAGES: readonly ProblemCode[] = [
+  'BREAKER_OPEN',
+  'GROUPS_FAILING',
+  'GROUPS_THROTTLED',
+  'INBOX_UNAVAILABLE',
+  'THROTTLED',
+];
 
 /** Folds each problem into the one that causes it. */
 export function rootCausesOf(problems: readonly Problem[], details: InstanceDetails | null): RootCause[] {
@@ -23,14 +29,14 @@ export function rootCausesOf(problems: readonly Problem[], details: InstanceDeta
     .map((problem) => {
       const consequences = problems.filter(({ causedBy }) => causedBy === problem.code);
       const [worst = problem] = [problem, ...consequences].sort(bySeverity);
-      const error = details === null ? null : errorBehind(problem.code, details);
+      const errors = details === null ? [] : errorsBehind(problem.code, details);
       const query = consequences.find(({ code }) => code === 'QUERY_FAILED');
       const codes = consequences.map(({ code }) => code);
       return {
         ...problem,
         message: `${problem.message}${otherServers(codes)}`,
         severity: worst.severity,
-        error: error === null ? (query?.message ?? null) : errorText(error),
+        error: errors.length === 0 ? (query?.message ?? null) : errors.join('; '),
         consequences: codes,
         isOutage: OUTAGES.includes(problem.code) || problem.action === AWAITS_SOURCE,
       };
@@ -47,10 +53,17 @@ function otherServers(consequences: readonly ProblemCode[]): string {
   return names.length === 0 ? '' : `; ${names.join(' and ')} cannot be used either`;
 }
 
+/** Groups can fail for different reasons. */
+function errorsBehind(code: ProblemCode, details: InstanceDetails): readonly string[] {
+  const errors =
+    code === 'GROUPS_FAILING'
+      ? details.groups?.listed.map(({ error }) => error)
+      : [errorBehind(code, details)];
+  return [...new Set(errors?.flatMap((error) => (error === null ? [] : errorText(error))))];
+}
+
 function errorBehind(code: ProblemCode, details: InstanceDetails): ShortError | null {
   if (code === 'FAILED') return details.error;
-  if (code === 'GROUPS_FAILING')
-    return details.groups?.listed.find(({ error }) => error !== null)?.error ?? null;
   const outage = outageOf(details);
   if (code === outage?.code) return outage.error;
   if (code !== 'NOTHING_SUCCEEDS' && !(code === 'KEYS_FAILING' && awaitsBroker(details))) return null;

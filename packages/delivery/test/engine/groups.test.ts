@@ -5,7 +5,7 @@ import type { GroupsOptions } from '../../src/config/groups.js';
 import { configure } from '../../src/configure.js';
 import { redacted } from '../../src/state/redact.js';
 import { Observer } from '../../src/status/observer.js';
-import { problemsOf } from '../../src/status/problems.js';
+import { outageOf, problemsOf } from '../../src/status/problems.js';
 import { rootCausesOf } from '../../src/status/root-causes.js';
 import { event, FakeStore, keysOf } from '../helpers/fixtures.js';
 import { pass, sleep, useManualClock } from '../helpers/manual-clock.js';
@@ -196,8 +196,16 @@ describe('in a session', () => {
       await pass(4_990);
       expect(tenants.calls.map((call) => by(call.event))).toEqual(['a', 'b']);
       expect(tenants.report.groups?.listed).toMatchObject([{ group: 'a', state: 'throttled', events: 5 }]);
+      expect(Date.parse(tenants.report.groups?.listed[0]?.throttledUntil ?? '')).toBeGreaterThan(Date.now());
+      // Its keys are no problem of their own, and no retry would end their wait.
+      expect(tenants.rootCauses).toMatchObject([{ code: 'GROUPS_THROTTLED', isOutage: true }]);
+      expect(tenants.report.failing).toEqual([]);
+      expect(['a', 'b'].map((group) => outageOf(tenants.report, group)?.code)).toEqual([
+        'GROUPS_THROTTLED',
+        undefined,
+      ]);
       await pass(1_100);
-      expect(tenants.isComplete).toBe(true);
+      expect([tenants.isComplete, tenants.rootCauses]).toEqual([true, []]);
     });
 
     it('hold for keys that overflow, and those of another tenant pass them in the table', async () => {
@@ -225,6 +233,18 @@ describe('in a session', () => {
   });
 
   describe('outages', () => {
+    it('of two tenants are one problem with both causes', async () => {
+      const tenants = await Tenants.start();
+      for (const tenant of ['a', 'b']) {
+        tenants.down.add(tenant);
+        tenants.put([`c${tenant}`, ...keysOf(tenant, 20)]);
+        await pass(1_000);
+      }
+      expect(tenants.rootCauses).toMatchObject([
+        { code: 'GROUPS_FAILING', error: 'Error: a is down; Error: b is down' },
+      ]);
+    });
+
     it.each([
       ['within the window', 40],
       ['beyond it', 700],

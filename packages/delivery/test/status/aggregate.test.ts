@@ -45,7 +45,7 @@ const EXAMPLES: Required<Pick<InstanceDetails, Exclude<OptionalField<InstanceDet
   givesUp: 'always',
   notOpened: 'OFFSETS_UNAVAILABLE',
   restarts: 12,
-  groups: { active: 2, failing: 1, listed: [] },
+  groups: { active: 2, failing: 1, throttled: 0, listed: [] },
   types: [{ type: 'Paid', handled: 1, filtered: 0, ignored: 0 }],
   mistakes: [{ code: 'HANDLER_MISTAKE', message: 'It returned an error.' }],
   deferred: [{ key: 'a', nextTryIn: 1 }],

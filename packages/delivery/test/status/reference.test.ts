@@ -69,10 +69,12 @@ const stored = (reason: string, releaseIn: number | null = null): KeyFacts => ({
 const CASES: readonly KeyFacts[] = [
   live({ state: 'backoff', attempt: 3, error, nextTryIn: 8 }),
   live({ state: 'backoff', nextTryIn: 30 }),
-  ...(['BREAKER_OPEN', 'INBOX_UNAVAILABLE', 'THROTTLED'] as const).map((code) => ({
-    ...live(),
-    outage: { code, error },
-  })),
+  ...(['BREAKER_OPEN', 'GROUPS_FAILING', 'GROUPS_THROTTLED', 'INBOX_UNAVAILABLE', 'THROTTLED'] as const).map(
+    (code) => ({
+      ...live(),
+      outage: { code, error },
+    }),
+  ),
   { stored: { reason: 'failed', error, releaseIn: 0 } },
   stored('overflow', 0),
   stored('failed', 0),

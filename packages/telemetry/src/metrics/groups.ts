@@ -16,11 +16,11 @@ export const GROUPS: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{group}',
     labels: ['state'],
-    help: 'Groups that have a backlog (active), and those among them whose circuit breaker is open (failing)',
+    help: 'Groups that have a backlog (active), and those among them whose circuit breaker is open (failing) or that were asked to wait (throttled)',
     read: (snapshot) => {
       const { groups } = snapshot.status;
       if (!isOwner(snapshot) || groups === undefined) return [];
-      return each('state', { active: groups.active, failing: groups.failing });
+      return each('state', { active: groups.active, failing: groups.failing, throttled: groups.throttled });
     },
   },
   {

@@ -72,13 +72,17 @@ function groupsOf(details: InstanceDetails | null): string[] {
     listed.length < active
       ? `groups (${String(listed.length)} of ${String(active)} with a backlog)`
       : 'groups';
-  return section(title, listed, ({ group, state, events, storedEvents, running, oldestCommit }) => [
-    visible(group || '(no group)'),
-    state,
-    `${amount(events, 'event')}${storedEvents === 0 ? '' : ` and ${String(storedEvents)} stored`}`,
-    `${String(running)} running`,
-    `oldest ${durationText(Math.max(0, Math.round((Date.now() - Date.parse(oldestCommit)) / 1_000)))}`,
-  ]);
+  return section(
+    title,
+    listed,
+    ({ group, state, events, storedEvents, running, oldestCommit, throttledUntil }) => [
+      visible(group || '(no group)'),
+      state === 'throttled' ? `throttled until ${throttledUntil ?? 'now'}` : state,
+      `${amount(events, 'event')}${storedEvents === 0 ? '' : ` and ${String(storedEvents)} stored`}`,
+      `${String(running)} running`,
+      `oldest ${durationText(Math.max(0, Math.round((Date.now() - Date.parse(oldestCommit)) / 1_000)))}`,
+    ],
+  );
 }
 
 function repairsOf(details: InstanceDetails | null): (readonly [string, string])[] {
@@ -270,7 +274,7 @@ function moreKeys({ stuckKeys, heldKeys, parkedKeys }: StatusReport): string[] {
 
 /** A rate limit or a mistake is no reason to exit with 1, but it is the reason why nothing arrives. */
 function problemLines({ code, severity, message, action, error }: RootCause, colors: Ansis): string[] {
-  if (severity === 'info' && code !== 'THROTTLED' && code !== 'MISTAKE') return [];
+  if (severity === 'info' && !['THROTTLED', 'GROUPS_THROTTLED', 'MISTAKE'].includes(code)) return [];
   const lines = [message.replace(/\.$/, ''), ...(error === null ? [] : [`Cause: ${error}`]), action].map(
     printable,
   );
