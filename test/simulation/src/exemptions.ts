@@ -10,6 +10,10 @@ export const EXEMPTIONS = {
     sentence:
       'An event that was being parked, or handled from the dead-letter table, at the time of a crash can be delivered again.',
   },
+  placeOfRepair: {
+    page: 'docs/guides/replay.md',
+    sentence: 'The rows of a repair all lie where it took place, so a range has all of them or none.',
+  },
   repeatedSuspect: {
     page: 'docs/reference/promises.md',
     sentence:

@@ -2,7 +2,7 @@ import { gapName } from '../history/notes.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf, type Range } from './divide.js';
-import { mayOmitEvents } from './unchecked-log.js';
+import { mayOmitEvents, mayPrecedeRepairedRows } from './unchecked-log.js';
 
 /** `unknown`: no event is known to be missing, but some may have been lost. */
 export type Verdict = 'complete' | 'missing' | 'unknown';
@@ -12,7 +12,7 @@ export function verdictOf(isMissing: boolean, doubts: readonly unknown[]): Verdi
   return doubts.length > 0 ? 'unknown' : 'complete';
 }
 
-/** Events that a range lacks, or may lack. All but the first three concern those that are older than the history. */
+/** Events that a range lacks, or may lack. All but the first four concern those that are older than the history. */
 export type Omission =
   /** Neither the history nor the log has this stretch, and no repair in the range has made up for it. */
   | { readonly cause: 'gap'; readonly stretch: Stretch }
@@ -20,6 +20,8 @@ export type Omission =
   | { readonly cause: 'doubtful repair'; readonly problem: string }
   /** Only the log has this stretch. It was delivered from another server, and this one's log may omit some of it. */
   | { readonly cause: 'unchecked log' }
+  /** A repair just before the range may have rows that committed within it. */
+  | { readonly cause: 'earlier repair' }
   /** They have expired, or the history was turned on later, and the table was not asked. */
   | { readonly cause: 'left out' }
   /** The same for a key that is known to have such events, which the table may still have. */
@@ -37,7 +39,9 @@ export type Omission =
 
 /** Whether nothing shows that the range is wrong. Only a strict replay is refused for a doubt. */
 export function isDoubt({ cause }: Omission): boolean {
-  return ['rows unknown', 'rows untracked', 'order unknown', 'unchecked log'].includes(cause);
+  return ['rows unknown', 'rows untracked', 'order unknown', 'unchecked log', 'earlier repair'].includes(
+    cause,
+  );
 }
 
 export interface Coverage {
@@ -59,6 +63,7 @@ export async function coverage(timeline: Timeline, range: Range): Promise<Covera
     ...stretches.flatMap((stretch) => omissionsIn(timeline, stretch)),
     ...(await unrepaired(timeline, repeats)),
     ...(await uncheckedAmong(timeline, stretches)),
+    ...(mayPrecedeRepairedRows(timeline, range.after) ? [{ cause: 'earlier repair' } as const] : []),
   ];
   return { stretches, omissions };
 }

@@ -1,5 +1,6 @@
-import type { SourceIdentity } from '@strandline/core';
+import type { Position, SourceIdentity } from '@strandline/core';
 import { isLogPosition, isSameLog } from '@strandline/delivery';
+import { gapName } from '../history/notes.js';
 import type { Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
@@ -52,6 +53,22 @@ export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promi
   } finally {
     await join.close();
   }
+}
+
+/**
+ * Whether a repair before this position may have rows that committed after it. For example, a new server's log begins at 10 and omits
+ * the commit at 30. The repair delivers that row at 10, so a replay from a bookmark at 20 would lack it.
+ */
+export function mayPrecedeRepairedRows({ steps, notes, compare }: Timeline, after: Position): boolean {
+  return steps.some(({ isTable, generation, span, start }) => {
+    const reaches = isTable && generation === 0 ? notes.gaps.get(gapName(span))?.reaches : undefined;
+    return (
+      reaches !== undefined &&
+      isLogPosition(after) &&
+      compare(start, after) < 0 &&
+      compare(after, reaches) < 0
+    );
+  });
 }
 
 function formerServers({ notes, state }: Timeline): readonly SourceIdentity[] {

@@ -66,6 +66,8 @@ const gap = z.object({
   plan: text.nullable(),
   /** If the note was written before its span began: where the offset was. It is void if the span begins elsewhere. */
   endsAt: text.optional(),
+  /** The end of a new server's log at the repair. That log may omit commits, so the plan's rows can have committed up to here. */
+  reaches: text.optional(),
   doubts: z.array(z.object({ code: oneOf<Doubt['code']>(), problem: text })),
   /** An operator has accepted that the gap may have lost events. */
   isAccepted: z.boolean(),

@@ -43,6 +43,8 @@ export class Omissions {
 }
 
 const OLDER_EVENTS = {
+  'earlier repair':
+    'A repair on a new server lies just before the range, and may have rows that committed within it. Start before that failover.',
   'unchecked log':
     "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others.",
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { OffsetChange, Position } from '@strandline/core';
 import {
+  inLog,
   isRetryable,
   PipelineError,
   repairOf,
@@ -9,6 +10,7 @@ import {
   type RepairPosition,
 } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
+import type { GapNote } from '../ledger/records.js';
 import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { IdJoin } from '../support/id-join.js';
 import { distinct } from '../coverage/gaps.js';
@@ -108,6 +110,7 @@ class Planner {
   /** Each row that a comparison has found missing must be in the plan, unless it was deleted meanwhile. */
   readonly #expected = new IdJoin();
   #restarted: Restarted | undefined;
+  #hasNewLog = false;
   #mayBeUsed = false;
 
   constructor(context: LockedContext, request: PlanRequest) {
@@ -140,6 +143,7 @@ class Planner {
   /** Finds where the log continues: at the offset, at the oldest position that is left, or on a new slot. */
   async continueLog(first: Compared): Promise<{ compared: Compared; resume: OffsetChange }> {
     const { log } = first;
+    this.#hasNewLog = log.resume === null || this.#restarted !== undefined;
     if (log.kept !== undefined) await changeLog(this.#context, log.offset, log.kept.resume);
     if (log.resume !== null) return { compared: first, resume: log.resume };
     const resume = await changeLog(this.#context, log.offset, null);
@@ -177,7 +181,10 @@ class Planner {
   ): Promise<void> {
     await this.#context.confirmLock();
     await confirmOffset(this.#context, before);
-    await noteGaps(this.#context, compared, at.plan);
+    const { recovery, outbox } = this.#context;
+    // A log that the repair has restarted begins after all of its rows.
+    const mayOmitRows = rows > 0 && !this.#hasNewLog && (await recovery.isUnproven?.(inLog(before))) === true;
+    await noteGaps(this.#context, compared, at.plan, mayOmitRows ? { reaches: await outbox.logEnd() } : {});
     if (lacksRows) await this.#plan.noteDeletedRows(false);
     await parked.place(at, () => this.comparison.scan());
     await this.#plan.finish(rows);
@@ -235,12 +242,14 @@ async function noteGaps(
   { lists, pipeline }: VerifyContext,
   { log, gaps, gapDoubts: doubts }: Compared,
   plan: string | null,
+  ofPlan: Pick<GapNote, 'reaches'> = {},
 ): Promise<void> {
   const notes = await HistoryNotes.read(lists, pipeline);
   for (const { name, endsAt } of gaps)
     await notes.setGap(name, { state: 'compared', plan, doubts, ...(endsAt !== undefined && { endsAt }) });
   const followsGap = log.gap !== null || gaps.some(({ endsAt }) => endsAt !== undefined);
-  if (plan !== null) await notes.setGap(plan, { state: 'compared', plan, doubts: followsGap ? doubts : [] });
+  if (plan !== null)
+    await notes.setGap(plan, { state: 'compared', plan, doubts: followsGap ? doubts : [], ...ofPlan });
 }
 
 /** A plan that can no longer be used must not replace the notes of one that another process has begun meanwhile. */

@@ -81,6 +81,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     option !== 'allowIncomplete' &&
     world.hasHistory &&
     recorded.has(row) &&
+    !exempt('placeOfRepair', after !== undefined && world.database.omitted.has(row)) &&
     !exempt(
       'expiredEvents',
       world.mayHaveExpired(row) || (options.fromTable === true && mayHaveGap(world) && !world.isInTable(row)),

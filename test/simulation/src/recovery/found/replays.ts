@@ -3,6 +3,29 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a replay began between a repair and the commit of one of its rows, which the log omits',
+    scenario: scenario(
+      745002867,
+      { log: 'slot', slowest: 2, checks: true },
+      {
+        commits: [
+          commit(703, 'b'),
+          { ...commit(937, 'y'), open: 6598 },
+          commit(944, 'c'),
+          commit(2586, 'b'),
+          commit(2714, 'cbb'),
+        ],
+        faults: [
+          { at: 1037, down: 200, kind: 'omit commits', lag: 600 },
+          { at: 1110, kind: 'restore store', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 2806, kind: 'replay', from: 'middle', key: 'c', option: 'allowIncomplete', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a replay took a recorded event from a gap too, into which a new server had shifted it',
     scenario: scenario(
       742005406,
