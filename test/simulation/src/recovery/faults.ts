@@ -28,7 +28,7 @@ export class Faults {
   readonly lostBeforeMove = new Set<Row>();
   /** For rows whose positions have shifted: the one that a user can have saved, if the row was settled by then. */
   readonly savedPoints = new Map<Row, number | null>();
-  /** Rows that the log has omitted since after they were handled. */
+  /** Rows that the log has omitted since after they were handled or parked. */
   readonly #omittedLate = new Set<Row>();
   /** Where each row was before the latest shift of positions. */
   readonly #unshifted = new Map<Row, number>();
@@ -117,7 +117,8 @@ export class Faults {
         return this.#silently(() => {
           const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
           for (const row of rows.slice(length)) if (row.point > read) database.omitted.add(row);
-          for (const { row } of this.#world.effects)
+          const parked = rows.filter((row) => this.#world.letterOf(row) !== null);
+          for (const row of [...this.#world.effects.map((effect) => effect.row), ...parked])
             if (database.omitted.has(row)) this.#omittedLate.add(row);
         });
       }
@@ -236,7 +237,8 @@ export class Faults {
       this.#lostHandled = discarded.find(
         (row) => isRecorded(row) && world.effects.some((effect) => effect.row === row),
       );
-      const wereHandedOver = oracle.discarded(discarded);
+      const wereHandedOver =
+        oracle.discarded(discarded) || discarded.some((row) => world.letterOf(row) === 'repaired');
       for (const row of discarded) world.discarded.add(row);
       restoreStore?.();
       this.#damaged();

@@ -3,6 +3,63 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a failover lost a row that a repair had parked',
+    scenario: scenario(
+      745010302,
+      { onGap: 'repair', standby: true, log: 'slot', failingCalls: 0.02, slowest: 2, checks: false },
+      {
+        commits: [
+          {
+            at: 35,
+            rows: [
+              { key: 'c', fate: 'unreadable' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+          {
+            at: 2298,
+            rows: [
+              { key: 'b', fate: 'unreadable' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(2395, 'b'),
+        ],
+        faults: [
+          { at: 100, kind: 'crash', down: 50 },
+          { at: 2046, kind: 'lose log', down: 600 },
+          { at: 2291, kind: 'lose log', down: 0 },
+          { at: 2898, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 1834, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'the offset was moved back over a parked event that the new log omits',
+    scenario: scenario(
+      745008202,
+      { log: 'binlog', slowest: 2, checks: true },
+      {
+        commits: [
+          {
+            at: 1549,
+            rows: [
+              { key: 'c', fate: 'unreadable' },
+              { key: 'b', fate: 'unreadable' },
+            ],
+          },
+          commit(2093, 'b'),
+        ],
+        faults: [{ at: 2389, down: 0, kind: 'omit commits', lag: 600 }],
+        commands: [
+          { at: 3029, kind: 'retry' },
+          { at: 3234, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a gap that a start had noted during a failover stayed unrecorded after its repair',
     scenario: scenario(
       673_004_606,
