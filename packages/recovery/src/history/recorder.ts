@@ -67,7 +67,10 @@ export class HistoryRecorder implements Recorder {
     const { tracked } = this.#context.executor.progress;
     if (tracked === this.#tracked) this.#untrackedEnd = this.#queue.end;
     this.#tracked = tracked;
-    if (!isLogPosition(event.position)) this.#tableEnd = this.#queue.end;
+    if (!isLogPosition(event.position)) {
+      this.#tableEnd = this.#queue.end;
+      if (this.#writer instanceof TableWriter) this.#writer.noteType(event);
+    }
     if (this.#payloads) this.#bytes += event.bytes;
   }
 

@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistorySpan, Position, RecordedEntry } from '@strandline/core';
+import type { HistoryEntry, HistorySpan, OutboxEvent, Position, RecordedEntry } from '@strandline/core';
 import { UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
@@ -11,6 +11,8 @@ export class TableWriter {
   readonly #history: OwnedHistory;
   readonly #compare: Compare;
   readonly #isRepair: boolean;
+  /** By id, the types of a repair's rows until they are written. */
+  readonly #types = new Map<string, string | null>();
   #span: HistorySpan;
   /** Whether the span may have some of the rows already. */
   #mayRepeat: boolean;
@@ -23,6 +25,11 @@ export class TableWriter {
     this.#mayRepeat = span.through !== span.after;
   }
 
+  /** Takes each row when it is read, because its entry has no type. */
+  noteType({ id, type }: OutboxEvent): void {
+    if (this.#isRepair) this.#types.set(id, type);
+  }
+
   async write(entries: EntryList): Promise<void> {
     if (entries.length === 0) return;
     const mayRepeat = this.#mayRepeat;
@@ -30,10 +37,11 @@ export class TableWriter {
     this.#mayRepeat = true;
     const { store, spans, fence } = this.#history;
     const history = { store, spans, pipeline: fence.pipeline, compare: this.#compare };
-    const own = { span: this.#span.id, isRepair: this.#isRepair };
+    const own = { span: this.#span.id, isRepair: this.#isRepair, types: this.#types };
     const fresh = mayRepeat || this.#isRepair ? await withoutRecorded(history, [...entries], own) : entries;
     const last = fresh.at(-1);
     if (last !== undefined) await this.#extend(fresh, last.position);
+    if (this.#isRepair) for (const { id } of entries) this.#types.delete(id);
     this.#mayRepeat = mayRepeat;
   }
 
@@ -54,21 +62,26 @@ interface Recorded extends Pick<OwnedHistory, 'store' | 'spans'> {
   readonly compare: Compare;
 }
 
-/**
- * The rows that need an entry.
- *
- * @param span the one that they are for, if it may have some of them
- */
+interface NewRows {
+  /** The one that they are for, if it may have some of them. */
+  readonly span: number | null;
+  readonly isRepair: boolean;
+  /** By id. */
+  readonly types: ReadonlyMap<string, string | null>;
+}
+
+/** The rows that need an entry. */
 export async function withoutRecorded(
   history: Recorded,
   entries: readonly HistoryEntry[],
-  { span, isRepair }: { readonly span: number | null; readonly isRepair: boolean },
+  { span, isRepair, types }: NewRows,
 ): Promise<readonly HistoryEntry[]> {
   const recorded = await history.store.lookUp(
     history.pipeline,
     entries.map(({ id }) => id),
     { entries: isRepair },
   );
+  const entriesOfKey = readingOnce(history, recorded);
   const fresh: HistoryEntry[] = [];
   for (const entry of entries) {
     const {
@@ -83,16 +96,38 @@ export async function withoutRecorded(
     );
     // A new entry for a row whose first one has expired would follow those of the later events of its key.
     if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
-    if (!spans.some((id) => id === span) && !(isRepair && (await isInLog(history, entry, known))))
+    if (
+      !spans.some((id) => id === span) &&
+      !(isRepair && (await isInLog(history, entriesOfKey, entry, types.get(entry.id) ?? null, known)))
+    )
       fresh.push(entry);
   }
   return fresh;
 }
 
+/** By position. */
+type EntriesOfKey = (span: number, key: string) => Promise<ReadonlyMap<Position, HistoryEntry>>;
+
+/** Reads the entries with these ids, once for all rows of a key. */
+function readingOnce({ store, pipeline }: Recorded, ids: ReadonlyMap<string, unknown>): EntriesOfKey {
+  const read = new Map<string, Map<Position, HistoryEntry>>();
+  return async (span, key) => {
+    const name = `${String(span)} ${key}`;
+    const found = read.get(name) ?? new Map<Position, HistoryEntry>();
+    if (!read.has(name))
+      for await (const page of store.read(pipeline, { span, key, content: true }))
+        for (const entry of page) if (ids.has(entry.id)) found.set(entry.position, entry);
+    read.set(name, found);
+    return found;
+  };
+}
+
 /** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
 async function isInLog(
-  { store, pipeline, spans, compare }: Recorded,
+  { spans, compare }: Recorded,
+  entriesOfKey: EntriesOfKey,
   entry: HistoryEntry,
+  type: string | null,
   recorded: readonly RecordedEntry[],
 ): Promise<boolean> {
   const { id, key } = entry;
@@ -101,15 +136,19 @@ async function isInLog(
     if (span === undefined || other.key !== key || isVoid(span, spans)) continue;
     // A span that was cut keeps the entries after its end.
     if (isLogSpan(span) && compare(position, span.through) > 0) continue;
-    if (checksum === undefined) {
-      for await (const page of store.read(pipeline, { span: span.id, key, content: false }))
-        if (page.some((one) => one.position === position && isSameRow(one, entry))) return true;
-    } else if (isSameRow({ id, checksum }, entry)) return true;
+    const indexed = checksum === undefined ? undefined : { id, checksum };
+    const needsEntry = indexed === undefined || wasUndeliverable(indexed);
+    const stored = needsEntry ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed) : indexed;
+    if (stored !== undefined && isSameRow(stored, entry, type)) return true;
   }
   return false;
 }
 
-/** An undeliverable row may have been corrected in between. */
-function isSameRow(recorded: Pick<HistoryEntry, 'id' | 'checksum'>, entry: HistoryEntry): boolean {
-  return recorded.id === entry.id && (recorded.checksum === entry.checksum || wasUndeliverable(recorded));
+type StoredRow = Pick<HistoryEntry, 'id' | 'checksum'> & Partial<Pick<HistoryEntry, 'content'>>;
+
+/** An undeliverable row may have been corrected in between. That keeps its type, which a new row with its id may not have. */
+function isSameRow(recorded: StoredRow, entry: HistoryEntry, type: string | null = null): boolean {
+  if (recorded.id !== entry.id) return false;
+  if (!wasUndeliverable(recorded)) return recorded.checksum === entry.checksum;
+  return type === null || (recorded.content?.type ?? type) === type;
 }

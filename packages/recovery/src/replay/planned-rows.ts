@@ -149,7 +149,8 @@ async function* unrecorded(
           `Correct the row, and start the same replay again. ${LAST_RESORT}`,
         );
       const entries = events.map((event) => entryOf(event, content));
-      const fresh = await withoutRecorded(history, entries, { span: null, isRepair: true });
+      const types = new Map(events.map(({ id, type }) => [id, type]));
+      const fresh = await withoutRecorded(history, entries, { span: null, isRepair: true, types });
       if (fresh.length > 0) yield fresh;
       row += rows;
     }

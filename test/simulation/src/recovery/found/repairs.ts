@@ -3,6 +3,38 @@ import { commit, scenario, type Found } from './notation.js';
 /** The planning and delivery of repairs. */
 export const repairs: readonly Found[] = [
   {
+    name: 'a repaired row with the id of an undeliverable one got no entry',
+    scenario: scenario(
+      745012446,
+      { log: 'slot', payloads: true, slowest: 2, checks: true },
+      {
+        commits: [
+          {
+            at: 0,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          commit(1748, 'c'),
+          commit(1749, 'b'),
+          commit(2120, 'b'),
+          commit(2188, 'a'),
+          commit(2251, 'bbc'),
+          { at: 2385, rows: [{ key: 'y', fate: 'ok' }], open: 4158 },
+          { at: 3860, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          { at: 3860, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+        ],
+        faults: [
+          { at: 460, kind: 'reuse ids', down: 460 },
+          { at: 2410, kind: 'purge log', lag: 600, down: 50 },
+          { at: 3860, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 410, kind: 'hold', key: 'b', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'a settled range across the start of a purged log enclosed the rows of the repair',
     scenario: scenario(
       279,
