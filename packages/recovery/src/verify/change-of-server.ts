@@ -20,6 +20,7 @@ import {
   type SavedProgress,
 } from '@strandline/delivery';
 import { hasChecksum, wasUndeliverable } from '../history/entries.js';
+import { planOf } from '../history/spans.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -259,6 +260,11 @@ async function findShifted(
     others.map(({ id }) => id),
     { entries: true },
   );
+  // The rows of a repair precede the position where its log continues. Those of a snapshot can be in the log too.
+  const repairs = timeline.steps.filter(
+    (step) =>
+      step.generation === 0 && step.isTable && planOf(step.span) !== null && compare(step.start, start) <= 0,
+  );
   const isRepeated = (event: OutboxEvent): boolean =>
     recorded
       .get(event.id)
@@ -268,7 +274,8 @@ async function findShifted(
           entry.checksum !== undefined &&
           !wasUndeliverable({ checksum: entry.checksum }) &&
           hasChecksum(event, entry.checksum) &&
-          steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0),
+          (repairs.some(({ span }) => span.id === entry.span) ||
+            steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0)),
       ) === true;
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.

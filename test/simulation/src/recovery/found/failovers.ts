@@ -3,6 +3,29 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a new server had shifted the rows of a repair into its log',
+    scenario: scenario(
+      747000168,
+      { onGap: 'repair', log: 'binlog', expires: true, failingCalls: 0.02, slowest: 2, checks: true },
+      {
+        commits: [
+          commit(357, 'b'),
+          { at: 1446, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          commit(1566, 'bcc'),
+        ],
+        faults: [
+          { at: 1462, kind: 'lose log', down: 100 },
+          { at: 1746, kind: 'lose log', down: 0 },
+          { at: 3824, down: 200, kind: 'shift positions', commits: 20 },
+        ],
+        commands: [
+          { at: 104, kind: 'prune' },
+          { at: 319, kind: 'hold', key: 'b', lasts: 2500 },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a failover lost a row that a repair had parked',
     scenario: scenario(
       745010302,
