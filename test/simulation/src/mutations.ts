@@ -84,7 +84,7 @@ const delivery: readonly Mutation[] = [
   {
     name: 'the breaker never opens',
     file: 'core/circuit-breaker.js',
-    line: 'if (streak.keys.size < this.#threshold)',
+    line: 'if (streak.keys.size < this.#threshold || !mayOpen)',
     becomes: 'if (true)',
   },
   {
