@@ -964,8 +964,8 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'a rebuild applies discarded events',
-    file: 'recovery/replay/live-backlog.js',
-    line: '!marked.has(event) && !isAmong(this.#discarded, event)',
+    file: 'recovery/replay/discarded-events.js',
+    line: '!discarded.has(event)',
     becomes: 'true',
   },
   {

@@ -19,6 +19,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { openUpTo } from '../history/open-log.js';
+import { DiscardedEvents } from './discarded-events.js';
 import { readThrough } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { plannedIds } from './planned-rows.js';
@@ -34,12 +35,12 @@ type Reader = Pick<LogReader, 'compare' | 'identity' | 'start'>;
 
 /** What the live pipeline has yet to deliver, and what an operator has discarded, according to its stores. */
 export class LiveBacklog {
+  readonly discarded: DiscardedEvents;
   readonly #config: PipelineConfig;
   readonly #opening: Omit<LogReaderRequest, 'from'>;
   readonly #reader: Reader;
   /** By name, the keys of the dead letters that wait. */
   readonly #waiting = new Map<string, string>();
-  readonly #discarded = new Set<string>();
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
   /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
@@ -50,6 +51,7 @@ export class LiveBacklog {
 
   constructor({ config, signal, log }: OpenReplayRequest, reader: Reader) {
     this.#config = config;
+    this.discarded = new DiscardedEvents(config);
     this.#opening = { pipeline: config.name, signal, log };
     this.#reader = reader;
   }
@@ -81,9 +83,9 @@ export class LiveBacklog {
           for await (const page of pages((after) =>
             client.list(name, { ...filter, state }, { after, limit: PAGE }),
           ))
-            for (const { event } of page)
-              if (state === 'waiting') waiting.set(nameOf(event), event.key);
-              else this.#discarded.add(nameOf(event));
+            for (const letter of page)
+              if (state === 'waiting') waiting.set(nameOf(letter.event), letter.event.key);
+              else this.discarded.add(letter);
     });
     // The live handler may have handled dead letters of these keys since the last read.
     const read = new Set(keys);
@@ -113,18 +115,6 @@ export class LiveBacklog {
     if (outcome === 'parked') return outcome;
     return outcome === 'released' || this.#isPending(event) ? 'pending' : null;
   }
-
-  /** The history marks a discarded event before its dead letter is deleted. */
-  readonly withoutDiscarded = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> => {
-    const { history, name } = this.#config;
-    // A row may have been corrected after it was discarded without a key.
-    const asked = events.flatMap((event) =>
-      [event.key, UNKNOWN_KEY].map((key) => ({ id: event.id, key, event })),
-    );
-    const found = events.length === 0 ? [] : await history?.store.discarded(name, asked);
-    const marked = new Set(found?.map(({ event }) => event));
-    return events.filter((event) => !marked.has(event) && !isAmong(this.#discarded, event));
-  };
 
   /** Set if a failover has come since the offset was saved. New events then have the positions of the lost ones, which it may cover. */
   async #forkOf(offset: Offset): Promise<Position | null> {
@@ -188,7 +178,7 @@ export class LiveBacklog {
   }
 }
 
-function isAmong(letters: ReadonlySet<string> | ReadonlyMap<string, string>, event: OutboxEvent): boolean {
+function isAmong(letters: ReadonlyMap<string, string>, event: OutboxEvent): boolean {
   return letters.size > 0 && namesOf(event).some((name) => letters.has(name));
 }
 

@@ -24,6 +24,10 @@ export const projections = new Simulation<Scenario>({
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {
+      name: 'a rebuild left out a new row with the id and key of a discarded, lost one',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(748001409))),
+    },
+    {
       name: 'a repair stored an unsaved dead letter again behind a corrected row',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(741001437))),
     },
