@@ -9,6 +9,7 @@ import { isUnproven } from './change-of-server.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { readRemainingLog } from './remaining-log.js';
 import type { Reformatted } from './report.js';
+import { unfinishedRepair } from './unfinished-repair.js';
 
 /*
  * Where no spelling of a row has its recorded checksum, the row was reformatted, updated, or is a new one with the same id. The
@@ -29,8 +30,11 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
   const { history, outbox, pipeline, signal } = context;
   if (history.accept === undefined)
     throw unavailable('its history store cannot accept reformatted rows', 'Update the store.');
-  // The log comes first, because its events move to the history.
-  const counts = { accepted: 0, refused: await countChangedInLog(context) };
+  // A repair and the log come first, because their events move to the history.
+  const counts = {
+    accepted: 0,
+    refused: (await countUnrecordedInRepair(context)) + (await countChangedInLog(context)),
+  };
   const timeline = await readTimeline(context);
   const changed: (IdChecksum & { readonly recorded: number | null })[] = [];
   const flush = async (): Promise<void> => {
@@ -74,6 +78,16 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
     }
   await flush();
   return counts;
+}
+
+/** The owner may have read these rows before the change, and then records them with their earlier text. */
+async function countUnrecordedInRepair(context: VerifyContext): Promise<number> {
+  let count = 0;
+  for await (const ids of unfinishedRepair(context, await loadOffset(context))) {
+    const recorded = await context.history.lookUp(context.pipeline, ids);
+    count += ids.filter((id) => (recorded.get(id)?.spans.length ?? 0) === 0).length;
+  }
+  return count;
 }
 
 /** Such events will be recorded with their earlier text, and can be accepted only then. */

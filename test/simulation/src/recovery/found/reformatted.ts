@@ -1,6 +1,21 @@
-import type { Found } from './notation.js';
+import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
+  {
+    name: 'reformatted rows passed for accepted while a repair had them in memory',
+    scenario: scenario(
+      747006613,
+      { onGap: 'repair', log: 'slot', sharedStore: true, expires: true, slowest: 400, checks: false },
+      {
+        commits: [commit(2295, 'a'), commit(2404, 'cba'), commit(2487, 'ab')],
+        faults: [
+          { at: 2360, kind: 'lose log', down: 0 },
+          { at: 3932, kind: 'lose log', down: 50 },
+        ],
+        commands: [{ at: 2957, kind: 'reformat' }],
+      },
+    ),
+  },
   {
     name: 'a repair recorded a reformatted row whose text was then restored',
     scenario: {
