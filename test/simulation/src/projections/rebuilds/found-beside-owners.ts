@@ -62,7 +62,7 @@ export const BESIDE_OWNERS: Readonly<Record<string, RebuildScenario>> = {
     slowCommits: { interval: 5000, delay: 700 },
   },
   'a rebuild ran beside the handler of a repair, which reported no process': {
-    seed: 651003453,
+    seed: 7,
     hidesLock: true,
     setup: {
       sharedStore: false,
