@@ -116,7 +116,7 @@ export class HistoryTable {
     const newest = Math.max(...this.#spans.keys());
     for (const [id, { writtenAt }] of this.#spans) {
       const isKept = id === newest || id === open || writtenAt >= now - this.retention;
-      if (!isKept && !this.segments.some(({ span }) => span === id)) this.#spans.delete(id);
+      if (!isKept && !this.segments.some(({ span }) => span <= id)) this.#spans.delete(id);
     }
   }
 

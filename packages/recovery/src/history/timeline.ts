@@ -153,6 +153,7 @@ export class Timeline {
       isOrigin: this.steps.some(({ span }) => span.since === null),
     };
     let isEmpty = false;
+    let filled: Step | undefined;
     for (const step of this.steps) {
       const { span } = step;
       // A gap before the oldest entry that is left is no part of the range.
@@ -167,7 +168,10 @@ export class Timeline {
         found = { position: this.positionIn(step, position), isOrigin: false };
       }
       const isOld = skipped !== undefined || Date.parse(span.since ?? '') < cutoff;
-      isEmpty = page.length === 0 && (isEmpty || (isOld && (isCut || step === first)));
+      if (page.length > 0) filled = step;
+      // Expiry can leave an empty span inside a newer one, whose entries go on behind it.
+      const isInside = filled?.generation === step.generation && this.compare(step.end, filled.end) < 0;
+      isEmpty = page.length === 0 && !isInside && (isEmpty || (isOld && (isCut || step === first)));
     }
     return found;
   }

@@ -34,7 +34,8 @@ export async function saveSpan(scope: Scope, span: HistorySpan): Promise<void> {
 /**
  * Deletes the empty spans that were last written before the retention period. The newest span is kept so that no id is
  * reused. The open span is kept too, because its owner would recreate it with the start that it had before its entries
- * expired.
+ * expired. Nor is a span deleted before an older one is empty, because a hole in the ids says that entries between its neighbours
+ * have expired. The span of a repair can lie inside the older one.
  */
 export async function deleteExpiredSpans(
   { session, spans, segments, pipeline, retention }: Scope,
@@ -43,7 +44,7 @@ export async function deleteExpiredSpans(
   const { rows } = await session.run(`select max(id) as id from ${spans} where pipeline = ?`, [pipeline]);
   await session.run(
     `delete from ${spans} where pipeline = ? and id < ? and id <> ? and written_at < ?
-      and id not in (select span from ${segments} where pipeline = ?)`,
+      and id < all (select span from ${segments} where pipeline = ?)`,
     [pipeline, Number(rows[0]?.['id'] ?? 0), open, Date.now() - retention, pipeline],
   );
 }

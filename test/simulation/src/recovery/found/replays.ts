@@ -3,6 +3,44 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'the span of a repair expired before the older span in which it lay',
+    scenario: scenario(
+      747016636,
+      {
+        onGap: 'repair',
+        log: 'slot',
+        sharedStore: true,
+        stateTables: true,
+        expires: true,
+        slowest: 40,
+        checks: false,
+      },
+      {
+        commits: [commit(1754, 'a'), commit(2206, 'ca'), commit(3969, 'aba'), commit(4356, 'w')],
+        faults: [
+          { at: 2404, kind: 'purge log', lag: 600, down: 0 },
+          { at: 3998, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 404, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'an expired span inside a newer one hid the entries between it and the next gap',
+    scenario: scenario(
+      747016636,
+      { log: 'slot', expires: true, slowest: 2, checks: false },
+      {
+        commits: [commit(1754, 'a'), commit(2206, 'ca'), commit(3969, 'aba')],
+        faults: [
+          { at: 2404, kind: 'purge log', lag: 600, down: 0 },
+          { at: 3998, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 404, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'a replay began between a repair and the commit of one of its rows, which the log omits',
     scenario: scenario(
       745002867,
