@@ -241,6 +241,8 @@ async function findShifted(
   }
   const steps = timeline.steps.filter(({ generation, isTable }) => generation === 0 && !isTable);
   const confirmed = new Set<string>();
+  const hasEventAt = (at: Position): boolean =>
+    [...events.values()].some(({ position }) => compare(position, at) === 0);
   for (const step of steps) {
     const after = compare(step.start, start) < 0 ? start : step.start;
     const stretch = { step, after, through: compare(step.end, through) < 0 ? step.end : through };
@@ -248,7 +250,9 @@ async function findShifted(
       for (const entry of page) {
         const event = events.get(entry.id);
         // A second row with the same id, after the ids have started over, is not among the events.
-        if (confirmed.has(entry.id) || wasUndeliverable(entry)) continue;
+        if (confirmed.has(entry.id)) continue;
+        // An undeliverable row has another id if the mapping has been corrected since, so any event in its place will do.
+        if (event === undefined && wasUndeliverable(entry) && hasEventAt(entry.position)) continue;
         if (event === undefined || compare(event.position, entry.position) !== 0) return entry.id;
         confirmed.add(entry.id);
       }

@@ -55,7 +55,12 @@ async function verdict(world: World): Promise<string> {
  */
 async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const { scenario, oracle, store } = world;
-  const rows = [...oracle.owed, ...world.effects.map(({ row }) => row)];
+  // A replay includes the rows of a repair, also one that was parked and whose commit a failover has lost.
+  const ofTable = store.history.all(PIPELINE).filter(({ position }) => position.startsWith('snapshot:'));
+  const repaired = world.rows.filter((row) =>
+    ofTable.some(({ id, key }) => id === row.id && key === row.key),
+  );
+  const rows = [...oracle.owed, ...world.effects.map(({ row }) => row), ...repaired];
   const deleted = rows.filter((row) => !world.isInTable(row));
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
   const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));

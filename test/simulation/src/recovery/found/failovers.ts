@@ -3,6 +3,38 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a failover lost the only payload of a row that had failed in a repair',
+    scenario: scenario(
+      751000196,
+      { log: 'binlog', stateTables: true, slowest: 2, checks: true },
+      {
+        commits: [{ at: 3455, rows: [{ key: 'a', fate: 'poison' }] }],
+        faults: [
+          { at: 3130, down: 600, kind: 'shift positions', commits: 1 },
+          { at: 3832, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [],
+      },
+    ),
+  },
+  {
+    name: 'a new log omitted an undeliverable event that was recorded beyond the offset',
+    scenario: scenario(
+      751000847,
+      { log: 'binlog', oldRows: 2, slowest: 400, checks: true },
+      {
+        commits: [
+          { at: 2218, rows: [{ key: 'b', fate: 'flaky' }] },
+          commit(2275, 'c'),
+          commit(2371, 'a'),
+          { at: 2542, rows: [{ key: 'b', fate: 'unreadable' }] },
+        ],
+        faults: [{ at: 2628, down: 0, kind: 'omit commits', lag: 150 }],
+        commands: [],
+      },
+    ),
+  },
+  {
     name: 'a new server had shifted the rows of a repair into its log',
     scenario: scenario(
       747000168,
