@@ -239,12 +239,16 @@ export interface DeadLetterStore {
    * number.
    *
    * @param recordDiscarded called first, with the events of the discarded ones. Nothing is deleted if it returns `fenced`.
+   *   Pass their dead letters too, in the same order, so that a new row with the same id and key does not count as discarded.
    */
   prune(
     fence: DeadLetterFence,
     isSettled: (position: string) => boolean,
     limit: number,
-    recordDiscarded?: (events: readonly DiscardedEvent[]) => Promise<'stored' | 'fenced'>,
+    recordDiscarded?: (
+      events: readonly DiscardedEvent[],
+      letters?: readonly DeadLetter[],
+    ) => Promise<'stored' | 'fenced'>,
   ): Promise<number>;
   /** Records that the owner calls handlers, and the event that is now running alone, or null for none. */
   suspect(fence: DeadLetterFence, identity: string | null): Promise<'stored' | 'fenced'>;

@@ -187,8 +187,11 @@ export class DeadLetterRows {
         ([, { state, event }]) => (state === 'handled' || state === 'discarded') && isSettled(event.position),
       )
       .slice(0, limit);
-    const discarded = deleted.flatMap(([, { state, event }]) => (state === 'discarded' ? [event] : []));
-    if (discarded.length > 0 && (await recordDiscarded?.(discarded)) === 'fenced') return 0;
+    const discarded = deleted.flatMap(([, letter]) =>
+      letter.state === 'discarded' ? [toLetter(letter)] : [],
+    );
+    const events = discarded.map(({ event }) => event);
+    if (discarded.length > 0 && (await recordDiscarded?.(events, discarded)) === 'fenced') return 0;
     const pruned = this.write(fence, (entry) => {
       for (const [identity] of deleted) entry.letters.delete(identity);
       return deleted.length;

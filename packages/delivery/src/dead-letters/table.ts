@@ -21,6 +21,7 @@ import { parkedError, UNKNOWN_KEY } from '../support/undeliverable.js';
 import { emit } from '../telemetry/channels.js';
 import type { StoredReason } from '../telemetry/counters.js';
 import { EARLIER_LOG, precedesLog } from '../support/position.js';
+import { discardMarksOf } from './discard-marks.js';
 import { markedIfUndeliverable } from './failure.js';
 import type { RenumberedDeadLetters } from './renumbered.js';
 
@@ -246,7 +247,12 @@ export class DeadLetterTable {
           fence,
           this.#isSettled,
           PRUNE_CHUNK,
-          history?.markDiscarded.bind(history, fence),
+          history &&
+            ((events, letters) =>
+              history.markDiscarded(
+                fence,
+                events.flatMap((event, index) => discardMarksOf(event, letters?.[index])),
+              )),
         );
     } catch (error) {
       log.debug({ err: errorFields(error) }, 'cannot delete handled dead letters; will retry');

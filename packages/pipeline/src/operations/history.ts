@@ -1,5 +1,6 @@
 import type { HistoryEntry, DeadLetterState, Position } from '@strandline/core';
 import {
+  discardedAmong,
   pages,
   validated,
   type DeadLetterClient,
@@ -85,7 +86,7 @@ export class HistoryOperations implements HistoryClient {
       // Read in the order in which an event moves: from pending to the dead-letter table, and from there to a mark.
       const pending = new Set(await store.pendingIds(name));
       const stored = await this.#deadLetterStates(key);
-      const discarded = new Set(await store.discarded(name, entries));
+      const discarded = new Set(await discardedAmong(store, name, entries));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';

@@ -8,6 +8,9 @@ import {
   type HistoryStore,
   type OutboxEvent,
 } from '@strandline/core';
+import { checksumOf } from '@strandline/delivery';
+
+export { checksumOf };
 
 export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false): HistoryEntry {
   const { id, key, position, table, transaction } = event;
@@ -21,11 +24,6 @@ export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false)
 export function contentOf(event: OutboxEvent): EventContent {
   const { type, payloadText, payloadFormat, headersText, columns, bytes } = event;
   return { type, payloadText, payloadFormat, headersText, columns, bytes };
-}
-
-export function checksumOf({ payloadText, type }: Pick<OutboxEvent, 'payloadText' | 'type'>): number {
-  const ofPayload = crc32(payloadText ?? '');
-  return type === null ? ofPayload : crc32(type, ofPayload);
 }
 
 export function wasUndeliverable({ checksum }: Pick<HistoryEntry, 'checksum'>): boolean {

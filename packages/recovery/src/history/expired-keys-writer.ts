@@ -1,5 +1,5 @@
 import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader } from '@strandline/core';
-import { parkable, rowsWithIds, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { parkable, rowsWithIds, UNKNOWN_KEY, type Compare, discardedAmong } from '@strandline/delivery';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import { hasChecksum, withAccepted } from './entries.js';
 import {
@@ -101,7 +101,7 @@ export class ExpiredKeysWriter {
     const unsure = entries.filter(
       ({ key, transaction }) => key === UNKNOWN_KEY || transaction.commitTime < notes.keysChangedAt,
     );
-    const discarded = new Set(unsure.length === 0 ? [] : await store.discarded(pipeline, unsure));
+    const discarded = new Set(await discardedAmong(store, pipeline, unsure));
     const present = await this.#presentKeys(
       unsure.filter((entry) => !discarded.has(entry)),
       notes,

@@ -1,35 +1,34 @@
 import {
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
+  type DiscardedEvent,
   type OutboxEvent,
-  type RecordedEntry,
+  type RecordedId,
 } from '@strandline/core';
-import { isLogPosition, UNKNOWN_KEY, type PipelineConfig } from '@strandline/delivery';
-import { checksumOf, hasChecksum } from '../history/entries.js';
+import {
+  discardedAmong,
+  discardMarksOf,
+  isLogPosition,
+  recordedPosition,
+  repairOf,
+  UNKNOWN_KEY,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { entryOf, hasChecksum } from '../history/entries.js';
 import { nameOf } from './skipped-live.js';
 
-type Stored = Pick<RecordedEntry, 'position' | 'transaction' | 'checksum'>;
-
-/**
- * The events that an operator has discarded. The history marks each before its dead letter is deleted.
- *
- * A mark has only the id and the key, which a new row can have too once a failover has lost the discarded one. If the history
- * has two such events, the mark counts for neither, because leaving out the wrong one would lose it.
- */
+/** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
 export class DiscardedEvents {
   readonly #config: PipelineConfig;
-  /** By name, and then by the id of the dead letter. */
-  readonly #letters = new Map<string, Map<string, Stored>>();
+  /** The marks that the dead letters will get. */
+  readonly #coming = new Set<string>();
 
   constructor(config: PipelineConfig) {
     this.#config = config;
   }
 
-  add({ id, reason, event }: DeadLetter): void {
-    const { position, transaction } = event;
-    const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
-    const letters = this.#letters.get(nameOf(event)) ?? new Map<string, Stored>();
-    this.#letters.set(nameOf(event), letters.set(id, { position, transaction, checksum }));
+  add(letter: DeadLetter): void {
+    for (const mark of discardMarksOf(letter.event, letter)) this.#coming.add(nameOf(mark));
   }
 
   async without(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
@@ -38,29 +37,43 @@ export class DiscardedEvents {
     const asked = events.flatMap((event) =>
       [event.key, UNKNOWN_KEY].map((key) => ({ id: event.id, key, event })),
     );
-    const marks = events.length === 0 ? [] : ((await history?.store.discarded(name, asked)) ?? []);
-    const ids = marks.map(({ id }) => id);
-    const recorded = ids.length === 0 ? undefined : await history?.store.lookUp(name, ids, { entries: true });
-    const marked = marks.filter(
-      ({ id, key, event }) =>
-        recorded?.get(id)?.entries?.some((one) => one.key === key && isAnother(one, event)) !== true,
-    );
-    const stored = (this.#letters.size === 0 ? [] : asked).filter((one) =>
-      [...(this.#letters.get(nameOf(one))?.values() ?? [])].some((letter) => !isAnother(letter, one.event)),
-    );
-    const discarded = new Set([...marked, ...stored].map(({ event }) => event));
+    const marked = events.length === 0 ? [] : await this.#marked(name, asked);
+    if (marked.length === 0) return events;
+    const ids = marked.map(({ id }) => id);
+    const recorded = await history?.store.lookUp(name, ids, { entries: true });
+    const candidates = marked.flatMap(({ id, key, event }) => {
+      const entry = { ...entryOf(event, false), key, event };
+      return [entry, ...recordsOf(event, recorded?.get(id)).map((record) => ({ ...entry, ...record, key }))];
+    });
+    const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
+    const discarded = new Set(found.map(({ event }) => event));
     return events.filter((event) => !discarded.has(event));
   }
+
+  readonly #marked = async <Mark extends DiscardedEvent>(
+    name: string,
+    marks: readonly Mark[],
+  ): Promise<Mark[]> => {
+    const stored = new Set(await this.#config.history?.store.discarded(name, marks));
+    return marks.filter(
+      (mark) => stored.has(mark) || (this.#coming.size > 0 && this.#coming.has(nameOf(mark))),
+    );
+  };
 }
 
-/** Both the time and the content must differ: a row can be read again from the table, or be corrected. An undeliverable one has only its time. */
-function isAnother({ position, transaction, checksum }: Stored, event: OutboxEvent): boolean {
-  if (
-    transaction === undefined ||
-    Date.parse(transaction.commitTime) === Date.parse(event.transaction.commitTime)
-  )
-    return false;
-  if (isLogPosition(position) && isLogPosition(event.position) && checksum === UNDELIVERABLE_CHECKSUM)
-    return true;
-  return checksum !== undefined && !hasChecksum(event, checksum);
+/**
+ * How an event was recorded, which is how it was discarded. Its row may have been corrected or reformatted since. A row that the
+ * replay has read from the table has no recorded position, and is the latest event with its id.
+ */
+function recordsOf(event: OutboxEvent, recorded: RecordedId | undefined): { readonly checksum?: number }[] {
+  const position = recordedPosition(event.position);
+  if (isLogPosition(position) || repairOf(position) !== null)
+    return (recorded?.entries ?? []).filter(
+      (entry) =>
+        entry.position === position && entry.transaction?.commitTime === event.transaction.commitTime,
+    );
+  const latest = recorded?.entries?.toSorted((a, b) => a.span - b.span).at(-1) ?? {
+    checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
+  };
+  return hasChecksum(event, latest.checksum ?? UNDELIVERABLE_CHECKSUM) ? [latest] : [];
 }

@@ -1,13 +1,16 @@
-import type {
-  DeadLetterOutcome,
-  HistorySpan,
-  HistoryStore,
-  LogState,
-  OutboxEvent,
-  RecordedEntry,
-  RecordedId,
+import {
+  UNDELIVERABLE_CHECKSUM,
+  type DeadLetterOutcome,
+  type HistorySpan,
+  type HistoryStore,
+  type LogState,
+  type OutboxEvent,
+  type RecordedEntry,
+  type RecordedId,
 } from '@strandline/core';
 import {
+  checksumOf,
+  discardedAmong,
   isLogPosition,
   rowsWithIds,
   UNKNOWN_KEY,
@@ -64,20 +67,27 @@ export class EventStates {
     if (history === null) return states;
     const known = await this.#store.lookUp(name, [...new Set(events.map(({ id }) => id))], { entries: true });
     const expired: Event[] = [];
+    const entries: (Omit<RecordedEntry, 'span'> & EventName)[] = [];
     for (const event of events) {
       const recorded = known.get(event.id);
       if (recorded === undefined || recorded.pending) continue;
       const entry = await this.#entryOf(event, recorded, history.spans);
-      if (entry !== undefined) states.set(event, entry.filtered === true ? 'skipped' : 'delivered');
-      else if (recorded.spans.length === 0) expired.push(event);
+      if (entry !== undefined) {
+        states.set(event, entry.filtered === true ? 'skipped' : 'delivered');
+        entries.push({ ...entry, id: event.id, key: event.key });
+      } else if (recorded.spans.length === 0) expired.push(event);
     }
-    for (const [event, row] of await this.#rowsOf(expired, known))
+    for (const [event, row] of await this.#rowsOf(expired, known)) {
       states.set(event, this.#filter?.rejects(row) === true ? 'skipped' : 'delivered');
+      const { id, key, position, transaction } = row;
+      for (const checksum of [checksumOf(row), known.get(id)?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM])
+        entries.push({ id, key, position, transaction, checksum });
+    }
 
     const outcomes = new Map<string, DeadLetterOutcome['outcome']>();
     for (const found of await this.#deadLetters.outcomes(name, withUnknownKey(events)))
       outcomes.set(nameOf(found), found.outcome);
-    const marked = await this.#store.discarded(name, withUnknownKey([...states.keys()]));
+    const marked = await discardedAmong(this.#store, name, withUnknownKey(entries));
     for (const event of marked) if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
     for (const event of events) {
       const outcome = outcomes.get(nameOf(event)) ?? outcomes.get(nameOf({ ...event, key: UNKNOWN_KEY }));
@@ -133,11 +143,8 @@ export class EventStates {
 }
 
 /** A row whose key could not be read is stored under a common key, and moves to its own once it is corrected. */
-function withUnknownKey(events: readonly EventName[]): EventName[] {
-  return events.flatMap(({ key, id }) => [
-    { key: UNKNOWN_KEY, id },
-    { key, id },
-  ]);
+function withUnknownKey<Event extends EventName>(events: readonly Event[]): Event[] {
+  return events.flatMap((event) => [{ ...event, key: UNKNOWN_KEY }, event]);
 }
 
 function nameOf({ key, id }: EventName): string {

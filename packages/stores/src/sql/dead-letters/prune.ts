@@ -1,6 +1,7 @@
-import type { DeadLetterStore, DiscardedEvent } from '@strandline/core';
+import type { DeadLetterStore } from '@strandline/core';
 import { chunksOf, LIST } from '../database/chunks.js';
 import { marks } from '../database/insert.js';
+import { fromRow, SELECTED } from './letter-rows.js';
 import { fencedOwner } from './owner-row.js';
 import { textOf } from '../database/row.js';
 import type { Tables } from './tables.js';
@@ -20,12 +21,15 @@ export async function prune(
   ...[fence, isSettled, limit, recordDiscarded]: Parameters<DeadLetterStore['prune']>
 ): Promise<number> {
   const ids: string[] = [];
-  for (const state of ['handled', 'discarded'])
-    await findSettled(transactions, tables, fence.pipeline, state, isSettled, limit, ids);
+  await findSettled(transactions, tables, fence.pipeline, 'handled', isSettled, limit, ids);
+  const handled = ids.length;
+  await findSettled(transactions, tables, fence.pipeline, 'discarded', isSettled, limit, ids);
   if (ids.length === 0) return 0;
-  if (recordDiscarded !== undefined) {
-    const events = await discardedAmong(transactions, tables, ids);
-    if (events.length > 0 && (await recordDiscarded(events)) === 'fenced') return 0;
+  for (const chunk of recordDiscarded === undefined ? [] : chunksOf(ids.slice(handled), 20)) {
+    const sql = `select ${SELECTED} from ${tables.letters} where id in (${marks(chunk.length)}) and state = 'discarded'`;
+    const letters = (await transactions.rows(sql, chunk)).map(fromRow);
+    const events = letters.map(({ event: { id, key } }) => ({ id, key }));
+    if (events.length > 0 && (await recordDiscarded?.(events, letters)) === 'fenced') return 0;
   }
   return transactions.run(async (session) => {
     const owner = await fencedOwner(session, tables, fence);
@@ -40,22 +44,6 @@ export async function prune(
     }
     return deleted;
   });
-}
-
-async function discardedAmong(
-  transactions: Transactions,
-  { letters }: Tables,
-  ids: readonly string[],
-): Promise<DiscardedEvent[]> {
-  const events: DiscardedEvent[] = [];
-  for (const chunk of chunksOf(ids, LIST)) {
-    const rows = await transactions.rows(
-      `select event_id, event_key from ${letters} where id in (${marks(chunk.length)}) and state = 'discarded'`,
-      chunk,
-    );
-    for (const row of rows) events.push({ id: textOf(row, 'event_id'), key: textOf(row, 'event_key') });
-  }
-  return events;
 }
 
 async function findSettled(

@@ -1,0 +1,67 @@
+import { crc32 } from 'node:zlib';
+import {
+  UNDELIVERABLE_CHECKSUM,
+  type DeadLetter,
+  type DiscardedEvent,
+  type HistoryEntry,
+  type HistoryStore,
+} from '@strandline/core';
+import { checksumOf } from '../support/checksum.js';
+import { isLogPosition } from '../support/position.js';
+
+/*
+ * The history marks a discarded event by its id and key. After a failover has lost that event, a new row can have both. So the
+ * event gets three more marks, whose keys spell out its traits: that it has any, its commit time, and its checksum.
+ *
+ * An event is the discarded one if it has that commit time. A row that was read from the table has no true commit time, so if
+ * either was, the checksum counts too. A mark without traits, as 0.4.0 wrote it, fits every event with its id and key.
+ */
+
+/** An event, with as much as is known of it. */
+type Candidate = DiscardedEvent & Partial<Pick<HistoryEntry, 'position' | 'transaction' | 'checksum'>>;
+
+const HAS_TRAITS = 'traits';
+
+export function discardMarksOf(
+  { id, key }: DiscardedEvent,
+  letter: DeadLetter | undefined,
+): DiscardedEvent[] {
+  if (letter === undefined) return [{ id, key }];
+  const { event, reason } = letter;
+  const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
+  const origin = isLogPosition(event.position) ? 'log' : 'table';
+  const traits = [timeOf(event.transaction), `${origin} ${String(checksum)}`, HAS_TRAITS];
+  return [...traits.map((trait) => markOf(event, trait)), { id, key }];
+}
+
+/** Those of the events that were discarded. It takes one query unless some id and key is marked. */
+export async function discardedAmong<Event extends Candidate>(
+  store: Pick<HistoryStore, 'discarded'>,
+  pipeline: string,
+  events: readonly Event[],
+): Promise<Event[]> {
+  const marked = events.length === 0 ? [] : await store.discarded(pipeline, events);
+  const having = async (traits: (event: Event) => string[]): Promise<ReadonlySet<Event>> => {
+    const asked = marked.flatMap((event) => traits(event).map((one) => ({ ...markOf(event, one), event })));
+    return new Set(
+      (asked.length === 0 ? [] : await store.discarded(pipeline, asked)).map(({ event }) => event),
+    );
+  };
+  const described = await having(() => [HAS_TRAITS]);
+  const matching = await having(traitsOf);
+  return marked.filter((event) => matching.has(event) || !described.has(event));
+}
+
+function traitsOf({ position, transaction, checksum }: Candidate): string[] {
+  if (position === undefined || transaction === undefined || checksum === undefined) return [HAS_TRAITS];
+  const origins = isLogPosition(position) ? ['table'] : ['table', 'log'];
+  return [timeOf(transaction), ...origins.map((origin) => `${origin} ${String(checksum)}`)];
+}
+
+function timeOf({ commitTime }: HistoryEntry['transaction']): string {
+  return `at ${String(Date.parse(commitTime))}`;
+}
+
+function markOf({ id, key }: DiscardedEvent, trait: string): DiscardedEvent {
+  return { id, key: `strandline:${String(crc32(key))} ${trait}` };
+}
