@@ -11,7 +11,7 @@ import type { PrimaryTracker } from './primary-tracker.js';
 const LOGOUT_TIMEOUT = 1_000;
 
 /**
- * The single connection of a store or an admin client. It opens on first use and again after a loss, and runs one call
+ * A connection of a store or an admin client. It opens on first use and again after a loss, and runs one call
  * at a time. It is dropped when a statement times out or a transaction's outcome is unknown, so that later statements
  * do not queue behind them.
  *

@@ -7,6 +7,7 @@ import { migrate, pendingMigrations } from './migrate.js';
 import { Mysql } from './mysql.js';
 import type { ValidOptions } from './options.js';
 import { pipelineRows } from './pipeline-rows.js';
+import { Pool } from './pool.js';
 import { Postgres } from './postgres.js';
 import { PrimaryTracker } from './primary-tracker.js';
 import type { BaseGroup, Namespace } from './table-group.js';
@@ -15,14 +16,15 @@ import { Transactions } from './transactions.js';
 /** The database of a SQL store: its connections and its groups of tables. Nothing connects before its first use. */
 export class Database {
   readonly namespace: Namespace;
-  /** The connection of the base group, which the other groups share by default. */
+  /** The calls of the base group, in which the other groups queue by default. */
   readonly transactions: Transactions;
   readonly primary: PrimaryTracker;
   readonly #options: ValidOptions;
   readonly #base: BaseGroup;
   readonly #groups: readonly FeatureGroup[];
   readonly #used = new Map<FeatureGroup, GroupAccess>();
-  readonly #dedicated: Transactions[] = [];
+  readonly #shared: Pool;
+  readonly #pools: Pool[] = [];
 
   /** @param groups every other group that may hold rows, whether or not this process uses it */
   constructor(options: ValidOptions, base: BaseGroup, groups: readonly FeatureGroup[] = []) {
@@ -32,24 +34,23 @@ export class Database {
     const dialect = dialectOf(options);
     this.namespace = { name: dialect.name, schema: options.schema, prefix: options.prefix, dialect };
     this.primary = new PrimaryTracker(dialect, options.statementTimeout);
-    this.transactions = this.#connect();
+    this.#shared = this.#newPool();
+    this.transactions = new Transactions(this.#shared, dialect);
   }
 
   /**
-   * Declares that a group is used, so that `migrate` and `diagnose` cover it. A connection runs one statement at a time:
-   * bulk work asks for a `dedicated` one, which is closed with the database.
+   * Declares that a group is used, so that `migrate` and `diagnose` cover it. A group that holds locks in its session
+   * asks for a `dedicated` connection, which is closed with the database.
    */
   use(group: FeatureGroup, connection: 'shared' | 'dedicated' = 'shared'): GroupAccess {
     const shared = this.#used.get(group) ?? new GroupAccess(group, this.namespace, this.transactions);
     this.#used.set(group, shared);
-    return connection === 'shared' ? shared : this.open(group);
+    return connection === 'shared' ? shared : this.open(group, this.#newPool());
   }
 
-  /** A group over a dedicated connection, without declaring that it is used. */
-  open(group: FeatureGroup): GroupAccess {
-    const transactions = this.#connect();
-    this.#dedicated.push(transactions);
-    return new GroupAccess(group, this.namespace, transactions);
+  /** A group whose calls do not queue behind those of others, without declaring that it is used. */
+  open(group: FeatureGroup, pool = this.#shared): GroupAccess {
+    return new GroupAccess(group, this.namespace, new Transactions(pool, this.namespace.dialect));
   }
 
   /** Migrates the base group and every group in use. */
@@ -78,16 +79,18 @@ export class Database {
   }
 
   async close(): Promise<void> {
-    const closed = [this.transactions, ...this.#dedicated].map((transactions) => transactions.close());
+    const closed = this.#pools.map((pool) => pool.close());
     this.primary.close();
     await Promise.all(closed);
     if (this.#options.endpoint instanceof MysqlEndpoint) await this.#options.endpoint.killed();
   }
 
-  #connect(): Transactions {
+  #newPool(): Pool {
     const { dialect } = this.namespace;
-    const connection = new Connection(dialect, this.#options, this.#base.ddl(this.namespace), this.primary);
-    return new Transactions(connection, dialect);
+    const ddl = this.#base.ddl(this.namespace);
+    const pool = new Pool(() => new Connection(dialect, this.#options, ddl, this.primary));
+    this.#pools.push(pool);
+    return pool;
   }
 }
 

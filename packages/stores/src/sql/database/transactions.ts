@@ -1,14 +1,68 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Connection } from './connection.js';
 import type { Dialect, Link, Result, SqlSession, Value } from './dialect.js';
+import type { Pool } from './pool.js';
 
 /** Attempts at a transaction that the server rolls back for a deadlock or a serialization failure. */
 const ATTEMPTS = 5;
 /** Milliseconds. The delay before a retry is random, up to this value times the attempt number. */
 const RETRY_DELAY = 20;
 
-/** Runs transactions and single queries on one connection. */
+/** Runs transactions and single queries, one call at a time and in the order of the calls. */
 export class Transactions {
+  readonly #pool: Pool;
+  readonly #dialect: Dialect;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(pool: Pool, dialect: Dialect) {
+    this.#pool = pool;
+    this.#dialect = dialect;
+  }
+
+  get name(): string {
+    return this.#dialect.name;
+  }
+
+  /** Also rejects with `LETTERS_UNAVAILABLE` if the outcome of the commit is unknown. */
+  run<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
+    return this.#inTurn((call) => call.withRetries(work));
+  }
+
+  /** Runs queries, each outside a transaction. A read-only server refuses to begin one with `run`. */
+  read<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
+    return this.#inTurn((call) => work({ run: (sql, values) => call.single(sql, values) }));
+  }
+
+  /** Runs one statement outside a transaction. */
+  rows(sql: string, values: readonly Value[]): Promise<Result['rows']> {
+    return this.read(async (session) => (await session.run(sql, values)).rows);
+  }
+
+  /** Closes the pool, also for its other callers. */
+  close(): Promise<void> {
+    return this.#pool.close();
+  }
+
+  #inTurn<T>(work: (call: Call) => Promise<T>): Promise<T> {
+    const result = this.#last.then(() =>
+      this.#pool.use(async (connection) => {
+        try {
+          return await work(new Call(connection, this.#dialect));
+        } catch (error) {
+          throw connection.explain(error);
+        }
+      }),
+    );
+    this.#last = result.then(
+      () => undefined,
+      () => undefined,
+    );
+    return result;
+  }
+}
+
+/** One call, on the connection that it has borrowed. */
+class Call {
   readonly #connection: Connection;
   readonly #dialect: Dialect;
 
@@ -17,44 +71,11 @@ export class Transactions {
     this.#dialect = dialect;
   }
 
-  get name(): string {
-    return this.#connection.name;
+  async single(sql: string, values?: readonly Value[]): Promise<Result> {
+    return (await this.#first((link) => this.#single(link, sql, values))).result;
   }
 
-  /** Also rejects with `LETTERS_UNAVAILABLE` if the outcome of the commit is unknown. */
-  run<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
-    return this.#exclusively(() => this.#withRetries(work));
-  }
-
-  /** Runs queries, each outside a transaction. A read-only server refuses to begin one with `run`. */
-  read<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
-    return this.#exclusively(() =>
-      work({
-        run: async (sql, values) => (await this.#first((link) => this.#single(link, sql, values))).result,
-      }),
-    );
-  }
-
-  /** Runs one statement outside a transaction. */
-  rows(sql: string, values: readonly Value[]): Promise<Result['rows']> {
-    return this.read(async (session) => (await session.run(sql, values)).rows);
-  }
-
-  close(): Promise<void> {
-    return this.#connection.close();
-  }
-
-  #exclusively<T>(work: () => Promise<T>): Promise<T> {
-    return this.#connection.exclusively(async () => {
-      try {
-        return await work();
-      } catch (error) {
-        throw this.#connection.explain(error);
-      }
-    });
-  }
-
-  async #withRetries<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
+  async withRetries<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await this.#attempt(work);

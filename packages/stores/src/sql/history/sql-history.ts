@@ -40,7 +40,7 @@ export class SqlHistory implements HistoryStore {
   readonly #claimedOn = new Map<string, string>();
   #hasTables = false;
 
-  /** Two connections, so that a long replay does not delay the offset. */
+  /** Two queues, so that a long replay does not delay the offset. */
   constructor(writer: GroupAccess, reader: GroupAccess) {
     this.#writer = writer;
     this.#reader = reader;
