@@ -10,6 +10,7 @@ import {
   internalsOf,
   isPaused,
   libraryChanged,
+  replaceControl,
   stopDump,
   stopGtidTracking,
   withLoggedColumns,
@@ -149,6 +150,12 @@ export class BinlogConnection {
     if (this.#hasBegun) this.#setFlow();
   }
 
+  /** Moves zongji's rare queries to a session that is in use. Its own would be idle, and whatever closed it would end the dump. */
+  queryOn(session: Connection): void {
+    if (!this.#ended && this.#hasBegun && this.#raw?.ctrlConnectionOwner === true)
+      replaceControl(this.#raw, session);
+  }
+
   /** Closes the connection at once. Nothing after the failure is read. */
   fail(error: unknown): void {
     if (this.#ended) return;
@@ -209,6 +216,8 @@ export class BinlogConnection {
       if (error !== null && error !== undefined) this.fail(error);
       else if (!this.#checked) this.fail(libraryChanged("mysql2's connection does not call handlePacket"));
     });
+    // For the time until `queryOn`, which is long if a repair precedes the log.
+    raw.ctrlConnection.query(`set session wait_timeout = ${String(NET_WRITE_TIMEOUT)}`, () => undefined);
     connection.on('end', () => {
       this.fail(new Error('Connection lost: the server ended the binlog stream'));
     });

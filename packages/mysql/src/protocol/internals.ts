@@ -31,7 +31,9 @@ export interface RawConnection extends Pick<Connection, 'query' | 'on' | 'pause'
 export interface RawZongji {
   readonly connection: RawConnection;
   /** Its second connection, for queries. */
-  readonly ctrlConnection: Connection;
+  ctrlConnection: Connection;
+  /** Whether zongji closes that connection when it stops. */
+  ctrlConnectionOwner: boolean;
   readonly useChecksum: boolean;
   /** See `withLoggedColumns`. */
   isMariaDb: boolean;
@@ -145,6 +147,17 @@ export function stopGtidTracking(zongji: RawZongji): void {
   zongji._seedGtidsFromStream = false;
 }
 
+/** Closes zongji's second connection once its queries have ended, and gives it another. */
+export function replaceControl(zongji: RawZongji, connection: Connection): void {
+  const own = zongji.ctrlConnection as Connection & { readonly stream: Socket };
+  own.removeAllListeners('error').on('error', () => undefined);
+  own.end();
+  // On a dead network the socket would stay open, and keep the process alive.
+  own.stream.unref();
+  zongji.ctrlConnection = connection;
+  zongji.ctrlConnectionOwner = false;
+}
+
 interface ZongjiConnections {
   readonly connection: (Connection & { readonly stream: Socket }) | null;
   readonly ctrlConnection: Connection | null;
@@ -189,6 +202,7 @@ export function internalsOf(zongji: ZongJi): RawZongji {
   checkFields("zongji's", zongji, {
     connection: 'object',
     ctrlConnection: 'object',
+    ctrlConnectionOwner: 'boolean',
     useChecksum: 'boolean',
     isMariaDb: 'boolean',
     tableMap: 'object',

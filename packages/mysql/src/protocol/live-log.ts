@@ -1,3 +1,4 @@
+import type { MysqlClient } from '@strandline/sql';
 import type { LiveLogOptions } from './live-log-options.js';
 import { Assembler } from './assembler.js';
 import { BinlogConnection } from './binlog-connection.js';
@@ -37,6 +38,7 @@ export class LiveLog {
   readonly #sequences: DomainSequences | null;
   #dump: Dump | null = null;
   #paused = false;
+  #session: MysqlClient | null = null;
   #failure: Failure | null = null;
   /** The dump waits for the declared types of a table map. */
   #lookingUp = false;
@@ -96,6 +98,13 @@ export class LiveLog {
       heartbeat: Math.min(config.silenceTimeout / 3, 10_000),
       silenceTimeout: config.silenceTimeout,
     });
+    if (this.#session !== null) this.queryOn(this.#session);
+  }
+
+  /** See `BinlogConnection.queryOn`. The session must be on the same server, and stay open until `close`. */
+  queryOn(session: MysqlClient): void {
+    this.#session = session;
+    this.#dump?.connection.queryOn(session.driverConnection);
   }
 
   #assemblerOf(reading: DumpPlan, outbox: SourceTracker, read: () => number): Assembler {

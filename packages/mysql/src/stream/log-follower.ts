@@ -130,6 +130,7 @@ export class LogFollower {
     const { log, continuity } = this.#connected ?? (await this.#connect());
     log.resume();
     this.#sql = await live.connector.connect();
+    log.queryOn(this.#sql);
     const gate = new VisibilityGate(this.#sql, continuity.facts, live, this.#pending);
     const watch = new ContinuityWatch(live, this.#sql, continuity, this.#position);
     this.#watch = watch;

@@ -78,6 +78,11 @@ export class MysqlClient {
     });
   }
 
+  /** For a library that sends queries of its own. */
+  get driverConnection(): Connection {
+    return this.#connection;
+  }
+
   /** Bytes received from the server so far. */
   get received(): number {
     return this.#socket.bytesRead;
