@@ -88,7 +88,15 @@ export function heldBack({ paused, held }: Controls): {
   };
 }
 
+/** Every report of the owner names up to two groups of a thousand holds, and hashing them anew took a tenth of its time. */
+const RECEIPTS = new Map<string, string>();
+const MAX_RECEIPTS = 4_000;
+
 /** Names a hold in an instance report, without its key. */
 export function receiptOf({ key, at }: HeldKey): string {
-  return hashedKey(key, at);
+  const name = `${at} ${key}`;
+  const receipt = RECEIPTS.get(name) ?? hashedKey(key, at);
+  if (RECEIPTS.size >= MAX_RECEIPTS) RECEIPTS.clear();
+  RECEIPTS.set(name, receipt);
+  return receipt;
 }

@@ -35,12 +35,11 @@ function receiptsOf(sessions: readonly Session[]): Receipt[] {
   const [first = [], ...others] = sessions.map(({ controls }) =>
     replayHolds(controls?.current ?? { held: [] }),
   );
+  const inFlight = first.length === 0 ? [] : sessions.flatMap(({ dispatcher }) => dispatcher.inFlight.keys());
   return first.flatMap(({ entry, key }) => {
     const hold = receiptOf(entry);
     if (!others.every((holds) => holds.some((other) => receiptOf(other.entry) === hold))) return [];
-    const running = sessions
-      .flatMap(({ dispatcher }) => dispatcher.inFlight.keys())
-      .filter((one) => one === (key ?? one));
+    const running = inFlight.filter((one) => one === (key ?? one));
     return running.length > MAX_BUSY ? [] : [{ hold, busy: running.map((one) => busyDigest(entry, one)) }];
   });
 }

@@ -43,10 +43,16 @@ export class Pattern {
   match(text: string, found: (number | string)[]): boolean {
     let at = 0;
     let index = 0;
-    for (const { before, radix, width } of this.slots) {
+    for (const { before, radix, width, first } of this.slots) {
       if (!hasAt(text, before, at)) return false;
       const from = (at += before.length);
       if (radix === 0) {
+        // A MySQL position repeats its server's UUID, and this costs less than the expression.
+        if (text.indexOf(first, from) === from) {
+          at += width;
+          found[index++] = first;
+          continue;
+        }
         BLOCK.lastIndex = from;
         if (!BLOCK.test(text) || BLOCK.lastIndex !== (at += width)) return false;
         found[index++] = text.slice(from, at);
