@@ -24,8 +24,11 @@ export interface OpenRequest {
   /**
    * Takes the next epoch. Call it after acquiring the log and before reading. Reading starts at the offset
    * that this returns, not the one from `load`. A first run passes its start position as the seed.
+   *
+   * @param server answers for the server that is being opened, on a connection that is open already, until the stream is read.
+   *   Unless it says that nothing has changed, the pipeline asks `Source.recovery` too.
    */
-  claim(seed: OffsetSeed): Promise<Offset>;
+  claim(seed: OffsetSeed, server?: Pick<LogRecovery, 'isUnproven' | 'relate'>): Promise<Offset>;
   /** Called with a description of the owner when another process owns the log. */
   standby(owner: string): void;
   readonly signal: AbortSignal;

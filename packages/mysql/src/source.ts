@@ -274,12 +274,16 @@ export class MysqlSource implements Source {
       // A standby that was suspended can find the lock granted and already expired. Its dump would evict the new owner's.
       if (standby.waited) await ownership.confirm();
       const { lost } = ownership;
+      const server = askingOnce(this.#current(ownership.session, live.facts, connector));
       const start = await startingPoint(live, identity, {
         ...open,
         claim: (seed) => {
           // A claim now would raise the epoch above that of the lock's new holder.
           if (lost.aborted) throw new StartOverError('the lock was lost meanwhile', { cause: lost.reason });
-          return open.claim(seed);
+          return open.claim(seed, {
+            relate: (saved) => relate(server, saved),
+            isUnproven: (saved) => isUnproven(server, saved),
+          });
         },
       });
       const mark = start.mark ?? markAt(start.from);
@@ -341,6 +345,16 @@ export class MysqlSource implements Source {
       },
     };
   }
+}
+
+/** The creation time of a file takes a dump of its own. */
+function askingOnce(server: Required<CurrentServer>): CurrentServer {
+  const times = new Map<string, number | null>();
+  const creationTimeOnce = async (file: string): Promise<number | null> => {
+    if (!times.has(file)) times.set(file, await server.creationTimeOf(file));
+    return times.get(file) ?? null;
+  };
+  return { ...server, creationTimeOf: creationTimeOnce };
 }
 
 /** Each server has a lock of its own, so choosing one of them would let two processes own the pipeline. */

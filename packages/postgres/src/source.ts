@@ -58,7 +58,7 @@ import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
-import { isFailoverUnproven, relateLog } from './continuity/relate.js';
+import { isFailoverUnproven, onNewSession, relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { dropSlot, gapOf, restartLog } from './table/recovery.js';
@@ -175,9 +175,13 @@ export class PostgresSource implements Source {
     const findKeptLog: LogRecovery['findKeptLog'] = (saved) =>
       this.#asObserver(open, (request) => findKeptSlot(request, saved));
     const relate: LogRecovery['relate'] = (saved) =>
-      this.#asObserver(open, (request) => relateLog(request, saved, open.signal));
+      this.#asObserver(open, (request) =>
+        onNewSession(request, (server) => relateLog(server, request, saved, open.signal)),
+      );
     const isUnproven: LogRecovery['isUnproven'] = (saved) =>
-      this.#asObserver(open, (request) => isFailoverUnproven(request, saved));
+      this.#asObserver(open, (request) =>
+        onNewSession(request, (server) => isFailoverUnproven(server, request, saved)),
+      );
     const lock: LogRecovery['lock'] = () =>
       this.#asObserver(open, (request) => takeRepairLock(request, open.signal));
     return Promise.resolve({ gapOf, findKeptLog, relate, isUnproven, lock, restart, undoRestart });
@@ -255,7 +259,13 @@ export class PostgresSource implements Source {
               ...new HighestIds(from.identity).fields,
               ...(unfinished && snapshotIdentityOf(unfinished)),
             };
-      const claimed = await open.claim({ identity, watermark: from.position });
+      const claimed = await open.claim(
+        { identity, watermark: from.position },
+        {
+          relate: (earlier) => relateLog(session, request, earlier, open.signal),
+          isUnproven: (earlier) => isFailoverUnproven(session, request, earlier),
+        },
+      );
       if (hasMoved(claimed, start)) throw new StartOverError('the offset was moved meanwhile');
       const valid = forked ? beforeFork(claimed, continuity.mark.to) : claimed;
       const offset = rewinds ? rewound(valid) : valid;

@@ -33,6 +33,7 @@ import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
 import { planFirstStart, warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
+import { isUnproven } from './verify/change-of-server.js';
 import { readBy } from './verify/lost-events.js';
 import { OnGap } from './verify/on-gap.js';
 
@@ -90,9 +91,12 @@ export class OwnerRecovery implements RunnerRecovery {
       ...request,
       repairOnly: this.#repairOnly,
       // The claim would name a new server in the offset, after which no start would check that server. `recover` makes the check.
-      claim: async (seed) => {
-        if ((await this.#onGap?.mustCheck(progress())) === true) throw new UncheckedServer();
-        return request.claim(seed);
+      claim: async (seed, server) => {
+        const mayHaveChanged =
+          server?.isUnproven === undefined || (await isUnproven(server, progress()).catch(() => true));
+        if (mayHaveChanged && (await this.#onGap?.mustCheck(progress())) === true)
+          throw new UncheckedServer();
+        return request.claim(seed, server);
       },
     });
   }

@@ -3,6 +3,7 @@ import {
   StrandlineError,
   type Offset,
   type OffsetSeed,
+  type OpenRequest,
   type SourceIdentity,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
@@ -32,6 +33,8 @@ const NO_REVISION = -1;
 export class OffsetClaim {
   /** The progress from the latest load or claim. */
   progress: ClaimedProgress = { saved: null, owner: null, offset: null, behind: null, server: null };
+  /** The source's server, if it has offered it with its claim. */
+  server: Parameters<OpenRequest['claim']>[1];
   readonly #config: PipelineConfig;
   readonly #isNewServer: boolean;
   #phase: 'new' | 'loaded' | 'claimed' | 'open' = 'new';

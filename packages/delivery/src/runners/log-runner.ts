@@ -159,8 +159,17 @@ export class LogRunner implements Runner {
     if (stream === undefined) return null;
     const background = new Background();
     try {
-      const [{ progress }, controls] = [claim, this.#controls];
-      const ownership = await claimStore({ config, stream, progress, controls, recovery, signal, log });
+      const [{ progress, server }, controls] = [claim, this.#controls];
+      const ownership = await claimStore({
+        config,
+        stream,
+        server,
+        progress,
+        controls,
+        recovery,
+        signal,
+        log,
+      });
       await recovery.claimed(stream, background);
       return { ...ownership, background, storeServers: await this.#storeServers.look() };
     } catch (error) {
@@ -179,7 +188,10 @@ export class LogRunner implements Runner {
       pipeline: config.name,
       load: claim.load,
       hasRun: claim.hasRun,
-      claim: (seed) => claim.claim(seed),
+      claim: (seed, server) => {
+        claim.server = server;
+        return claim.claim(seed);
+      },
       standby: (owner) => {
         if (this.#session !== null) this.#recovery.continued(this.#session);
         this.#working('standby');

@@ -2,6 +2,7 @@ import {
   isRenumbered,
   OwnershipLostError,
   type Logger,
+  type LogRecovery,
   type LogRelation,
   type OffsetSeed,
   type SourceStream,
@@ -28,6 +29,7 @@ export type Ownership = Required<
 interface ClaimRequest {
   readonly config: PipelineConfig;
   readonly stream: SourceStream;
+  readonly server: Pick<LogRecovery, 'relate'> | undefined;
   readonly progress: ClaimedProgress;
   readonly controls: ControlMemory;
   readonly recovery: RunnerRecovery;
@@ -152,9 +154,11 @@ async function startsOver({ stream, recovery }: ClaimRequest): Promise<boolean> 
 
 /** Throws `OwnershipLostError` if the address has led to another server since the stream was opened. */
 async function relationOf(
-  { config, stream, signal, log }: ClaimRequest,
+  { config, stream, server, signal, log }: ClaimRequest,
   saved: OffsetSeed,
 ): Promise<LogRelation> {
+  const seed = { identity: saved.identity, watermark: repairOf(saved.watermark)?.log ?? saved.watermark };
+  if ((await server?.relate?.(seed).catch(() => null))?.kind === 'same') return { kind: 'same' };
   const opening = { pipeline: config.name, signal, log };
   const relation = await relationTo(config.source, opening, saved, stream.identity);
   if (relation.kind === 'same' || config.partition !== undefined) return relation;

@@ -26,10 +26,8 @@ const LOSSLESS = {
 
 /** Session settings that fix how values are printed, and lift the limits that would end a long snapshot. */
 const SESSION_SETTINGS = [
-  "set session time_zone = '+00:00'",
-  "set session sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'",
-  'set session wait_timeout = 31536000',
-  'set session net_write_timeout = 3600',
+  "set session time_zone = '+00:00', sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'",
+  'set session wait_timeout = 31536000, net_write_timeout = 3600',
 ] as const;
 
 /** The default for a table's lock is a year on MySQL. */

@@ -25,8 +25,8 @@ export async function openStream(
         );
       return offset && inLog(offset);
     },
-    claim: async (seed) => {
-      last.claimed = await request.claim(seed);
+    claim: async (seed, server) => {
+      last.claimed = await request.claim(seed, server);
       return inLog(last.claimed);
     },
   });

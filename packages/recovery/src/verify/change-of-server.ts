@@ -44,7 +44,7 @@ const COMPARED_EVENTS = 1_000;
  * compared the table on the server that its offset names.
  */
 export async function isUnproven(
-  recovery: LogRecovery | undefined,
+  recovery: Pick<LogRecovery, 'isUnproven'> | undefined,
   progress: SavedProgress,
 ): Promise<boolean> {
   const { offset, owner, behind } = progress;

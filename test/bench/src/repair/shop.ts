@@ -149,6 +149,7 @@ export class Shop implements AsyncDisposable {
   #writeConfig(isUnproven: boolean): Promise<void> {
     const { kind, ...offsets } = this.#stage.offsets;
     const source = this.#isPostgres ? 'postgres' : 'mysql';
+    const open = '(request) => source.open({ ...request, claim: (seed) => request.claim(seed) })';
     const recovery =
       'async (request) => ({ ...(await source.recovery(request)), isUnproven: async () => true })';
     return writeFile(
@@ -158,7 +159,7 @@ export class Shop implements AsyncDisposable {
       const source = ${source}(${JSON.stringify(this.#sourceOptions)});
       export default definePipeline({
         name: '${this.#name}',
-        source: ${isUnproven ? `{ ...source, recovery: ${recovery} }` : 'source'},
+        source: ${isUnproven ? `{ ...source, open: ${open}, recovery: ${recovery} }` : 'source'},
         offsets: ${kind}Offsets(${JSON.stringify(offsets)}),
         deadLetters: deadLetters(${JSON.stringify(generatedStore(this.#url))}),
         ...${JSON.stringify(GENERATED)},

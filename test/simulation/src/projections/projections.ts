@@ -28,6 +28,10 @@ export const projections = new Simulation<Scenario>({
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(748001409))),
     },
     {
+      name: 'the same once only its mark was left',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(752001777))),
+    },
+    {
       name: 'a repair stored an unsaved dead letter again behind a corrected row',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(741001437))),
     },

@@ -115,6 +115,8 @@ export interface Setup {
    * after the first rows were delivered.
    */
   readonly checks: boolean;
+  /** The source offers its server with its claim, as the built-in ones do. An adapter need not. */
+  readonly offersServer?: boolean;
   /** The column by which the table sorts its rows. */
   readonly orderedBy: 'id' | 'created_at';
 }
@@ -158,6 +160,7 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     ...drawSetup(random, gaps),
     overflows: new Random(seed ^ 0x0f10).chance(0.15),
     checks: checks.chance(0.3),
+    offersServer: new Random(seed ^ 0x0ffe).chance(0.5),
     orderedBy: values.pick(['id', 'id', 'created_at']),
   };
   const faults = times(random.pick([0, 1, 1, 1, 2, 2, 3, 4]), () => drawFault(random, setup));

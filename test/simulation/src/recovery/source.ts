@@ -178,7 +178,24 @@ export class RecoverySource implements Source {
       after !== pointOf(saved.watermark) || saved.completed.some(({ last }) => pointOf(last) > fork);
     const log = isForked ? saved.identity : database.identity;
     const identity = { ...log, lastEvent: positionOf(lastEventOf(saved)) };
-    const claimed = await request.claim({ identity, watermark: saved.watermark });
+    const { relate: relateTo, isUnproven }: Partial<LogRecovery> =
+      world.scenario.setup.offersServer === true ? await this.recovery(request) : {};
+    // The connection of the start ends with its server.
+    const onSession =
+      <T>(ask: (seed: OffsetSeed) => Promise<T>) =>
+      async (seed: OffsetSeed): Promise<T> => {
+        const answer = await ask(seed);
+        if (database.incarnation !== incarnation)
+          throw sourceError(UNAVAILABLE, 'The connection has broken.');
+        return answer;
+      };
+    const claimed = await request.claim(
+      { identity, watermark: saved.watermark },
+      {
+        ...(relateTo && { relate: onSession(relateTo) }),
+        ...(isUnproven && { isUnproven: onSession(isUnproven) }),
+      },
+    );
     if (database.incarnation !== incarnation || claimed.watermark !== saved.watermark)
       throw sourceError(UNAVAILABLE, 'The server or the offset changed while the source was opened.');
     const completed = claimed.completed.filter(({ last }) => pointOf(last) <= fork);
