@@ -3,7 +3,7 @@ import type { Goal } from './report/figure.js';
 /** The goals for a machine with two cores, on every database. Each applies to the median of a figure's rounds. */
 export const GOALS = {
   /** Exactly-once batches with the generated config, of the rate without dead letters and history. */
-  generatedBatches: { rule: '>=', bound: 0.85 },
+  generatedBatches: { rule: '>=', bound: 0.9 },
   /** Write transactions at 10 events a second, times the application's. */
   loadTransactions: { rule: '<=', bound: 1.2 },
   /** WAL or binlog at 10 events a second, times the application's. */
@@ -11,15 +11,15 @@ export const GOALS = {
   /** Write transactions in an idle minute. */
   idleTransactions: { rule: '<=', bound: 6 },
   /** `relayKafka` with the generated config, times the rate of Debezium. */
-  relayOfDebezium: { rule: '>=', bound: 1.5 },
+  relayOfDebezium: { rule: '>=', bound: 2 },
   /** `inbox`, of the rate of a bare loop with the same transaction. */
   inboxOfLoop: { rule: '>=', bound: 0.9 },
   /** The same through Prisma or Drizzle. */
   ormInboxOfLoop: { rule: '>=', bound: 0.85 },
-  /** MiB by which the peak memory of exactly-once batches grows at ten times the backlog. */
-  batchMemory: { rule: '<', bound: 50 },
-  /** MiB by which a broker relay's peak memory grows at ten times the backlog. */
-  relayMemory: { rule: '<', bound: 50 },
+  /** Exactly-once batches with a heap of 128 MB at ten times the backlog, of the rate without a limit. */
+  limitedHeap: { rule: '>=', bound: 0.9 },
+  /** Database connections of an owner at 2 events a second, without an inbox. */
+  connections: { rule: '<=', bound: 5 },
   /** `strandline --version`, times `node -e 0`. */
   startup: { rule: '<=', bound: 2.5 },
   /** Bytes of history for an event, indexes included: with an integer id and key, and with UUIDs. */
@@ -32,8 +32,8 @@ export const GOALS = {
   /** Milliseconds from commit to handler at 500 events a second: p50 and p99. */
   latencyMiddle: { rule: '<=', bound: 1.5 },
   latencyTail: { rule: '<=', bound: 5 },
-  /** Milliseconds from SIGKILL and a restart to the first new event. */
-  recovery: { rule: '<=', bound: 1_500 },
+  /** The time from SIGKILL and a restart to the first new event, of that of version 0.4.0. */
+  recovery: { rule: '<=', bound: 0.5 },
   /** Duplicates after SIGKILL in a backlog, of the events in flight or settled in the last 100 ms. */
   duplicates: { rule: '<=', bound: 1 },
   /** `strandline verify` of 1 and of 10 million rows, times a loop that only reads their ids. */

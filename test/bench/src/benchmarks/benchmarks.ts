@@ -1,17 +1,8 @@
 import { groupsPart } from '../groups/part.js';
 import { historySearchPart } from '../history-search/part.js';
 import { projectionsPart } from '../projections/part.js';
-import {
-  batchInboxPart,
-  batchMemoryPart,
-  generatedPart,
-  headlinePart,
-  inboxPart,
-  ormInboxPart,
-  webhookPart,
-} from '../real-work/parts.js';
+import { batchMemoryPart, generatedPart, headlinePart, inboxPart, ormInboxPart } from '../real-work/parts.js';
 import type { Benchmark } from './benchmark.js';
-import { callContext } from './call-context.js';
 import { databaseLoad } from './database-load.js';
 import { historySize } from './history-size.js';
 import { latency } from './latency.js';
@@ -56,37 +47,19 @@ const PARTS = {
     about: 'the NATS relay with the generated config, beside its bare client',
     commits: 'durable',
     rounds: 2,
-    run: relayPart('NatsBroker', 0.15, 0.05),
+    run: relayPart('NatsBroker', 0.15),
   },
   'relay-rabbitmq': {
     about: 'the RabbitMQ relay with the generated config, beside its bare client',
     commits: 'durable',
     rounds: 2,
-    run: relayPart('RabbitmqBroker', 0.1, 0.05),
+    run: relayPart('RabbitmqBroker', 0.1),
   },
   'relay-sqs': {
     about: 'the SQS relay with the generated config, beside its bare client',
     commits: 'durable',
     rounds: 2,
-    run: relayPart('SqsBroker', 0.015, 0.01),
-  },
-  'relay-sns': {
-    about: 'the SNS relay with the generated config, beside its bare client',
-    commits: 'durable',
-    rounds: 2,
-    run: relayPart('SnsBroker', 0.001, 0.0002),
-  },
-  'batch-inbox': {
-    about: 'exactly-once batches, beside bulk SQL',
-    commits: 'durable',
-    rounds: 2,
-    run: batchInboxPart,
-  },
-  webhook: {
-    about: 'batched webhooks, beside one request for each event',
-    commits: 'durable',
-    rounds: 2,
-    run: webhookPart,
+    run: relayPart('SqsBroker', 0.015),
   },
   inbox: {
     about: 'one transaction for each event, beside a bare loop',
@@ -102,7 +75,8 @@ const PARTS = {
     run: ormInboxPart,
   },
   'batch-memory': {
-    about: 'the peak memory of exactly-once batches at ten times the backlog',
+    about: 'exactly-once batches at ten times the backlog, with and without a heap limit',
+    rounds: 1,
     commits: 'durable',
     run: batchMemoryPart,
   },
@@ -126,12 +100,6 @@ const PARTS = {
     rounds: 3,
     run: startup,
   },
-  'call-context': {
-    about: "the cost of a call's own async context, with and without an AsyncLocalStorage",
-    commits: 'fast',
-    rounds: 15,
-    run: callContext,
-  },
   latency: {
     about: 'commit to handler at 500 events a second',
     commits: 'fast',
@@ -140,7 +108,8 @@ const PARTS = {
   recovery: {
     about: 'the time until delivery resumes after SIGKILL, and the duplicates',
     commits: 'fast',
-    rounds: 1,
+    rounds: 3,
+    seconds: 900,
     run: recovery,
   },
   repair: {

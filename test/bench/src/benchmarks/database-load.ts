@@ -18,6 +18,7 @@ const INTERVAL = 100;
 /** Events that are not counted. After them the pipeline is as far behind with its writes as at the end of the count. */
 const WARM_UP = 50;
 const COUNTED = 200;
+const SLOW = { events: 40, interval: 500 };
 const KEYS = 125;
 /** Milliseconds for the last writes that events cause, and then for counting the idle ones. */
 const SETTLE = 5_000;
@@ -40,13 +41,14 @@ export async function databaseLoad(stage: Stage): Promise<Figure[]> {
     goal,
   });
   return await backlog.withReader(async (reader) => {
-    const settings = { ...readerOf(stage, backlog, reader), rows: 2 * (WARM_UP + COUNTED) };
+    const settings = { ...readerOf(stage, backlog, reader), rows: 2 * (WARM_UP + COUNTED) + SLOW.events };
     const record = new ReadingRecord(settings);
     await using owner = pipelineFor(stage, settings, record);
     await owner.start();
     stage.progress('database_load: 10 events a second');
     await application.commit(WARM_UP, INTERVAL);
     const busy = await loadDuring(admin, () => application.commit(COUNTED, INTERVAL));
+    const slow = await loadDuring(admin, () => application.commit(SLOW.events, SLOW.interval));
     stage.progress('database_load: idle');
     await Promise.race([record.allSeen, owner.finished]);
     await sleep(SETTLE);
@@ -78,6 +80,13 @@ export async function databaseLoad(stage: Stage): Promise<Figure[]> {
       figure("  the application's log for each event", 'bytes', alone.logBytes / COUNTED),
       figure("  the pipeline's log for each event", 'bytes', (busy.logBytes - alone.logBytes) / COUNTED),
       figure('  connections, at most', 'count', busy.connections - ownConnections),
+      figure(
+        'at 2 events a second: connections, at most',
+        'count',
+        slow.connections - ownConnections,
+        GOALS.connections,
+      ),
+      figure('  between the checks of the address', 'count', slow.usualConnections - ownConnections),
       figure(
         'idle: write transactions a minute',
         'count',

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminSession, Writes } from '../databases/admin-session.js';
+import { median } from '../report/statistics.js';
 
 /** Milliseconds between two counts of the connections. */
 const SAMPLE_INTERVAL = 100;
@@ -7,6 +8,8 @@ const SAMPLE_INTERVAL = 100;
 export interface Load extends Writes {
   /** The highest count, including the benchmark's own. */
   readonly connections: number;
+  /** The median count. */
+  readonly usualConnections: number;
 }
 
 /** The load on the whole server while `work` runs. */
@@ -15,13 +18,13 @@ export async function loadDuring(admin: AdminSession, work: () => Promise<unknow
   const done = work().then(() => true);
   // A failure during a count is thrown by the next race.
   done.catch(() => undefined);
-  let connections = await admin.connections();
-  while (!(await Promise.race([done, sleep(SAMPLE_INTERVAL, false)])))
-    connections = Math.max(connections, await admin.connections());
+  const counts = [await admin.connections()];
+  while (!(await Promise.race([done, sleep(SAMPLE_INTERVAL, false)]))) counts.push(await admin.connections());
   const after = await admin.writes();
   return {
     transactions: after.transactions - before.transactions,
     logBytes: after.logBytes - before.logBytes,
-    connections,
+    connections: Math.max(...counts),
+    usualConnections: median(counts),
   };
 }

@@ -1,5 +1,7 @@
 import { GOALS } from '../goals.js';
+import { RELEASE, releasedJobs } from '../peers/release.js';
 import type { Figure } from '../report/figure.js';
+import { ratios } from '../report/statistics.js';
 import { killed, killedUnderLoad, type Recovered } from './killed.js';
 import { written, type Stage } from './stage.js';
 
@@ -9,17 +11,30 @@ const SHARE = 0.5;
 
 /** What a SIGKILL costs: the process of a pipeline is killed, and started again at once, as a supervisor would. */
 export async function recovery(stage: Stage): Promise<Figure[]> {
-  const live: Recovered[] = [];
+  const script = await releasedJobs((text) => {
+    stage.progress(text);
+  });
+  const [live, released]: [Recovered[], Recovered[]] = [[], []];
+  const times = (kills: readonly Recovered[]): number[] => kills.map(({ toNew }) => toNew);
   for (let round = 0; round < stage.rounds; round += 1) {
     stage.progress(`recovery, round ${String(round + 1)}: under live load`);
-    live.push(await killedUnderLoad(stage, `recovery_live_${String(round)}`));
+    for (const kills of round % 2 === 0 ? [live, released] : [released, live]) {
+      const name = `recovery_live_${String(live.length + released.length)}`;
+      kills.push(await killedUnderLoad(stage, name, kills === released ? script : undefined));
+    }
   }
   const full = await atFullRate(stage);
   return [
     {
       name: 'SIGKILL at 1,000 events a second, to the first new event',
       unit: 'ms',
-      rounds: live.map(({ toNew }) => toNew),
+      rounds: times(live),
+    },
+    { name: `  the same with ${RELEASE}`, unit: 'ms', rounds: times(released) },
+    {
+      name: '  of that time',
+      unit: 'ratio',
+      rounds: ratios(times(live), times(released)),
       goal: GOALS.recovery,
     },
     { name: '  duplicates', unit: 'count', rounds: live.map(({ duplicates }) => duplicates) },

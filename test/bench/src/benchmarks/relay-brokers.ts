@@ -1,12 +1,12 @@
 import type { Destination, TestBroker } from '@strandline/test-kit/brokers';
 import type { Backlog } from '../databases/bench-database.js';
 import { ordinalOf } from '../databases/payload.js';
-import { GOALS } from '../goals.js';
 import { startJob } from '../processes/start-job.js';
 import { check } from '../readers/check.js';
 import { ReadingRecord } from '../readers/reading-record.js';
 import type { Reading } from '../readers/reading.js';
 import { connectEffects } from '../real-work/effects-database.js';
+import type { BrokerLane } from '../real-work/lane.js';
 import { EVENTS_PER_KEY } from '../real-work/measure.js';
 import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
@@ -20,18 +20,15 @@ type Lane = 'relay' | 'bare';
  * A relay with the generated config, beside its broker's client publishing the same messages.
  *
  * @param timed the share of `--rows` that is timed
- * @param short the share that is the shorter backlog for memory
  */
 export function relayPart(
-  kind: 'NatsBroker' | 'RabbitmqBroker' | 'SqsBroker' | 'SnsBroker',
+  kind: 'NatsBroker' | 'RabbitmqBroker' | 'SqsBroker',
   timed: number,
-  short: number,
 ): Benchmark['run'] {
   return async (stage) => {
     process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
     await using broker: TestBroker = await (await import('@strandline/test-kit/brokers'))[kind].start();
-    const figures = await rates(stage, broker, Math.ceil(stage.rows * timed));
-    return [...figures, ...(await memory(stage, broker, Math.ceil(stage.rows * short)))];
+    return await rates(stage, broker, Math.ceil(stage.rows * timed));
   };
 }
 
@@ -62,18 +59,6 @@ async function rates(stage: Stage, broker: TestBroker, rows: number): Promise<Fi
   ];
 }
 
-async function memory(stage: Stage, broker: TestBroker, rows: number): Promise<Figure[]> {
-  const peak = async (name: string, count: number): Promise<number> => {
-    await using backlog = await backlogOf(stage, broker, name, count);
-    return (await publish(stage, backlog, broker, await broker.destination(), 'relay')).peakMib;
-  };
-  const [from, to] = [await peak('short', rows), await peak('long', 10 * rows)];
-  return [
-    { name: `  peak with ${grouped(rows)} events`, unit: 'MiB', rounds: [from] },
-    { name: '  growth with ten times as many', unit: 'MiB', rounds: [to - from], goal: GOALS.relayMemory },
-  ];
-}
-
 function backlogOf(stage: Stage, { factory }: TestBroker, name: string, rows: number): Promise<Backlog> {
   const keys = Math.ceil(rows / EVENTS_PER_KEY);
   return written(stage, {
@@ -96,7 +81,7 @@ async function publish(
   const lane = {
     kind: 'broker',
     config: 'generated',
-    factory,
+    factory: factory as BrokerLane['factory'],
     options: destination.options(),
   } as const;
   const reading = await backlog.withReader(async (reader) => {

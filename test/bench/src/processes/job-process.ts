@@ -33,8 +33,6 @@ async function carryOut(order: Order): Promise<unknown> {
       return (await import('../projections/wait-client.js')).waitOverHttp(order.settings, ready);
     case 'wholeReplay':
       return (await import('../projections/key-replay.js')).replayAll(order.settings);
-    case 'callContext':
-      return (await import('../readers/in-memory.js')).handleInMemory(order.settings);
     case 'keyReplay':
       return (await import('../projections/key-replay.js')).replayKeys(order.settings, ready);
     case 'tenants':

@@ -3,7 +3,6 @@ import type { TenantReading, TenantSettings } from '../groups/tenant-pipeline.js
 import type { ProjectionSettings } from '../projections/define.js';
 import type { KeyReplayResult } from '../projections/key-replay.js';
 import type { Responses, WaitSettings } from '../projections/wait-client.js';
-import type { InMemorySettings } from '../readers/in-memory.js';
 import type { NoOpSettings } from '../readers/no-op.js';
 import type { NotingSettings } from '../readers/noting.js';
 import type { Reading } from '../readers/reading.js';
@@ -26,7 +25,6 @@ export interface Jobs {
     readonly settings: ProjectionSettings;
     readonly result: Pick<KeyReplayResult, 'events' | 'duration'>;
   };
-  readonly callContext: { readonly settings: InMemorySettings; readonly result: number };
   readonly keyReplay: { readonly settings: ProjectionSettings; readonly result: KeyReplayResult };
   readonly tenants: { readonly settings: TenantSettings; readonly result: TenantReading };
 }

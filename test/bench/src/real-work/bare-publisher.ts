@@ -91,20 +91,6 @@ const CLIENTS: Readonly<Record<BrokerLane['factory'], (options: Options) => Prom
         }),
     };
   },
-  async relaySns({ topicArn: TopicArn, ...login }) {
-    const sns = new (await import('@aws-sdk/client-sns')).SNS(login);
-    return {
-      shape: [50, 10],
-      send: (messages) =>
-        sns.publishBatch({
-          TopicArn,
-          PublishBatchRequestEntries: messages.map((one, index) => ({
-            ...awsFields(one, index),
-            Message: one.body,
-          })),
-        }),
-    };
-  },
   async relayRabbitmq({ url, exchange }) {
     const channel = await (
       await (await import('amqplib')).connect(url, { noDelay: true })

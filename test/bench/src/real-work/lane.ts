@@ -15,15 +15,17 @@ export type PipelineLane = { readonly config?: Config } & (
   | BrokerLane
 );
 
-/** A relay to SQS, SNS, RabbitMQ or NATS. */
+/** A relay to SQS, RabbitMQ or NATS. */
 export interface BrokerLane {
   readonly kind: 'broker';
-  readonly factory: 'relaySqs' | 'relaySns' | 'relayRabbitmq' | 'relayNats';
+  readonly factory: 'relaySqs' | 'relayRabbitmq' | 'relayNats';
   readonly options: Readonly<Record<string, unknown>>;
 }
 
 /** The same SQL with no log and no pipeline. */
-export type BareLane = { readonly kind: 'bulk'; readonly connections: number } | { readonly kind: 'loop' };
+interface BareLane {
+  readonly kind: 'loop';
+}
 
 export interface QueueLane {
   readonly kind: 'queue';
@@ -36,6 +38,8 @@ export type Orm = 'prisma' | 'drizzle';
 export type Lane = (PipelineLane | BareLane | QueueLane) & {
   /** Runs the transactions of `inbox` and `loop` through this, and not on the driver's pool. */
   readonly orm?: Orm;
+  /** MB of V8's old generation. */
+  readonly heapLimit?: number;
 };
 
 export interface RealWorkSettings extends ReaderSettings {

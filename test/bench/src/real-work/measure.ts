@@ -49,7 +49,8 @@ export async function compare<Name extends string>(
       await effects.reset();
       const reading = await backlog.withReader(async (reader) => {
         const settings = { ...readerOf(stage, backlog, reader), lane, offsets: stage.offsets };
-        const run = (): Promise<PipelineReading> => startJob('realWork', settings).result;
+        const run = (): Promise<PipelineReading> =>
+          startJob('realWork', settings, { heapLimit: lane.heapLimit }).result;
         return lane.kind === 'queue' ? withJobs(lane, backlog.url, run) : run();
       });
       check(`${name}, ${laneName}`, reading, backlog.rowsPerKey);

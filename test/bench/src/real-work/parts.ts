@@ -13,12 +13,12 @@ import { Receiver } from './receiver.js';
 /** Backlogs as shares of `--rows`, so that the slower lanes take about as long as the others. */
 const GENERATED_SHARE = 0.5;
 const INBOX_SHARE = 0.05;
-const WEBHOOK_SHARE = 0.5;
 const HEADLINE_SHARE = 0.4;
 const HEADLINE_SINGLE_SHARE = 0.05;
-const SHORT_MEMORY_SHARE = 0.25;
+const MEMORY_SHARE = 2.5;
+/** MB. */
+const HEAP_LIMIT = 128;
 
-const BATCHES = { kind: 'batchInbox' } as const;
 const GENERATED_BATCHES = { kind: 'batchInbox', config: 'generated' } as const;
 
 export async function headlinePart(stage: Stage): Promise<Figure[]> {
@@ -83,23 +83,11 @@ export async function generatedPart(stage: Stage): Promise<Figure[]> {
     ...rate('the generated config', generated),
     stop(generated),
     ratio('of the rate without', generated, bare, GOALS.generatedBatches),
-  ];
-}
-
-export async function batchInboxPart(stage: Stage): Promise<Figure[]> {
-  const lanes = {
-    parallel: { kind: 'bulk', connections: 8 },
-    batches: BATCHES,
-  } as const;
-  const { parallel, batches } = await compare(stage, {
-    name: 'batch_inbox',
-    rows: stage.rows,
-    lanes,
-  });
-  return [
-    ...rate('bulk SQL on 8 connections', parallel),
-    ...rate('`batchInbox`', batches),
-    ratio('of bulk SQL on 8 connections', batches, parallel),
+    {
+      name: '  its first start, which is not included',
+      unit: 'ms',
+      rounds: generated.map(({ starting }) => starting ?? NaN),
+    },
   ];
 }
 
@@ -140,39 +128,22 @@ export async function ormInboxPart(stage: Stage): Promise<Figure[]> {
   return figures;
 }
 
-export async function webhookPart(stage: Stage): Promise<Figure[]> {
-  await using receiver = await Receiver.listen();
-  const lanes = {
-    single: { kind: 'webhook', receiver: receiver.url },
-    batched: { kind: 'webhookBatch', receiver: receiver.url },
-  } as const;
-  const rows = Math.round(stage.rows * WEBHOOK_SHARE);
-  const { single, batched } = await compare(stage, { name: 'webhook', rows, lanes, receiver });
-  return [
-    ...rate('`webhook`', single),
-    ...rate('`webhookBatch`', batched),
-    ratio('times one request an event', batched, single),
-  ];
-}
-
 export async function batchMemoryPart(stage: Stage): Promise<Figure[]> {
-  const lanes = { plain: BATCHES, generated: GENERATED_BATCHES };
-  const rows = Math.round(stage.rows * SHORT_MEMORY_SHARE);
-  const short = await compare(stage, { name: 'memory_short', rows, lanes });
-  const long = await compare(stage, { name: 'memory_long', rows: 10 * rows, lanes });
-  const growth = (title: string, lane: keyof typeof lanes): Figure[] => {
-    const [from, to] = [short[lane][0]?.peakMib ?? NaN, long[lane][0]?.peakMib ?? NaN];
-    return [
-      { name: `${title}: peak with ${grouped(rows)} events`, unit: 'MiB', rounds: [from] },
-      {
-        name: '  growth with ten times as many',
-        unit: 'MiB',
-        rounds: [to - from],
-        goal: GOALS.batchMemory,
-      },
-    ];
-  };
-  return [...growth('without history', 'plain'), ...growth('the generated config', 'generated')];
+  const lanes = { free: GENERATED_BATCHES, limited: { ...GENERATED_BATCHES, heapLimit: HEAP_LIMIT } };
+  const rows = Math.round(stage.rows * MEMORY_SHARE);
+  const { free, limited } = await compare(stage, { name: 'memory', rows, lanes });
+  const peak = (readings: readonly Reading[]): Figure => ({
+    name: '  peak memory',
+    unit: 'MiB',
+    rounds: readings.map(({ peakMib }) => peakMib),
+  });
+  return [
+    ...rate('without a limit', free),
+    peak(free),
+    ...rate(`with a heap of ${String(HEAP_LIMIT)} MB`, limited),
+    peak(limited),
+    ratio('of the rate without', limited, free, GOALS.limitedHeap),
+  ];
 }
 
 export function rate(name: string, readings: readonly Reading[]): Figure[] {

@@ -4,7 +4,6 @@ import {
   relayKafka,
   relayNats,
   relayRabbitmq,
-  relaySns,
   relaySqs,
   webhook,
   webhookBatch,
@@ -27,6 +26,8 @@ const ACROSS_KEYS = { across: 'keys' } as const;
 export interface PipelineReading extends Reading {
   /** Milliseconds from the last event to `endedAt`, if the clock includes the stop. */
   readonly stopping?: number;
+  /** Milliseconds that the start took, before the clock. */
+  readonly starting?: number;
 }
 
 /** With a `config` the clock runs until the pipeline has stopped, so that it includes the last write to the history. */
@@ -38,6 +39,7 @@ export async function runPipeline(
 ): Promise<PipelineReading> {
   const streaming = DRIVERS[settings.database].whenStreaming();
   await using pipeline = pipelineFor(lane, settings, effects, record);
+  const calledAt = now();
   await pipeline.start();
   await Promise.race([streaming, pipeline.finished]);
   record.start();
@@ -45,7 +47,7 @@ export async function runPipeline(
   if (lane.config === undefined) return record.reading();
   await pipeline.stop();
   const [endedAt, reading] = [now(), record.reading()];
-  return { ...reading, endedAt, stopping: endedAt - reading.endedAt };
+  return { ...reading, endedAt, starting: reading.startedAt - calledAt, stopping: endedAt - reading.endedAt };
 }
 
 function commonOptions(
@@ -89,7 +91,7 @@ function pipelineFor(
     case 'relay':
       return batched(relayKafka({ brokers: lane.brokers, topic: lane.topic }));
     case 'broker':
-      return single({ relayNats, relayRabbitmq, relaySns, relaySqs }[lane.factory](lane.options as never));
+      return single({ relayNats, relayRabbitmq, relaySqs }[lane.factory](lane.options as never));
     case 'inbox':
       return single(effects.inbox());
     case 'webhook':

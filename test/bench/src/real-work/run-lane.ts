@@ -11,7 +11,7 @@ export async function runLane(settings: RealWorkSettings): Promise<PipelineReadi
   await using pool = connectEffects(settings.url);
   await using orm = lane.orm && (await (await import('./orm-effects.js')).connectOrm(lane.orm, settings.url));
   const effects = { ...pool, ...orm };
-  if (lane.kind === 'bulk' || lane.kind === 'loop') await runBare(lane, settings, effects, record);
+  if (lane.kind === 'loop') await runBare(settings, effects, record);
   // The queues load the test kit, which would cost every other lane time and memory.
   else if (lane.kind === 'queue')
     await (await import('./queue-lane.js')).runQueue(lane, settings, effects, record);
