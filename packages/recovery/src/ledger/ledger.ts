@@ -103,6 +103,9 @@ export class PagedList<Note, Item> {
   /** The items from an index to the end of its page. Null if that is missing. */
   async from(index: number): Promise<readonly Item[] | null> {
     const { size, isNumberedByItem = false } = this.#kind.page;
+    // A reader is usually at the start of a page. The search below would read all the short pages before it again.
+    const exact = isNumberedByItem && index % size > 0 ? await this.#page(index) : null;
+    if (exact !== null) return exact;
     for (let first = index - (index % size); ;) {
       const page = await this.#page(isNumberedByItem ? first : first / size);
       if (page === null) return null;

@@ -223,9 +223,10 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
       'read notes',
       'start from = {"pipeline":"other","omissions":[],"plan":"<id>","events":501,"isOver":false,"caughtUpAt":null}',
       'read notes',
+      'read start:<id>[499]',
       'read start:<id>[0]',
       'read start:<id>[2]',
-      'read start:<id>[0]',
+
       'read start:<id>[0]',
       'read start:<id>[2]',
       'read start:<id>[500]',
