@@ -203,8 +203,15 @@ export interface DeadLetterStore {
   skip(fence: DeadLetterFence, letter: NewDeadLetter, limits: DeadLetterLimits): Promise<DeadLetterResult>;
   /**
    * Returns the next waiting dead letters of a key in order, within a memory limit; none for a former owner.
+   *
+   * @param hasRoom a store that knows the page's bytes before it loads them should ask this, and return none if it is refused
    */
-  read(fence: DeadLetterFence, key: string, limit: number): Promise<readonly DeadLetter[]>;
+  read(
+    fence: DeadLetterFence,
+    key: string,
+    limit: number,
+    hasRoom?: (bytes: number) => boolean,
+  ): Promise<readonly DeadLetter[]>;
   /**
    * Marks released dead letters as handled, even if they were skipped or discarded meanwhile. One call may have about 10,000
    * of them, of any number of keys.

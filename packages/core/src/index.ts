@@ -142,6 +142,7 @@ export type {
   ScanReason,
   TableSize,
 } from './outbox-reader.js';
+export { PAGE_BYTES, pagesOf, rowBytes } from './paging.js';
 export { PROBE_RULES, probeGroupOf } from './probe-choice.js';
 export { Ramp } from './ramp.js';
 export { RateLimiter } from './rate-limiter.js';

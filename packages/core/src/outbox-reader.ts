@@ -77,8 +77,11 @@ export interface OutboxReader {
   /**
    * One result for each reference, in the same order: the row as it is now, mapped as a streamed row is, or null if it
    * was deleted. Check `isUndeliverable`. All rows are held in memory, so ask for a few hundred at a time.
+   *
+   * @param isPaged the caller accepts results for only the first references, at least one, and asks again for the others. A reader
+   * should then hold no more than about 8 MiB of rows.
    */
-  read(rows: readonly RowReference[]): Promise<readonly (OutboxEvent | null)[]>;
+  read(rows: readonly RowReference[], isPaged?: boolean): Promise<readonly (OutboxEvent | null)[]>;
   /**
    * Maps the `columns` of undeliverable events with the present mapping, without reading their rows. The result is
    * null where a mapped column is not among them.

@@ -95,8 +95,9 @@ describe('a query for old rows that times out', () => {
     columns: [{ name: 'created_at', typeOid: 1184, typeName: 'timestamp with time zone' }],
   };
   const age = ageTest({ createdAt: null, keep: 1 }, table, []);
-  const query = (): Promise<unknown> =>
-    Promise.reject(Object.assign(new Error('canceling statement'), { code: '57014' }));
+  const query = ({ callback }: { callback: (error: Error) => void }): void => {
+    callback(Object.assign(new Error('canceling statement'), { code: '57014' }));
+  };
   const sql = { query } as unknown as pg.Client;
   it.each([
     [false, 'create index concurrently on "public"."outbox" ("created_at");'],

@@ -6,20 +6,27 @@ import { outboxTable } from './outbox.js';
 
 const MIB = 1024 * 1024;
 
+interface Statement {
+  readonly text: string;
+  readonly values?: string[][];
+  emit?(event: 'row', row: string[]): void;
+  callback?(): void;
+}
+
 /** A client with `count` rows of the given payload size. It records the size of each fetch. */
 function session(count: number, payloadBytes: number): { sql: pg.Client; fetches: number[] } {
   const payload = 'x'.repeat(payloadBytes);
   const fetches: number[] = [];
   let id = 0;
-  const query = (statement: string | { readonly text: string }): Promise<{ rows: (string | null)[][] }> => {
-    const text = typeof statement === 'string' ? statement : statement.text;
-    const wanted = Number(/^fetch (\d+)/.exec(text)?.[1] ?? 0);
+  const rowOf = (n: string): string[] => [n, '700', n, 'k', payload, `1(${n},1)`];
+  const query = (statement: string | Statement): Promise<{ rows: string[][] }> => {
+    if (typeof statement === 'string') return Promise.resolve({ rows: [] });
+    const wanted = Number(/^fetch (\d+)/.exec(statement.text)?.[1] ?? 0);
     if (wanted > 0) fetches.push(wanted);
-    const rows = Array.from({ length: Math.min(wanted, count - id) }, () => {
-      id += 1;
-      return [String(id), '700', String(id), 'k', payload];
-    });
-    return Promise.resolve({ rows });
+    for (const end = Math.min(count, id + wanted); id < end;)
+      statement.emit?.('row', rowOf(String((id += 1))));
+    statement.callback?.();
+    return Promise.resolve({ rows: statement.values?.[0]?.map((tid) => rowOf(tid.slice(1, -3))) ?? [] });
   };
   return { sql: { query } as unknown as pg.Client, fetches };
 }
@@ -49,15 +56,19 @@ async function read(sql: pg.Client): Promise<string[]> {
     resumed: null,
   });
   const ids: string[] = [];
-  for await (const events of reader.read()) ids.push(...events.map(({ id }) => id));
+  for await (const events of reader.read()) {
+    expect(events.reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThanOrEqual(8 * MIB);
+    ids.push(...events.map(({ id }) => id));
+  }
   return ids;
 }
 
 it('fetches few rows at a time when they are large', async () => {
   const { sql, fetches } = session(300, MIB);
-  expect(await read(sql)).toHaveLength(300);
+  expect(await read(sql)).toEqual(Array.from({ length: 300 }, (_, index) => String(index + 1)));
   expect(Math.max(...fetches)).toBeLessThanOrEqual(64);
-  expect(Math.max(...fetches.slice(1))).toBeLessThanOrEqual(8);
+  // The last fetch follows a short one, and finds nothing.
+  expect(Math.max(...fetches.slice(1, -1))).toBeLessThanOrEqual(8);
 });
 
 it('fetches many rows at a time when they are small', async () => {

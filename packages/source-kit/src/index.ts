@@ -80,4 +80,10 @@ export { CombinedSession } from './table/combined-session.js';
 export { insertionOrder, NOT_A_TIME, type OrderCandidate } from './table/insertion-order.js';
 export { orderedRows, tableSize, type OrderedTable } from './table/order-columns.js';
 export { orderProblem, type SortedRow } from './table/order-problem.js';
-export { SqlOutboxReader, type Avoided, type OutboxSession } from './table/sql-outbox-reader.js';
+export {
+  SqlOutboxReader,
+  type Avoided,
+  type KeepsRow,
+  type OutboxSession,
+} from './table/sql-outbox-reader.js';
+export { PageMeter } from './table/page-meter.js';

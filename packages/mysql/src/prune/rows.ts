@@ -104,16 +104,19 @@ export class Rows implements PrunableRows {
   async #select(cutoff: number, rest: string): Promise<ScannedRow[]> {
     const { sql, key, id, fields } = this.#options;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
-    const rows = await queryBytes(
-      sql,
-      `select ${columns}, ${this.#old(cutoff)}, ${id.codec.select(`o.${quoteName(id.name)}`)} from ${rest}`,
-    );
+    const select = `select ${columns}, ${this.#old(cutoff)}, ${id.codec.select(`o.${quoteName(id.name)}`)} from ${rest}`;
     const idOf = (bytes: Buffer | null): string => fields.idOf(bytes && textOrNull(id, bytes)) ?? '';
-    return rows.map((row) => ({
-      key: key.map(({ type }, index) => textOf(row[index] ?? null, type)),
-      id: idOf(row.at(-1) ?? null),
-      old: row[key.length]?.toString() === '1',
-    }));
+    const found: ScannedRow[] = [];
+    // The id can be a path into the payload.
+    const pages = sql.pages(select, Infinity);
+    for (let page; (page = await sql.inTime(pages.next())).done !== true;)
+      for (const row of page.value)
+        found.push({
+          key: key.map(({ type }, index) => textOf(row[index] ?? null, type)),
+          id: idOf(row.at(-1) ?? null),
+          old: row[key.length]?.toString() === '1',
+        });
+    return found;
   }
 
   /**

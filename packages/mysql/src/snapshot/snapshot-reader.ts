@@ -18,8 +18,8 @@ import { RowMapper } from '../protocol/row-mapper.js';
 import type { TableFacts } from '../catalog/table.js';
 import { codecOf, isSerial, type Codec } from '../protocol/values.js';
 
-/** Rows in one page. */
-const PAGE = 1_000;
+/** Rows in one query. Large ones arrive in several pages. */
+const LIMIT = 1_000;
 
 interface SnapshotRequest extends SnapshotTableRequest {
   /** Runs queries in the snapshot's transaction. They can be slow, because they may sort the table. */
@@ -62,21 +62,20 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
 
   async *pages(): AsyncGenerator<readonly Cells[]> {
     const { outbox, queries, after } = this.#request;
-    for (let last = rowValues(outbox, after); ;) {
-      const page = `${this.#select()}${this.#where(last)} ${this.#orderBy('')} limit ${String(PAGE)}`;
-      const rows = await queries.bytes(page);
-      yield rows;
-      const end = rows.at(-1);
-      if (end === undefined || rows.length < PAGE) break;
-      last = this.orderValues(end);
+    for (let last = rowValues(outbox, after), count = LIMIT; count === LIMIT;) {
+      count = 0;
+      for await (const rows of queries.pages(this.#select(this.#where(last), '', LIMIT))) {
+        yield rows;
+        count += rows.length;
+        last = this.orderValues(rows.at(-1) ?? []);
+      }
     }
   }
 
   async nearest(values: readonly string[], comparison: '>=' | '<='): Promise<Cells | undefined> {
     const { outbox, queries, after } = this.#request;
     const where = this.#where(rowValues(outbox, after), this.#compared(values, comparison));
-    const orderBy = this.#orderBy(comparison === '<=' ? ' desc' : '');
-    return (await queries.bytes(`${this.#select()}${where} ${orderBy} limit 1`))[0];
+    return (await queries.bytes(this.#select(where, comparison === '<=' ? ' desc' : '', 1)))[0];
   }
 
   orderValues(cells: Cells): string[] {
@@ -99,14 +98,22 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
     return this.#request.streamed.has(event.id) ? null : event;
   }
 
-  #select(): string {
-    const { table } = this.#request;
+  #select(where: string, direction: '' | ' desc', limit: number): string {
+    const { table, outbox } = this.#request;
     const order = this.#order.map(({ sqlName, codec }) => codec.select(sqlName));
     const mapped = [...this.#mapper.mapped.values()].map(({ name, codec }) => codec.select(quoteName(name)));
     // Uses generated aliases, because mysql2 refuses some column names, and `order by` would prefer an alias to the
     // column.
     const cells = [...order, ...mapped].map((cell, index) => `${cell} as "strandline cell ${String(index)}"`);
-    return `select ${cells.join(', ')} from ${quoteTable(table)}`;
+    const names = this.#order.map(({ sqlName }) => sqlName);
+    const sorted = `${quoteTable(table)}${where} order by ${names.map((name) => name + direction).join(', ')} limit ${String(limit)}`;
+    if (names.length === 1 && outbox.snapshotWhere === undefined)
+      return `select ${cells.join(', ')} from ${sorted}`;
+    // Without a fitting index MySQL sorts whole JSON values, and fails at one that exceeds its sort buffer. So it gets only the keys.
+    const each = (term: (name: string, alias: string) => string, separator = ', '): string =>
+      names.map((name, index) => term(name, `"strandline key ${String(index)}"`)).join(separator);
+    return `select ${cells.join(', ')} from (select ${each((name, alias) => `${name} as ${alias}`)} from ${sorted}) "strandline keys"
+      straight_join ${quoteTable(table)} on ${each((name, alias) => `${name} <=> ${alias}`, ' and ')} order by ${each((_, alias) => alias)}`;
   }
 
   /** The rows after `read` that pass the filter and meet the condition. */
@@ -114,10 +121,6 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
     const unread = read === null ? null : this.#compared(read, '>');
     const terms = [snapshotFilter(this.#request.outbox), condition, unread].filter((term) => term !== null);
     return terms.length === 0 ? '' : ` where ${terms.join(' and ')}`;
-  }
-
-  #orderBy(direction: '' | ' desc'): string {
-    return `order by ${this.#order.map(({ sqlName }) => sqlName + direction).join(', ')}`;
   }
 
   /**

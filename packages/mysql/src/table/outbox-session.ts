@@ -1,10 +1,11 @@
-import type {
-  OrderedRows,
-  OutboxEvent,
-  Position,
-  RowReference,
-  ScannedRows,
-  TableSize,
+import {
+  rowBytes,
+  type OrderedRows,
+  type OutboxEvent,
+  type Position,
+  type RowReference,
+  type ScannedRows,
+  type TableSize,
 } from '@strandline/core';
 import {
   filteredOut,
@@ -14,6 +15,7 @@ import {
   orderProblem,
   tableSize,
   type Avoided,
+  type KeepsRow,
   type OrderedTable,
   type OrderCandidate,
   type OutboxSession,
@@ -42,6 +44,7 @@ import { idLiteral, isSearchable, isSerial } from '../protocol/values.js';
 import { logEnd } from '../prune/log-end.js';
 
 type Cells = readonly (Buffer | null)[];
+type Texts = [id: string, ...values: (string | null)[]];
 
 interface Selected {
   readonly name: string;
@@ -87,11 +90,12 @@ export class MysqlOutboxSession implements OutboxSession {
     this.#orderBy = order.map(quoteName).join(', ');
   }
 
-  async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
-    const rows = await this.#byId([this.#id, ...this.#mapper.mapped.values()], ids);
-    return new Map(
-      rows.map((cells) => [this.#idOf(cells) ?? '', (reference) => this.#event(cells, reference)]),
-    );
+  async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {
+    const found = new Map<string, (reference: RowReference) => OutboxEvent>();
+    await this.#byId([...this.#mapper.mapped.values()], ids, (id, cells) => {
+      if (keeps(id, rowBytes(cells))) found.set(id, (reference) => this.#event(cells, reference));
+    });
+    return found;
   }
 
   remap(events: readonly OutboxEvent[]): Promise<(OutboxEvent | null)[]> {
@@ -103,7 +107,7 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   async ids(ids: readonly string[]): Promise<string[]> {
-    return (await this.#byId([this.#id], ids)).map((cells) => this.#idOf(cells) ?? '');
+    return (await this.#texts([], ids)).map(([id]) => id);
   }
 
   async hasRowsWithoutId(): Promise<boolean> {
@@ -151,13 +155,6 @@ export class MysqlOutboxSession implements OutboxSession {
   #describe(avoided: readonly string[]): OrderedTable {
     const { sql, table, outbox } = this.#connected;
     const { autoIncrementColumn: counter, indexedId } = table;
-    const codec = { select: (column: string): string => `cast(${column} as binary)` };
-    const withId = (names: readonly string[]): Selected[] => [
-      this.#id,
-      ...names.map((name) => ({ name, codec })),
-    ];
-    const textsOf = (rows: Cells[]): [string | null, ...(string | null)[]][] =>
-      rows.map((cells) => [this.#idOf(cells), ...cells.slice(1).map((cell) => cell?.toString() ?? null)]);
     return {
       table: this.table,
       outbox,
@@ -166,7 +163,7 @@ export class MysqlOutboxSession implements OutboxSession {
         ...candidateOf(column, counter),
         isAssigned: column.name === counter,
       })),
-      read: async (names, ids) => textsOf(await this.#byId(withId(names), ids)),
+      read: (names, ids) => this.#texts(names, ids),
       estimateRows: async () => (await readEntries(sql, [table], { rows: true }))[0]?.rows ?? 0,
       idIndex:
         indexedId !== undefined && isSearchable(indexedId.type)
@@ -176,14 +173,19 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   async #sorted(columns: readonly string[], ids: readonly string[]): Promise<Map<string, SortedRow>> {
-    const codec = { select: (column: string): string => `hex(cast(${column} as binary))` };
-    const rows = await this.#byId([this.#id, ...columns.map((name) => ({ name, codec }))], ids);
-    return new Map(
-      rows.map((cells) => [
-        this.#idOf(cells) ?? '',
-        { values: cells.slice(1).map((cell) => cell?.toString() ?? null) },
-      ]),
-    );
+    const rows = await this.#texts(columns, ids, 'hex');
+    return new Map(rows.map(([id, ...values]) => [id, { values }]));
+  }
+
+  /** The id and some columns of each row. The id's own column is not kept, because it can be the payload. */
+  async #texts(names: readonly string[], ids: readonly string[], encoding?: 'hex'): Promise<Texts[]> {
+    const codec = { select: (column: string): string => `cast(${column} as binary)` };
+    const columns = names.map((name) => ({ name, codec }));
+    const found: Texts[] = [];
+    await this.#byId(columns, ids, (id, [, ...cells]) => {
+      found.push([id, ...cells.map((cell) => cell?.toString(encoding) ?? null)]);
+    });
+    return found;
   }
 
   #select(columns: readonly Selected[]): string {
@@ -196,7 +198,7 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   /** The server filters the ids that are strings in a JSON column. All others are compared here. */
-  #byIdPath(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
+  #wherePath(ids: readonly string[]): string {
     const { table } = this.#connected;
     const steps = (this.#connected.outbox.selectors?.id.path ?? []).map(String);
     // The servers disagree about escapes in member names, and about indexes into values that are not arrays.
@@ -204,33 +206,31 @@ export class MysqlOutboxSession implements OutboxSession {
       table.columns[this.#id.index]?.type === 'json' && steps.every((step) => /^[a-z_]\w*$/i.test(step));
     const value = `json_extract(${quoteName(this.#id.name)}, ${mysqlLiteral(['$', ...steps].join('.'))})`;
     const listed = `json_unquote(${value}) in (${ids.map(mysqlLiteral).join(', ')})`;
-    const where = isSimple ? ` where not (json_type(${value}) <=> 'STRING') or ${listed}` : '';
-    return this.#byScan(columns, ids, where);
+    return isSimple ? ` where not (json_type(${value}) <=> 'STRING') or ${listed}` : '';
   }
 
-  async #byScan(columns: readonly Selected[], ids: readonly string[], where = ''): Promise<Cells[]> {
-    const wanted = new Set<string | null>(ids);
-    const found: Cells[] = [];
-    for await (const page of this.#connected.queries.pages(this.#select(columns) + where))
-      found.push(...page.filter((cells) => wanted.has(this.#idOf(cells))));
-    return found;
-  }
-
-  /** A repair or replay can outlast a schema change. The reader then reconnects, and reads the catalog again. */
-  async #byId(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
-    const { sql, table, outbox } = this.#connected;
-    const rows = await (hasIdPath(outbox) ? this.#byIdPath(columns, ids) : this.#byIdColumn(columns, ids));
-    await checkUnchanged(sql, table);
-    return rows;
-  }
-
-  #byIdColumn(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
+  #whereColumn(ids: readonly string[]): string {
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
-    if (!isSearchable(type)) return this.#byScan(columns, ids);
-    const list = ids.map(idLiteral(type)).join(', ');
-    return this.#connected.queries.bytes(
-      `${this.#select(columns)} where ${quoteName(this.#id.name)} in (${list})`,
-    );
+    if (!isSearchable(type)) return '';
+    return ` where ${quoteName(this.#id.name)} in (${ids.map(idLiteral(type)).join(', ')})`;
+  }
+
+  /** Visits the rows as they arrive. The id's cell precedes those of the columns. */
+  async #byId(
+    columns: readonly Selected[],
+    ids: readonly string[],
+    visit: (id: string, cells: Cells) => void,
+  ): Promise<void> {
+    const { sql, queries, table, outbox } = this.#connected;
+    const where = hasIdPath(outbox) ? this.#wherePath(ids) : this.#whereColumn(ids);
+    const wanted = hasIdPath(outbox) || where === '' ? new Set(ids) : null;
+    for await (const page of queries.pages(this.#select([this.#id, ...columns]) + where))
+      for (const cells of page) {
+        const id = this.#idOf(cells);
+        if (id !== null && wanted?.has(id) !== false) visit(id, cells);
+      }
+    // A repair or replay can outlast a schema change. The reader then reconnects, and reads the catalog again.
+    await checkUnchanged(sql, table);
   }
 
   #idOf([bytes]: Cells): string | null {

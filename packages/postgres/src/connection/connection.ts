@@ -151,6 +151,39 @@ export async function textRows(sql: pg.Client, query: pg.QueryConfig): Promise<(
 }
 
 /**
+ * Like `textRows`, for rows of any size: it gives each to `pick` as it arrives, and holds only the results that are not null.
+ * `count` includes the others. The socket cannot be paused instead, because the stream's heartbeat shares the session of a snapshot.
+ */
+export function pickRows<T>(
+  sql: pg.Client,
+  config: pg.QueryConfig,
+  pick: (cells: (string | null)[]) => T | null,
+): Promise<{ rows: T[]; count: number }> {
+  return new Promise((resolve, reject) => {
+    const rows: T[] = [];
+    let count = 0;
+    const options = { ...config, rowMode: 'array', types: RAW_TEXT };
+    const query = new pg.Query<(string | null)[]>(options, (error) => {
+      if (error) reject(error);
+      else resolve({ rows, count });
+    });
+    query.on('row', (cells, result) => {
+      // With a callback or a timeout, pg also collects the rows.
+      result?.rows.pop();
+      count += 1;
+      try {
+        const row = pick(cells);
+        if (row !== null) rows.push(row);
+      } catch (error) {
+        reject(error instanceof Error ? error : new Error(String(error)));
+      }
+    });
+    // The constructor drops `query_timeout`.
+    sql.query(Object.assign(query, config));
+  });
+}
+
+/**
  * The server waits twice as long for a silent reader as the reader waits for a silent server, so that the reader
  * notices a loss first. The user's own `options` come later, and override this.
  */

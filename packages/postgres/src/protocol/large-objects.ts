@@ -1,4 +1,4 @@
-import { markUndeliverable, NO_COLUMNS, type OutboxEvent } from '@strandline/core';
+import { markUndeliverable, NO_COLUMNS, pagesOf, type OutboxEvent } from '@strandline/core';
 import { hasIdPath, keyFields, type OutboxTable, type RowFields } from '@strandline/source-kit';
 import type pg from 'pg';
 import { readLargeObjects } from '../catalog/large-objects.js';
@@ -70,10 +70,15 @@ export class LargeObjectMapper {
     return placeholder;
   }
 
-  /** Replaces the numbers in rows of a query by the content. `offset` cells precede the table's columns. */
-  load(sql: pg.Client, rows: readonly Cells[], offset = 0): Promise<void> {
+  /** Rows of a query with the content in place of the numbers, in pages. `offset` cells precede the table's columns. */
+  async *load(sql: pg.Client, rows: readonly Cells[], offset = 0): AsyncGenerator<readonly Cells[]> {
     const indexes = this.indexes.map((index) => index + offset);
-    return loadContents(sql, indexes.length === 0 ? [] : rows.map((cells) => ({ cells, indexes })));
+    if (indexes.length === 0) yield rows;
+    else
+      yield* withContents(
+        sql,
+        rows.map((cells) => ({ cells, indexes, finish: (loaded) => loaded })),
+      );
   }
 
   /** The event of a loaded row. It is undeliverable if one of its objects does not exist. */
@@ -105,33 +110,37 @@ export function largeObjectColumns(outbox: OutboxTable, columns: readonly Relati
   );
 }
 
-/** Replaces the placeholders among streamed events. */
-export async function withLargeObjects(
+/** Replaces the placeholders among streamed events, page by page. */
+export function withLargeObjects(
   sql: pg.Client,
   events: readonly OutboxEvent[],
-): Promise<OutboxEvent[]> {
-  const rows = events.flatMap((event) => deferred.get(event) ?? []);
-  await loadContents(
-    sql,
-    rows.map(({ cells, mapper }) => ({ cells, indexes: mapper.indexes })),
-  );
-  return events.map((event) => {
+): AsyncGenerator<OutboxEvent[]> {
+  const rows = events.map((event): Unloaded<OutboxEvent> => {
     const row = deferred.get(event);
-    deferred.delete(event);
-    return row === undefined ? event : row.mapper.fromValues(row.cells, row.origin);
+    if (row === undefined) return { cells: [], indexes: [], finish: () => event };
+    const { cells, mapper, origin } = row;
+    return { cells, indexes: mapper.indexes, finish: (loaded) => mapper.fromValues(loaded, origin) };
   });
+  return withContents(sql, rows);
 }
 
-/** The number of an object that does not exist stays in its cell. */
-async function loadContents(
-  sql: pg.Client,
-  rows: readonly { readonly cells: Cells; readonly indexes: readonly number[] }[],
-): Promise<void> {
-  const oids = rows.flatMap(({ cells, indexes }) => indexes.flatMap((index) => cells[index] ?? []));
-  if (oids.length === 0) return;
-  const contents = await readLargeObjects(sql, oids);
-  for (const { cells, indexes } of rows)
-    for (const index of indexes) cells[index] = contents.get(cells[index] ?? '') ?? cells[index] ?? null;
+interface Unloaded<T> {
+  readonly cells: Cells;
+  readonly indexes: readonly number[];
+  /** Gets a copy of the cells, with the contents. The number of an object that does not exist stays in its cell. */
+  readonly finish: (loaded: Cells) => T;
+}
+
+async function* withContents<T>(sql: pg.Client, rows: readonly Unloaded<T>[]): AsyncGenerator<T[]> {
+  const oidsOf = ({ cells, indexes }: Unloaded<T>): string[] => indexes.flatMap((at) => cells[at] ?? []);
+  const lengths = await readLargeObjects(sql, rows.length > 1 ? rows.flatMap(oidsOf) : [], 'length');
+  const add = (sum: number, oid: string): number => sum + Number(lengths.get(oid) ?? 0);
+  for (const page of pagesOf(rows, (row) => oidsOf(row).reduce(add, 0))) {
+    const contents = await readLargeObjects(sql, page.flatMap(oidsOf), 'text');
+    yield page.map(({ cells, indexes, finish }) =>
+      finish(cells.map((cell, at) => (indexes.includes(at) ? (contents.get(cell ?? '') ?? cell) : cell))),
+    );
+  }
 }
 
 function isNumber(cell: string | null): cell is string {

@@ -2,7 +2,7 @@ import type { OldPartition, RowKey } from '@strandline/core';
 import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
 import { isContention, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
-import { withoutTimeout } from '../connection/connection.js';
+import { pickRows, withoutTimeout } from '../connection/connection.js';
 import type { TableFacts } from '../catalog/table.js';
 import { PostgresSourceError } from '../config/errors.js';
 import type { KeyColumn } from './row-key.js';
@@ -117,12 +117,13 @@ export class Rows implements PrunableRows {
     // concat prints a value as the log does. A cast to text would drop the padding of char(n).
     const text = `select ${columns}, concat(o.${quoteName(id)}), (${age.before(cutoff)}) from ${rest}`;
     try {
-      const { rows } = await sql.query<unknown[]>({ text, values, rowMode: 'array' });
-      return rows.map((row) => ({
+      // The id can be a path into the payload.
+      const { rows } = await pickRows(sql, { text, values }, (row) => ({
         key: row.slice(0, -2) as string[],
         id: idOf(String(row.at(-2))) ?? '',
-        old: row.at(-1) === true,
+        old: row.at(-1) === 't',
       }));
+      return rows;
     } catch (error) {
       throw postgresErrorKind(error) === 'canceled' ? this.#tooSlow(error) : error;
     }

@@ -1,14 +1,15 @@
 import { IdSet, type Ids } from '@strandline/source-kit';
 import { postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
-import { withoutTimeout } from '../connection/connection.js';
+import { pickRows, withoutTimeout } from '../connection/connection.js';
 import { Decoder, type DecoderOptions } from '../protocol/decoder.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
 import { flushedEnd } from '../catalog/wal.js';
 import { snapshotRemedy } from '../config/remedies.js';
 
-const FETCH = 1_000;
+/** Messages in one fetch. Large ones too must arrive within the query timeout. */
+const FETCH = 200;
 
 /**
  * Returns the ids of the committed outbox rows that the slot will deliver. It peeks at the slot and consumes nothing. A
@@ -38,14 +39,14 @@ export async function insertedSince(
   const peek =
     `pg_logical_slot_peek_binary_changes(${postgresLiteral(slot)}, ${postgresLiteral(formatLsn(upTo))}, null, ` +
     `'proto_version', '1', 'publication_names', ${postgresLiteral(quoteName(publication))})`;
-  await sql.query(`declare strandline_peek no scroll cursor for select data from ${peek}`);
+  await sql.query(`declare strandline_peek no scroll cursor for select encode(data, 'hex') from ${peek}`);
   const fetch = `fetch ${String(FETCH)} from strandline_peek`;
+  const decode = ([hex]: (string | null)[]): void => {
+    decoder.decode(Buffer.from(hex ?? '', 'hex'));
+  };
   // The first fetch decodes the whole range of WAL.
-  let { rows } = await sql.query<{ data: Buffer }>(withoutTimeout(fetch));
-  while (rows.length > 0) {
-    for (const { data } of rows) decoder.decode(data);
-    ({ rows } = await sql.query<{ data: Buffer }>(fetch));
-  }
+  let { count } = await pickRows(sql, withoutTimeout(fetch), decode);
+  while (count > 0) ({ count } = await pickRows(sql, { text: fetch }, decode));
   await sql.query('close strandline_peek');
   return ids;
 }

@@ -1,6 +1,7 @@
-import type { Position } from '@strandline/core';
+import { invariant, pagesOf, rowBytes, type Position } from '@strandline/core';
 import {
   hasIdPath,
+  PageMeter,
   readSnapshotTable,
   rowValues,
   snapshotFilter,
@@ -11,7 +12,7 @@ import {
 } from '@strandline/source-kit';
 import { postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
-import { textRows, withoutTimeout } from '../connection/connection.js';
+import { pickRows, textRows, withoutTimeout } from '../connection/connection.js';
 import { PostgresSourceError } from '../config/errors.js';
 import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
 import type { TableFacts } from '../catalog/table.js';
@@ -19,8 +20,10 @@ import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { toPostgresMicros } from '../position/timestamps.js';
 import type { TransactionSnapshot } from '../position/transaction-snapshot.js';
 
-/** The rows in the first fetch, the most rows in any fetch, and the size in bytes that later fetches aim for. */
-const FETCH = { first: 64, most: 1_000, bytes: 8 * 1024 * 1024 };
+/** The rows in the first fetch, and the most rows in any fetch. */
+const FETCH = { first: 64, most: 1_000 };
+/** Names a row, also among partitions, for as long as the snapshot's transaction lasts. */
+const ADDRESS = 'concat(tableoid, ctid)';
 
 interface SnapshotRequest extends SnapshotTableRequest {
   readonly sql: pg.Client;
@@ -38,9 +41,9 @@ interface SnapshotRequest extends SnapshotTableRequest {
   } | null;
 }
 
-type Cells = readonly (string | null)[];
+type Cells = (string | null)[];
 
-/** The cells of a fetched row: the order values, then xmin, then the mapper's columns. */
+/** The cells of a fetched row: the order values, then xmin, then the mapper's columns, then its address until `pages` takes that off. */
 interface Layout {
   readonly orderColumns: readonly string[];
   readonly mapper: LargeObjectMapper;
@@ -69,15 +72,22 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
     await sql.query(
       `declare strandline_snapshot no scroll cursor for ${this.#select()} ${this.#orderBy('')}`,
     );
-    const fetch = (count: number): string => `fetch ${String(count)} from strandline_snapshot`;
-    // The first fetch may sort the whole table.
-    let rows = await this.#query(withoutTimeout(fetch(FETCH.first)));
-    while (rows.length > 0) {
-      await this.#layout.mapper.load(sql, rows, this.#layout.orderColumns.length + 1);
-      yield rows;
-      // A filter may have to skip most of the table before it has enough rows.
-      const text = fetch(nextFetch(rows));
-      rows = await this.#query(outbox.snapshotWhere === undefined ? { text } : withoutTimeout(text));
+    const { mapper, orderColumns } = this.#layout;
+    const meter = new PageMeter(FETCH.first);
+    // The first fetch may sort the whole table. A filter may have to skip most of the table before it has enough rows.
+    for (let isSlow = true; ; isSlow = outbox.snapshotWhere !== undefined) {
+      const text = `fetch ${String(meter.begin(FETCH.most))} from strandline_snapshot`;
+      const dropped: { address: string; bytes: number }[] = [];
+      const { rows } = await pickRows(sql, isSlow ? withoutTimeout(text) : { text }, (cells) => {
+        const [address, bytes] = [cells.pop() ?? '', rowBytes(cells)];
+        if (meter.fits(bytes)) return cells;
+        dropped.push({ address, bytes });
+        return null;
+      });
+      if (rows.length === 0) break;
+      yield* mapper.load(sql, rows.splice(0), orderColumns.length + 1);
+      for (const page of pagesOf(dropped, ({ bytes }) => bytes))
+        yield* mapper.load(sql, await this.#at(page.map(({ address }) => address)), orderColumns.length + 1);
     }
     await sql.query('close strandline_snapshot');
   }
@@ -110,6 +120,16 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
     return streamed ? null : event;
   }
 
+  /** Reads rows again. A cursor that can go back may make the server copy the whole table. */
+  async #at(addresses: readonly string[]): Promise<Cells[]> {
+    const text = `${this.#projection()} from ${this.#request.table.sqlName}
+      where ctid = any($1::tid[]) and ${ADDRESS} = any($2) order by array_position($2, ${ADDRESS})`;
+    const tids = addresses.map((address) => address.slice(address.indexOf('(')));
+    const rows = await this.#query({ text, values: [tids, addresses] });
+    invariant(rows.length === addresses.length, 'a row has left the snapshot');
+    return rows.map((cells) => cells.slice(0, -1));
+  }
+
   /** Selects the unread rows that pass the filter and the given condition. */
   #select(condition?: string): string {
     const { table, outbox, after } = this.#request;
@@ -122,7 +142,7 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
 
   #projection(): string {
     const { orderColumns, columns } = this.#layout;
-    return `select ${[...orderColumns.map(quoteName), 'xmin', ...columns.map(quoteName)].join(', ')}`;
+    return `select ${[...orderColumns.map(quoteName), 'xmin', ...columns.map(quoteName), `${ADDRESS} as strandline_address`].join(', ')}`;
   }
 
   #orderBy(direction: '' | ' desc'): string {
@@ -146,14 +166,6 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
   #query(query: pg.QueryConfig): Promise<(string | null)[][]> {
     return textRows(this.#request.sql, query);
   }
-}
-
-/** Sizes the next fetch from the average size of these rows. It grows at most fourfold. */
-function nextFetch(rows: readonly Cells[]): number {
-  let bytes = 1;
-  for (const cells of rows) for (const cell of cells) bytes += cell?.length ?? 0;
-  const fitting = Math.floor((FETCH.bytes / bytes) * rows.length);
-  return Math.max(1, Math.min(fitting, rows.length * 4, FETCH.most));
 }
 
 /** Types whose natural order comes close to the order of insertion. */

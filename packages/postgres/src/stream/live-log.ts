@@ -36,9 +36,6 @@ const BUSY_SENDER =
 /** Milliseconds between checks of the server's settings. */
 const SETTINGS_INTERVAL = 10_000;
 
-/** The number of events whose large objects are read with one statement. Their size is not known in advance. */
-const LARGE_OBJECT_EVENTS = 32;
-
 interface LiveLogOptions {
   readonly request: SessionRequest;
   readonly resume: ResumePoint;
@@ -197,11 +194,12 @@ export class LiveLog {
 
   async *#withLargeObjects(batch: SourceBatch, before: Position): AsyncGenerator<SourceBatch> {
     this.#handedOver = before;
-    for (let from = 0; from < batch.events.length; from += LARGE_OBJECT_EVENTS) {
-      const events = await withLargeObjects(this.sql, batch.events.slice(from, from + LARGE_OBJECT_EVENTS));
+    let count = 0;
+    for await (const events of withLargeObjects(this.sql, batch.events)) {
       // The next connection may already have resumed at the checkpoint.
       if (this.#closing) throw new Error('Connection closed');
-      const isLast = from + LARGE_OBJECT_EVENTS >= batch.events.length;
+      count += events.length;
+      const isLast = count === batch.events.length;
       this.#handedOver = isLast ? null : (events.at(-1)?.position ?? before);
       yield { events, passed: isLast ? batch.passed : null };
     }

@@ -1,11 +1,12 @@
-import type {
-  OrderedRows,
-  OutboxEvent,
-  Position,
-  RowReference,
-  RowSuccession,
-  ScannedRows,
-  TableSize,
+import {
+  rowBytes,
+  type OrderedRows,
+  type OutboxEvent,
+  type Position,
+  type RowReference,
+  type RowSuccession,
+  type ScannedRows,
+  type TableSize,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
 import {
@@ -16,6 +17,7 @@ import {
   orderProblem,
   tableSize,
   type Avoided,
+  type KeepsRow,
   type OrderedTable,
   uuidDigits,
   type OrderCandidate,
@@ -29,7 +31,7 @@ import { isTransactionStart, readColumnSupport } from '../catalog/insert-order.j
 import { readStatistics } from '../catalog/statistics.js';
 import { publicationMissing, readPublishedTables } from '../catalog/publication.js';
 import { checkRowsVisible } from '../catalog/row-security.js';
-import { textRows, withoutTimeout } from '../connection/connection.js';
+import { pickRows, textRows, withoutTimeout } from '../connection/connection.js';
 import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
@@ -37,9 +39,10 @@ import { PostgresSourceError } from '../config/errors.js';
 import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
-/** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
+type Cells = (string | null)[];
+
+/** Rows in one fetch. Only their ids are kept, because the id's column can be the payload. */
 const ID_PAGE = 5_000;
-const DOCUMENT_PAGE = 500;
 /**
  * The id's type has no equality, no array type or no input as a parameter. Or an id is not a value of that type (class
  * 22), like one of a dropped tenant, or one from before the type was changed.
@@ -83,20 +86,25 @@ export class PostgresOutboxSession implements OutboxSession {
     if (canTie) this.orderProblem = (rows, isStrict = false) => this.#orderProblem(columns, rows, isStrict);
   }
 
-  async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
+  async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {
     const names = this.#facts.columns.map(({ name }) => name);
     const idIndex = names.indexOf(this.#outbox.id);
-    const rows = await this.#unchecked(names, ids).catch(async (error: unknown) => {
+    const kept = (id: string, cells: Cells): Cells | null => (keeps(id, rowBytes(cells)) ? cells : null);
+    const rows = await this.#unchecked(names, ids, kept).catch(async (error: unknown) => {
       // A failed scan has left its transaction open.
       await this.#sql.query('rollback');
       await this.#checkUnchanged();
       throw error;
     });
     await this.#checkUnchanged();
-    await this.#mapper.load(this.#sql, rows);
-    return new Map(
-      rows.map((cells) => [this.#idOf(cells[idIndex]) ?? '', (reference) => this.#event(cells, reference)]),
-    );
+    const found = new Map<string, (reference: RowReference) => OutboxEvent>();
+    for await (const page of this.#mapper.load(this.#sql, rows))
+      for (const cells of page) {
+        const id = this.#idOf(cells[idIndex]) ?? '';
+        if (this.#mapper.indexes.length === 0 || keeps(id, rowBytes(cells)))
+          found.set(id, (reference) => this.#event(cells, reference));
+      }
+    return found;
   }
 
   remap(events: readonly OutboxEvent[]): Promise<(OutboxEvent | null)[]> {
@@ -109,7 +117,7 @@ export class PostgresOutboxSession implements OutboxSession {
   }
 
   async ids(ids: readonly string[]): Promise<string[]> {
-    return (await this.#byId([this.#outbox.id], ids)).map(([cell]) => this.#idOf(cell) ?? '');
+    return (await this.#byId([], ids)).map(([id]) => id);
   }
 
   async hasRowsWithoutId(): Promise<boolean> {
@@ -117,8 +125,8 @@ export class PostgresOutboxSession implements OutboxSession {
     const narrowed = hasIdPath(this.#outbox) ? '' : ` and ${id} is null limit 1`;
     const select = `select ${id} from ${this.#facts.sqlName} where ${await this.#published()}${narrowed}`;
     let found = false;
-    for await (const page of this.#pages(select, DOCUMENT_PAGE))
-      found ||= page.some(([cell]) => this.#idOf(cell) === null);
+    for await (const page of this.#pages(select, ([cell]) => this.#idOf(cell) === null))
+      found ||= page.includes(true);
     return found;
   }
 
@@ -137,12 +145,12 @@ export class PostgresOutboxSession implements OutboxSession {
     const from = `from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}`;
     const hasLists = this.#hasIntegerKey() && (order === '' || this.#orderBy === id);
     const pages = hasLists
-      ? this.#pages(idLists(id, from), 1)
-      : this.#pages(`select ${id} ${from}${order}`, hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE);
-    for await (const page of readAhead(pages)) {
-      const cells = hasLists ? (page[0]?.[0]?.split(',') ?? []) : page.map((row) => row[0]);
-      yield cells.map((cell) => this.#idOf(cell)).filter((text) => text !== null);
-    }
+      ? this.#pages(idLists(id, from), ([list = null]) => list, 1)
+      : this.#pages(`select ${id} ${from}${order}`, ([cell]) => this.#idOf(cell));
+    for await (const page of readAhead(pages))
+      yield hasLists
+        ? (page[0]?.split(',') ?? []).map((cell) => this.#idOf(cell)).filter((text) => text !== null)
+        : page;
   }
 
   /** Describing the table, or its policies, takes longer than reading a page of its rows. */
@@ -164,13 +172,13 @@ export class PostgresOutboxSession implements OutboxSession {
     );
   }
 
-  async *#pages(select: string, size: number): AsyncGenerator<(string | null)[][]> {
+  async *#pages<T>(select: string, pick: (cells: Cells) => T | null, size = ID_PAGE): AsyncGenerator<T[]> {
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
     await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
     const fetch = withoutTimeout(`fetch ${String(size)} from strandline_scan`);
-    for (let page; (page = await textRows(this.#sql, fetch)).length > 0;) yield page;
+    for (let page; (page = await pickRows(this.#sql, fetch, pick)).count > 0;) yield page.rows;
     await this.#sql.query('commit');
   }
 
@@ -179,7 +187,7 @@ export class PostgresOutboxSession implements OutboxSession {
     const { columns, sqlName } = this.#facts;
     const select = `select ${columns.map(({ name }) => quoteName(name)).join(', ')} from ${sqlName}`;
     const text = `(${select} order by ${this.#orderBy} limit 0) union all (${select} limit 1)`;
-    await this.#mapper.load(this.#sql, await textRows(this.#sql, { text }));
+    await this.#mapper.load(this.#sql, await textRows(this.#sql, { text })).next();
   }
 
   logEnd(): Promise<Position> {
@@ -202,8 +210,8 @@ export class PostgresOutboxSession implements OutboxSession {
       [this.#facts.sqlName],
     );
     const read = async (ids: readonly string[]): Promise<Map<string, StoredRow>> => {
-      const found = await this.#byId([this.#outbox.id, ...SYSTEM_COLUMNS, ...columns], ids);
-      return new Map(found.map(([id, ...cells]) => [this.#idOf(id) ?? '', storedRow(cells)]));
+      const found = await this.#byId([...SYSTEM_COLUMNS, ...columns], ids);
+      return new Map(found.map(([id, ...cells]) => [id, storedRow(cells)]));
     };
     const storage = updatedTables === 0 ? { breaksTie: wasStoredFirst } : {};
     const isDoubted =
@@ -229,8 +237,7 @@ export class PostgresOutboxSession implements OutboxSession {
         ...candidateOf(column),
         isAssigned: support.get(column.name)?.isAssigned === true,
       })),
-      read: async (names, ids) =>
-        (await this.#byId([id, ...names], ids)).map(([cell, ...values]) => [this.#idOf(cell), ...values]),
+      read: (names, ids) => this.#byId(names, ids),
       estimateRows: async () => (await readStatistics(sql, [oid])).get(oid)?.rows ?? 0,
       idIndex:
         support.get(id)?.isIndexed === true
@@ -252,7 +259,11 @@ export class PostgresOutboxSession implements OutboxSession {
   }
 
   /** The server filters the ids that it can extract. Those in text, bytes or nested strings are compared here. */
-  async #byIdPath(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
+  async #byIdPath<T>(
+    columns: readonly string[],
+    ids: readonly string[],
+    pick: (cells: Cells) => T | null,
+  ): Promise<T[]> {
     const { id, selectors } = this.#outbox;
     const array = (items: readonly (string | number)[]): string =>
       `array[${items.map((item) => postgresLiteral(String(item))).join(', ')}]::text[]`;
@@ -260,23 +271,32 @@ export class PostgresOutboxSession implements OutboxSession {
     const extracted = `(${quoteName(id)} #>> ${array(selectors?.id.path ?? [])})`;
     const where = isJson ? ` where ${extracted} = any(${array(ids)}) or ${extracted} is null` : '';
     const select = `select ${columns.map(quoteName).join(', ')} from ${this.#facts.sqlName}${where}`;
-    const wanted = new Set<string | null>(ids);
-    const index = columns.indexOf(id);
-    const found: (string | null)[][] = [];
-    for await (const page of this.#pages(select, DOCUMENT_PAGE))
-      found.push(...page.filter((cells) => wanted.has(this.#idOf(cells[index]))));
+    const found: T[] = [];
+    for await (const page of this.#pages(select, pick)) found.push(...page);
     return found;
   }
 
-  async #byId(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
-    const rows = await this.#unchecked(columns, ids);
+  /** The id and some columns of each row. */
+  async #byId(columns: readonly string[], ids: readonly string[]): Promise<[string, ...Cells][]> {
+    const withId = (id: string, [, ...cells]: Cells): [string, ...Cells] => [id, ...cells];
+    const rows = await this.#unchecked([this.#outbox.id, ...columns], ids, withId);
     await checkRowsVisible(this.#sql, this.#facts);
     return rows;
   }
 
-  /** The caller must rule out that a policy has hidden rows. */
-  #unchecked(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
-    if (hasIdPath(this.#outbox)) return this.#byIdPath(columns, ids);
+  /** Holds only the results of `keep`. The caller must rule out that a policy has hidden rows. */
+  #unchecked<T>(
+    columns: readonly string[],
+    ids: readonly string[],
+    keep: (id: string, cells: Cells) => T | null,
+  ): Promise<T[]> {
+    const wanted = hasIdPath(this.#outbox) ? new Set<string | null>(ids) : null;
+    const index = columns.indexOf(this.#outbox.id);
+    const pick = (row: Cells): T | null => {
+      const found = this.#idOf(row[index]);
+      return wanted?.has(found) === false ? null : keep(found ?? '', row);
+    };
+    if (wanted !== null) return this.#byIdPath(columns, ids, pick);
     const isBytes = this.#facts.columns.some(
       ({ name, typeOid }) => name === this.#outbox.id && typeOid === BASE_TYPES.get('bytea'),
     );
@@ -284,10 +304,10 @@ export class PostgresOutboxSession implements OutboxSession {
       const digits = isBytes ? uuidDigits(id) : null;
       return digits === null ? id : `\\x${digits}`;
     });
-    const select = (operand: string): Promise<(string | null)[][]> => {
+    const select = async (operand: string): Promise<T[]> => {
       const text = `select ${columns.map(quoteName).join(', ')} from ${this.#facts.sqlName} where ${operand} = any($1)`;
       // Without an index on the id this reads the whole table.
-      return textRows(this.#sql, { ...withoutTimeout(text), values: [cells] });
+      return (await pickRows(this.#sql, { ...withoutTimeout(text), values: [cells] }, pick)).rows;
     };
     const id = quoteName(this.#outbox.id);
     return select(id).catch((error: unknown) => {

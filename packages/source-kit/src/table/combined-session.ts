@@ -7,7 +7,7 @@ import type {
   ScannedRows,
   TableSize,
 } from '@strandline/core';
-import type { OutboxSession } from './sql-outbox-reader.js';
+import type { KeepsRow, OutboxSession } from './sql-outbox-reader.js';
 
 /** The queries of one table. They take and return ids as the table stores them. */
 export type TableQueries = Pick<
@@ -40,10 +40,11 @@ export class CombinedSession implements OutboxSession {
     this.#options = options;
   }
 
-  async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
+  async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {
     const found = new Map<string, (reference: RowReference) => OutboxEvent>();
     for await (const { prefix, queries, stored } of this.#byTable(ids))
-      for (const [id, event] of await queries.rows(stored)) found.set(prefix + id, event);
+      for (const [id, event] of await queries.rows(stored, (own, bytes) => keeps(prefix + own, bytes)))
+        found.set(prefix + id, event);
     return found;
   }
 

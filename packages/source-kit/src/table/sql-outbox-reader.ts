@@ -9,17 +9,24 @@ import {
   type RowSuccession,
   type ScannedRows,
 } from '@strandline/core';
+import { PageMeter } from './page-meter.js';
 
 /** By table, the columns that must not give the order. */
 export type Avoided = ReadonlyMap<string, readonly string[]>;
+
+/** Asked for each row as it arrives, and again if more of its content is loaded. A row that is refused must not be held. */
+export type KeepsRow = (id: string, bytes: number) => boolean;
 
 /** The queries of one database on one connection. */
 export interface OutboxSession {
   readonly table: string;
   readonly order: string;
   readonly orderProblem?: OutboxReader['orderProblem'];
-  /** For each row that was found, by its exact id, a function that makes its event. */
-  rows(ids: readonly string[]): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
+  /** For each row that was found and kept, by its exact id, a function that makes its event. */
+  rows(
+    ids: readonly string[],
+    keeps: KeepsRow,
+  ): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
   remap(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]>;
   hasRowsWithoutId(): Promise<boolean>;
   /** May include ids that the server considers equal to a requested one. */
@@ -45,6 +52,7 @@ export class SqlOutboxReader implements OutboxReader {
   readonly table: string;
   order: string;
   readonly #avoided = new Map<string, readonly string[]>();
+  readonly #meter = new PageMeter();
   readonly #driver: OutboxDriver;
   readonly #closing = new AbortController();
   /** Aborts with the caller's signal, and on `close`. */
@@ -64,10 +72,20 @@ export class SqlOutboxReader implements OutboxReader {
     this.#signal.addEventListener('abort', this.#abort, { once: true });
   }
 
-  async read(rows: readonly RowReference[]): Promise<readonly (OutboxEvent | null)[]> {
+  async read(rows: readonly RowReference[], isPaged = false): Promise<readonly (OutboxEvent | null)[]> {
     if (rows.length === 0) return [];
-    const found = await this.#query((session) => session.rows(rows.map(({ id }) => id)));
-    return rows.map((reference) => found.get(reference.id)?.(reference) ?? null);
+    const ids = rows.slice(0, isPaged ? this.#meter.begin(rows.length) : Infinity).map(({ id }) => id);
+    const dropped = new Set<string>();
+    const keeps: KeepsRow = (id, bytes) => {
+      // Rows arrive in any order, and the caller gets nowhere without the first.
+      const fits = !isPaged || this.#meter.fits(bytes) || id === ids[0];
+      if (!fits) dropped.add(id);
+      return fits;
+    };
+    const found = await this.#query((session) => session.rows(ids, keeps));
+    // The page ends before a dropped row, which would otherwise pass for a deleted one.
+    const end = ids.findIndex((id) => dropped.has(id));
+    return rows.slice(0, end < 0 ? ids.length : end).map((one) => found.get(one.id)?.(one) ?? null);
   }
 
   remap(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]> {

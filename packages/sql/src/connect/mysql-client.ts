@@ -1,5 +1,6 @@
+import { PAGE_BYTES, rowBytes } from '@strandline/core';
 import { withDeadline, within } from '@strandline/core/timing';
-import type { Connection, ConnectionOptions, QueryOptions, QueryResult } from 'mysql2';
+import type { Connection, ConnectionOptions, Query, QueryOptions, QueryResult } from 'mysql2';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { MysqlEndpoint } from './mysql-endpoint.js';
@@ -130,21 +131,26 @@ export class MysqlClient {
         done(error, result);
       });
     });
-    // mysql2's own timer outlives a destroyed connection, and keeps the process alive until it fires.
-    const result = await withDeadline(timeout, pending, () => {
+    const result = await this.inTime(pending, timeout);
+    return Array.isArray(result) ? { rows: result, changed: 0 } : { rows: [], changed: result.affectedRows };
+  }
+
+  /** Applies a query's timeout. mysql2's own timer outlives a destroyed connection, and keeps the process alive until it fires. */
+  inTime<T>(query: Promise<T>, timeout = this.queryTimeout): Promise<T> {
+    return withDeadline(timeout, query, () => {
       const error = new Error(`Connection lost: no answer within ${String(timeout)} ms`);
       this.destroy(error);
       return error;
     });
-    return Array.isArray(result) ? { rows: result, changed: 0 } : { rows: [], changed: result.affectedRows };
   }
 
   /**
-   * Yields the rows of a query as bytes, in pages. The socket is paused until the caller asks for the next page. There
-   * is no timeout, and a caller that stops early must destroy the client.
+   * Yields the rows of a query as bytes, in pages of at most `size` rows and `PAGE_BYTES`. The socket is paused until the caller
+   * asks for the next page. There is no timeout, and a caller that stops early must destroy the client.
    */
   async *pages(sql: string, size: number): AsyncGenerator<(Buffer | null)[][]> {
     let page: (Buffer | null)[][] = [];
+    let bytes = 0;
     // A stream of single rows, as mysql2 offers it, costs more than parsing them.
     const read = this.#connection.resume.bind(this.#connection);
     const rows = new Readable({ objectMode: true, highWaterMark: 1, read });
@@ -157,17 +163,22 @@ export class MysqlClient {
     const query = { sql };
     this.#sent.add(query);
     try {
-      this.#connection
-        .query({ sql, typeCast: false, rowsAsArray: true })
-        .on('error', fail)
+      // A closed connection returns no query, and has already emitted its error.
+      (this.#connection.query({ sql, values: null, typeCast: false, rowsAsArray: true }) as Query | undefined)
+        ?.on('error', fail)
         .on('end', () => rows.push(null))
-        .on('result', (row) => {
-          if (page.push(row as unknown as (Buffer | null)[]) < size) return;
-          if (!rows.push(page)) this.#connection.pause();
-          page = [];
+        .on('result', (result) => {
+          const row = result as unknown as (Buffer | null)[];
+          bytes += rowBytes(row);
+          if (page.length >= size || (page.length > 0 && bytes > PAGE_BYTES)) {
+            if (!rows.push(page)) this.#connection.pause();
+            [page, bytes] = [[], rowBytes(row)];
+          }
+          page.push(row);
         });
       yield* rows;
-      if (page.length > 0) yield page;
+      // The driver's query can reach the old generation, and would keep these rows alive until a full collection.
+      if (page.length > 0) yield page.splice(0);
     } finally {
       this.#connection.off('error', fail);
       this.#pending.delete(fail);
