@@ -320,3 +320,11 @@ test('olderThan is milliseconds or a duration', async () => {
   }
   expect(filters).toEqual(Array.from({ length: 4 }, () => ({ olderThan: 600_000 })));
 });
+
+test('a list of dead letters is filled from short pages, because the console takes a short one for the end', async () => {
+  const list = (_: unknown, { after }: { after: string | null }): Promise<object[]> =>
+    Promise.resolve([{ id: String(Number(after) + 1), event: { transaction: {} }, failure: null }]);
+  const url = await serving(pipelineThat({ deadLetters: { list, counts: () => ({}) } }));
+  const response = await fetch(`${url}/api/v1/pipelines/orders/letters?after=4&limit=3`);
+  expect(await response.json()).toMatchObject({ letters: [{ id: '5' }, { id: '6' }, { id: '7' }] });
+});

@@ -136,7 +136,14 @@ export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.j
 export type { StrandView } from './status/strand-view.js';
 export { TrendMonitor } from './status/trends.js';
 export { inOwnContext } from './support/call-origin.js';
-export { currentRows, referenceOf, rowsWithIds } from './support/current-rows.js';
+export {
+  currentRows,
+  firstRows,
+  referenceOf,
+  rowPages,
+  ROWS_PER_QUERY,
+  rowsWithIds,
+} from './support/current-rows.js';
 export { errorFields } from './support/error-fields.js';
 export {
   addToProblem,
@@ -150,7 +157,7 @@ export { digestOf, HandledEvents, type EventName } from './support/handled-event
 export { outboxServerOf } from './support/outbox-server.js';
 export { overlay } from './support/overlay.js';
 export { withOwnEvents } from './support/own-events.js';
-export { pages } from './support/pages.js';
+export { pages, summariesOf } from './support/pages.js';
 export {
   decodePosition,
   earlierPosition,

@@ -20,6 +20,7 @@ export {
   REPLAY_PROCESS,
   rootCausesOf,
   shortKey,
+  summariesOf,
   splitHolds,
   TrendMonitor,
   type BatchHandler,

@@ -1,9 +1,9 @@
 export { verdictOf } from './coverage/coverage.js';
 export { distinct, type OpenGap } from './coverage/gaps.js';
-export { hasChecksum, withAccepted } from './history/entries.js';
+export { hasChecksum } from './history/entries.js';
 export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
-export { ROWS_PER_QUERY } from './history/restore.js';
+export { recordedRows } from './history/recorded-rows.js';
 export { hasFinished, isCut, isLogSpan } from './history/spans.js';
 export { entriesOf } from './history/stretches.js';
 export { withoutRefuted } from './history/timeline.js';

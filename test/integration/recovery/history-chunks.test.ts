@@ -201,8 +201,9 @@ describe.each(databaseKinds)('history chunks on %s', (kind) => {
 
   test('a search finds the rows of version 1 that are converted while it runs, once', async () => {
     await using one = await Recording.on(kind, DAY);
+    // Enough rows of the key that each segment is a page.
     for (let segment = 0; segment < 6; segment += 1)
-      await one.appendAsVersionOne(one.entries(300, withContent));
+      await one.appendAsVersionOne(one.entries(1_100, withContent));
     const found = await one.read({ key: 'hot' }, async () => one.history.compact?.(fence));
     expect(found).toEqual(one.expected.filter(({ key }) => key === 'hot'));
     expect(await one.history.compact?.(fence)).toBe(false);

@@ -1,9 +1,11 @@
-import type {
-  CheckpointStore,
-  DeadLetterStoreClient,
-  DeadLetterStore,
-  StoredCheckpoint,
-  StoredOwner,
+import {
+  pagesOf,
+  type CheckpointStore,
+  type DeadLetter,
+  type DeadLetterStore,
+  type DeadLetterStoreClient,
+  type StoredCheckpoint,
+  type StoredOwner,
 } from '@strandline/core';
 import { done } from './done.js';
 import {
@@ -64,11 +66,12 @@ export class MemoryDeadLetters {
         ),
       skip: (fence, letter, limits) =>
         done(() => this.#table.write(fence, (entry) => this.#table.skip(entry, letter, limits))),
-      read: ({ pipeline, epoch }, key, limit) =>
+      read: ({ pipeline, epoch }, key, limit, hasRoom) =>
         done(() => {
           const entry = this.#table.pipelines.get(pipeline);
           if (entry === undefined || entry.epoch > epoch) return [];
-          return waitingOf(entry, key).slice(0, limit).map(toLetter);
+          const page = firstPage(waitingOf(entry, key).slice(0, limit).map(toLetter));
+          return hasRoom?.(page.reduce((sum, { event }) => sum + event.bytes, 0)) === false ? [] : page;
         }),
       handled: (fence, letters) =>
         done(() => this.#table.write(fence, (entry) => this.#table.handled(entry, letters))),
@@ -155,11 +158,13 @@ export class MemoryDeadLetters {
     return {
       list: (pipeline, filter, { after, limit }) =>
         done(() =>
-          this.#table
-            .matching(pipeline, filter)
-            .filter(({ id }) => id > Number(after ?? 0))
-            .slice(0, limit)
-            .map(toLetter),
+          firstPage(
+            this.#table
+              .matching(pipeline, filter)
+              .filter(({ id }) => id > Number(after ?? 0))
+              .slice(0, limit)
+              .map(toLetter),
+          ),
         ),
       show: (pipeline, id) =>
         done(() => {
@@ -204,4 +209,8 @@ export class MemoryDeadLetters {
       close: () => Promise.resolve(),
     };
   }
+}
+
+function firstPage(letters: readonly DeadLetter[]): DeadLetter[] {
+  return pagesOf(letters, ({ event }) => event.bytes)[0] ?? [];
 }

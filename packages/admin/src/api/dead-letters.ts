@@ -1,5 +1,5 @@
 import { millisecondsOf, redactedFailure, type DeadLetter } from '@strandline/core';
-import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
+import { summariesOf, type DeadLetterClient, type Pipeline } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
 import { addChange, keyText, addRead, z, type Api, type ApiDependencies } from './route-helpers.js';
 import { deadLetterCountsSchema, deadLetterSchema, payloadSchema } from './schemas.js';
@@ -107,10 +107,10 @@ function addReads(api: Api, deps: ApiDependencies): void {
     run: async (pipeline, { after = null, limit = 100, ...criteria }) => {
       const deadLetters = deadLettersOf(pipeline);
       const [letters, counts] = await Promise.all([
-        deadLetters.list(criteria, { after, limit }),
+        summariesOf((page) => deadLetters.list(criteria, page), { after, limit }, viewOf),
         deadLetters.counts(),
       ]);
-      return { letters: letters.map(viewOf), counts };
+      return { letters, counts };
     },
   });
   addRead(api, deps, {

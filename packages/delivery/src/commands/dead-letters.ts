@@ -1,5 +1,7 @@
 import {
   joinCauses,
+  PAGE_BYTES,
+  pagesOf,
   requireDuration,
   shortError,
   type DeadLetter,
@@ -29,10 +31,8 @@ export interface DeadLetterQuery extends Omit<DeadLetterFilter, 'olderThan'> {
 }
 
 const PAGE = 100;
-/** Dead letters buffered per partition during a merge. */
+/** Dead letters read at a time during a merge. */
 const MERGE_CHUNK = 20;
-/** The approximate size limit of a merged page, the same as the store's own. */
-const PAGE_BYTES = 8 * 1024 * 1024;
 
 export interface DeadLetterPageOptions {
   /** The id of the last dead letter on the previous page; null for the first page. */
@@ -207,23 +207,21 @@ export class DeadLetterOperations implements DeadLetterClient {
 
 type ReadPage = (page: Required<DeadLetterPageOptions>) => Promise<readonly DeadLetter[]>;
 
-/** One page of several partitions, in order of id. */
+/** One page of several partitions, in order of id. It merges one partition at a time, so memory does not grow with their number. */
 async function mergePages(readers: ReadPage[], after: string | null, limit: number): Promise<DeadLetter[]> {
   const chunk = Math.min(limit, MERGE_CHUNK);
-  const buffers: { read: ReadPage; letters: DeadLetter[] }[] = [];
-  for (const read of readers) buffers.push({ read, letters: [...(await read({ after, limit: chunk }))] });
-  const page: DeadLetter[] = [];
-  for (let bytes = 0; page.length < limit && bytes < PAGE_BYTES;) {
-    const [next] = buffers
-      .filter(({ letters }) => letters.length > 0)
-      .sort((a, b) => Number(BigInt(a.letters[0]?.id ?? 0) - BigInt(b.letters[0]?.id ?? 0)));
-    const letter = next?.letters.shift();
-    if (next === undefined || letter === undefined) break;
-    page.push(letter);
-    bytes += letter.event.bytes;
-    if (next.letters.length === 0)
-      next.letters.push(...(await next.read({ after: letter.id, limit: chunk })));
-  }
+  let page: DeadLetter[] = [];
+  /** The first one that did not fit. A later, smaller one must not take its place, or the next page would begin behind it. */
+  let end: bigint | undefined;
+  for (const read of readers)
+    for await (const letters of pages((last) => read({ after: last, limit: chunk }), after)) {
+      const earlier = letters.filter(({ id }) => end === undefined || BigInt(id) < end);
+      const all = [...page, ...earlier].sort((a, b) => Number(BigInt(a.id) - BigInt(b.id)));
+      [page = []] = pagesOf(all, ({ event }) => event.bytes, PAGE_BYTES, limit);
+      const next = all[page.length];
+      if (next !== undefined) end = BigInt(next.id);
+      if (!page.some((letter) => letter === letters.at(-1))) break;
+    }
   return page;
 }
 

@@ -1,4 +1,5 @@
 import { shortError } from '@strandline/core';
+import { summariesOf } from '../support/pages.js';
 import { unknownEvent } from '../session/interventions.js';
 import {
   eventOf,
@@ -76,8 +77,9 @@ export class KeyOperations {
   async #deadLettersOf(key: string): Promise<Pick<KeyView, 'letters' | 'lettersError'>> {
     if (this.#deadLetters === null) return { letters: null, lettersError: null };
     try {
-      const letters = await this.#deadLetters.list({ key }, { limit: LISTED_DEAD_LETTERS });
-      return { letters: letters.map(deadLetterViewOf), lettersError: null };
+      const list = this.#deadLetters.list.bind(this.#deadLetters, { key });
+      const letters = await summariesOf(list, { limit: LISTED_DEAD_LETTERS }, deadLetterViewOf);
+      return { letters, lettersError: null };
     } catch (error) {
       return { letters: null, lettersError: shortError(error) };
     }

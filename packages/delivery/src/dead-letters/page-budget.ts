@@ -1,4 +1,4 @@
-import type { DeadLetter } from '@strandline/core';
+import { PAGE_BYTES } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 
 /** Dead letters read at a time, and the most that a large batch size raises that to. */
@@ -8,16 +8,21 @@ const MAX_PAGE = 1_000;
 const KEYS = 128;
 const KEYS_IN_BATCHES = 2_000;
 const MIN_KEYS = 4;
-/** The size limit of a store's page, which is assumed until smaller pages have been seen. */
-const PAGE_BYTES = 8 * 1024 * 1024;
 /** The factor by which the assumed page size shrinks with each page read. */
 const DECAY = 0.9;
 
-/** Limits the dead letters in memory to about `window.events`, and half of `window.bytes`. */
+/**
+ * Limits the dead letters in memory to about `window.events`, and aims for half of `window.bytes`. That rests on the size of earlier
+ * pages, so each page must also reserve its bytes: thousands of keys may be loaded when their dead letters turn large.
+ */
 export class PageBudget {
   readonly #maxPage: number;
   readonly #maxKeys: number;
   readonly #window: PipelineConfig['window'];
+  /** The bytes of each key's page, and their sum. */
+  readonly #reserved = new Map<string, number>();
+  #bytes = 0;
+  /** The limit of a store's page is assumed until smaller pages have been seen. */
   #largestPage = PAGE_BYTES;
 
   constructor({ batch, concurrency, recovery, window }: PipelineConfig) {
@@ -29,6 +34,7 @@ export class PageBudget {
 
   /** How many keys may be loaded at once. */
   get keys(): number {
+    if (this.#isFull) return 0;
     const fitting = Math.floor(this.#window.bytes / 2 / this.#largestPage);
     return Math.max(MIN_KEYS, Math.min(this.#maxKeys, this.#window.events, fitting));
   }
@@ -39,8 +45,24 @@ export class PageBudget {
     return Math.min(this.#maxPage, share);
   }
 
-  read(page: readonly DeadLetter[]): void {
-    const bytes = page.reduce((sum, { event }) => sum + event.bytes, 0);
-    this.#largestPage = Math.max(bytes, this.#largestPage * DECAY);
+  /** Replaces the key's reservation. False if there is no room for a new one. */
+  reserve(key: string, bytes: number): boolean {
+    const isCovered = bytes <= (this.#reserved.get(key) ?? 0);
+    this.free(key);
+    if (bytes === 0) return true;
+    if (!isCovered && this.#isFull) return false;
+    if (!isCovered) this.#largestPage = Math.max(bytes, this.#largestPage * DECAY);
+    this.#reserved.set(key, bytes);
+    this.#bytes += bytes;
+    return true;
+  }
+
+  free(key: string): void {
+    this.#bytes -= this.#reserved.get(key) ?? 0;
+    this.#reserved.delete(key);
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes >= this.#window.bytes && this.#reserved.size >= MIN_KEYS;
   }
 }

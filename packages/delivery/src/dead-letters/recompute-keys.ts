@@ -7,9 +7,9 @@ import {
   type OutboxEvent,
   type OutboxReader,
 } from '@strandline/core';
+import { firstRows } from '../support/current-rows.js';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
-import { pages } from '../support/pages.js';
 
 const PAGE = 200;
 
@@ -38,13 +38,15 @@ export async function* recomputeKeys(request: RecomputeRequest): AsyncGenerator<
   const client = store.desk();
   let reader: OutboxReader | null = outbox ?? null;
   try {
-    for await (const page of pages((after) =>
-      client.list(storedAs(config), { state: 'waiting' }, { after, limit: PAGE }),
-    )) {
+    for (let after: string | null = null; ;) {
+      const page = await client.list(storedAs(config), { state: 'waiting' }, { after, limit: PAGE });
+      if (page.length === 0) return;
       signal.throwIfAborted();
-      const rows = (await reader?.read(page.map(({ event }) => event)).catch(unreadable)) ?? null;
+      const events = page.map(({ event }) => event);
+      const rows = await firstRows(reader, events).catch(unreadable);
       if (rows === null) reader = null;
-      for (const [index, letter] of page.entries()) {
+      for (const [index, letter] of page.slice(0, rows?.length).entries()) {
+        after = letter.id;
         // An event without a key is ordered with no other.
         if (!letter.event.key.startsWith('unordered:'))
           yield { letter, key: keyOf(rows?.[index] ?? null, letter) };

@@ -97,6 +97,7 @@ export class Releaser {
     const end = (await this.#until(() => committer.savedSettled >= settled && !this.#receiving.has(key)))
       ? await this.#deliver(stored)
       : 'waits';
+    this.#budget.free(key);
     released.queue.ended(stored);
     if (end === 'parked') stored.isOverflow = false;
     if (end !== 'live') {
@@ -108,16 +109,15 @@ export class Releaser {
   }
 
   async #deliver(stored: StoredKey): Promise<End> {
-    const { keys, table, followers, released } = this.#parts;
+    const { keys, followers, released } = this.#parts;
     const { key } = stored;
     if (key === UNKNOWN_KEY && (await this.#undeliverable.resolveUnknownKey()) === null) return 'waits';
     for (let count = 0; !this.#isStopping() && this.#context.executor.holds.mayRun(key); count += 1) {
       if (count >= PAGES_BEFORE_YIELD && released.queue.isAwaited(stored)) return 'yielded';
       const limit = this.#budget.letters(keys.in('delivering').size + released.queued);
-      const read = await table.call((store, fence) => store.read(fence, key, limit));
-      const page = read?.some(needsRow) === true ? await this.#undeliverable.resolve(read) : read;
-      if (page === null) break;
-      if (page.length !== read?.length) continue;
+      const page = await this.#read(key, limit);
+      if (page === 'changed') continue;
+      if (typeof page === 'string') return page;
       // A store cuts the pages of many keys short. A wrong guess costs one write, because `unpark` checks the table.
       const areFew =
         keys.in('delivering').size + released.queued <= FEW_KEYS ||
@@ -133,6 +133,23 @@ export class Releaser {
     return 'waits';
   }
 
+  /** The key's next page. Without room for that, the key queues again. `changed`: some of its dead letters have left the key. */
+  async #read(key: string, limit: number): Promise<readonly DeadLetter[] | 'changed' | 'yielded' | 'waits'> {
+    this.#budget.free(key);
+    const room = { isGranted: true };
+    const hasRoom = (bytes: number): boolean => (room.isGranted = this.#budget.reserve(key, bytes));
+    const read = await this.#parts.table.call((store, fence) => store.read(fence, key, limit, hasRoom));
+    if (read === null) return 'waits';
+    if (!room.isGranted) return 'yielded';
+    const resolved = read.some(needsRow) ? await this.#undeliverable.resolve(read) : { rest: read, count: 0 };
+    if (resolved === null) return 'waits';
+    if (resolved.rest.length < resolved.count) return 'changed';
+    // A store need not ask, and corrected rows have other sizes.
+    return hasRoom(resolved.rest.reduce((sum, { event }) => sum + event.bytes, 0))
+      ? resolved.rest
+      : 'yielded';
+  }
+
   /** If its new events kept entering the table, a busy key would never find that empty. So they wait during its last page. */
   async #run(stored: StoredKey, page: readonly DeadLetter[], seemsLast: boolean): Promise<PageEnd> {
     const { pages, followers, released } = this.#parts;
@@ -141,7 +158,6 @@ export class Releaser {
     };
     const timer = seemsLast && !released.queue.isAwaited(stored) ? setTimeout(resume, CATCH_UP) : undefined;
     if (timer !== undefined) this.#context.executor.parked.suspend(stored.key);
-    this.#budget.read(page);
     this.#fill();
     const end = await pages.run(stored, page);
     clearTimeout(timer);

@@ -19,7 +19,7 @@ export class RowReader {
     const rows = this.#last.then(async () => {
       try {
         this.#outbox ??= await this.#open();
-        return this.#outbox === undefined ? events.map(() => null) : await currentRows(this.#outbox, events);
+        return await currentRows(this.#outbox ?? null, events);
       } finally {
         this.#waiting -= 1;
         if (this.#waiting === 0) await this.#close();

@@ -47,13 +47,15 @@ export class UndeliverableLetters {
   }
 
   /**
-   * The dead letters that stay with their key, each undeliverable one with its row as it is now. Null when the session ends
-   * first.
+   * The dead letters that stay with their key, each undeliverable one with its row as it is now. Corrected rows can be larger
+   * than their dead letters, so only the first `count` are resolved. Null when the session ends first.
    */
-  async resolve(page: readonly DeadLetter[]): Promise<DeadLetter[] | null> {
-    const letters = page.filter(needsRow);
-    const rows = await this.#read(letters.map(({ event }) => event));
+  async resolve(all: readonly DeadLetter[]): Promise<{ rest: DeadLetter[]; count: number } | null> {
+    const wanted = all.filter(needsRow);
+    const rows = await this.#read(wanted.map(({ event }) => event));
     if (rows === null) return null;
+    const [letters, unread] = [wanted.slice(0, rows.length), wanted[rows.length]];
+    const page = unread === undefined ? all : all.slice(0, all.indexOf(unread));
     const events = new Map(letters.map((letter, index) => [letter, eventFor(letter, rows[index] ?? null)]));
     const { filter } = this.#options.config;
     const moved = new Map<string, NewDeadLetter[]>();
@@ -68,9 +70,10 @@ export class UndeliverableLetters {
       group.push({ event, reason: 'overflow', failure: null });
     }
     if (done.size > 0 && !(await this.#move(moved, [...done]))) return null;
-    return page
+    const rest = page
       .filter((letter) => !done.has(letter))
       .map((letter) => ({ ...letter, event: events.get(letter) ?? letter.event }));
+    return { rest, count: page.length };
   }
 
   /** Resolves all dead letters without a key, so that one that stays does not hold up the others. Returns how many left. */
@@ -85,10 +88,10 @@ export class UndeliverableLetters {
           async (_, { pipeline }) => (await client?.list(pipeline, filter, { after, limit: PAGE })) ?? [],
         );
         if (page?.length === 0) return count;
-        const rest = page && (await this.resolve(page));
-        if (page === null || rest === null) return null;
-        count += page.length - rest.length;
-        after = page.at(-1)?.id ?? null;
+        const resolved = page && (await this.resolve(page));
+        if (page === null || resolved === null) return null;
+        count += resolved.count - resolved.rest.length;
+        after = page[resolved.count - 1]?.id ?? null;
       }
     } finally {
       await client?.close();
@@ -135,7 +138,7 @@ export class UndeliverableLetters {
       } catch (error) {
         if (hasEnded()) break;
         log.warn({ err: errorFields(error) }, 'cannot read the rows of undeliverable events again');
-        if (!isRetryable(error)) return [];
+        if (!isRetryable(error)) return events.map(() => null);
         await pause(RETRY_DELAY, signal);
       }
     }

@@ -1,4 +1,5 @@
 import {
+  invariant,
   isUndeliverable,
   type OutboxEvent,
   type OutboxReader,
@@ -7,6 +8,11 @@ import {
 } from '@strandline/core';
 import { parkable, UNKNOWN_KEY } from './undeliverable.js';
 import { repairPosition } from './position.js';
+
+/** The most rows that are read per query. */
+export const ROWS_PER_QUERY = 500;
+
+type Rows = readonly (OutboxEvent | null)[];
 
 /** For a row that is read from the table. As in a start snapshot, its transaction is unknown and its time is that of reading. */
 export function referenceOf(id: string, position: Position, ordinal: number): RowReference {
@@ -17,9 +23,36 @@ export function referenceOf(id: string, position: Position, ordinal: number): Ro
   };
 }
 
-/** Rows that are only looked at, so that their positions mean nothing. A row that is gone is null. */
-export function rowsWithIds(outbox: OutboxReader, ids: readonly string[]): ReturnType<OutboxReader['read']> {
-  return outbox.read(
+/** The rows of the first references: as many as fit in a page, and at least one. A row that is gone is null, as all are without a table. */
+export async function firstRows(
+  outbox: OutboxReader | null,
+  references: readonly RowReference[],
+): Promise<Rows> {
+  if (outbox === null || references.length === 0) return references.map(() => null);
+  const rows = await outbox.read(references, true);
+  invariant(rows.length > 0, 'the outbox reader returned an empty page');
+  return rows;
+}
+
+/** The rows of all references, page by page, each page with the index of its first reference. */
+export async function* rowPages(
+  outbox: OutboxReader | null,
+  references: readonly RowReference[],
+): AsyncGenerator<readonly [rows: Rows, from: number]> {
+  for (let from = 0; from < references.length;) {
+    const rows = await firstRows(outbox, references.slice(from, from + ROWS_PER_QUERY));
+    yield [rows, from];
+    from += rows.length;
+  }
+}
+
+/** `rowPages` for rows that are only looked at, so that their positions mean nothing. */
+export function rowsWithIds(
+  outbox: OutboxReader | null,
+  ids: readonly string[],
+): ReturnType<typeof rowPages> {
+  return rowPages(
+    outbox,
     ids.map((id, index) => referenceOf(id, repairPosition({ plan: '', row: index + 1, log: '' }), index + 1)),
   );
 }
@@ -27,14 +60,16 @@ export function rowsWithIds(outbox: OutboxReader, ids: readonly string[]): Retur
 /**
  * Maps events that were undeliverable again, with the present mapping. It uses the columns that were kept, and if that is
  * not enough, the row as it is in the table now. A result may be undeliverable again, and is null if nothing could be read.
+ * As with `firstRows`, only the first events may get a result.
  */
 export async function currentRows(
-  outbox: OutboxReader,
+  outbox: OutboxReader | null,
   events: readonly OutboxEvent[],
 ): Promise<(OutboxEvent | null)[]> {
-  const remapped = (await outbox.remap?.(events)) ?? [];
-  const rows = await outbox.read(events);
-  return events.map((event, index) => {
+  const rows = await firstRows(outbox, events);
+  const page = events.slice(0, rows.length);
+  const remapped = (await outbox?.remap?.(page)) ?? [];
+  return page.map((event, index) => {
     const [kept, row] = [remapped[index], rows[index]].map((one) => one && parkable(one));
     if (kept && !isUndeliverable(kept)) return kept;
     return row && mayBeCorrectionOf(kept ?? event, row) ? row : (kept ?? null);

@@ -11,3 +11,19 @@ export async function* pages<Item extends { readonly id: string }>(
     after = last.id;
   }
 }
+
+/** Reads a listing up to the limit, however short its pages are. It keeps only a summary of each item, without the content. */
+export async function summariesOf<Item extends { readonly id: string }, Summary>(
+  list: (page: { after: string | null; limit: number }) => Promise<readonly Item[]>,
+  { after = null, limit }: { readonly after?: string | null; readonly limit: number },
+  summaryOf: (item: Item) => Summary,
+): Promise<Summary[]> {
+  const found: Summary[] = [];
+  while (found.length < limit) {
+    const page = await list({ after, limit: limit - found.length });
+    if (page.length === 0) break;
+    found.push(...page.map(summaryOf));
+    after = page.at(-1)?.id ?? null;
+  }
+  return found;
+}

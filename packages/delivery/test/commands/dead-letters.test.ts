@@ -1,5 +1,8 @@
 import { MemoryDeadLetters } from '@strandline/test-kit';
 import { describe, expect, it, vi } from 'vitest';
+import type { OperationsContext } from '../../src/commands/context.js';
+import { DeadLetterOperations } from '../../src/commands/dead-letters.js';
+import { pages } from '../../src/support/pages.js';
 import { livePipeline } from '../helpers/live-pipeline.js';
 import { event, FakeStore, recordingLog, noSource } from '../helpers/fixtures.js';
 
@@ -86,3 +89,27 @@ describe('pipeline.deadLetters', () => {
     expect(unused.connect).not.toHaveBeenCalled();
   });
 });
+
+it.each([1, 7, 100])(
+  'merges partitions into pages of 8 MiB and up to %i, and passes over nothing',
+  async (limit) => {
+    const store = new MemoryDeadLetters().store();
+    const [names, limits] = [['a', 'b', 'c'], { perKey: 1_000, inAll: 1_000 }];
+    for (const pipeline of names) await store.claim({ pipeline, epoch: 1 }, 'p0');
+    for (let n = 1; n <= 200; n += 1) {
+      const bytes = n > 120 && n % 4 === 0 ? (n % 11) * 2 ** 20 : 1;
+      const letter = { event: event('k', n, bytes), reason: 'behind', failure: null } as const;
+      await store.park({ pipeline: names[(n % 7) % 3] ?? '', epoch: 1 }, 'k', [letter], 'behind', limits);
+    }
+    const context = { runner: { storedNames: () => names } } as unknown as OperationsContext;
+    const client = new DeadLetterOperations(context, store, limits);
+    expect(await client.list({}, { limit })).toHaveLength(limit);
+    const ids: number[] = [];
+    for await (const page of pages((after) => client.list({}, { after, limit }))) {
+      const bytes = page.reduce((sum, letter) => sum + letter.event.bytes, 0);
+      expect(page.length === 1 || bytes <= 8 * 2 ** 20).toBe(true);
+      ids.push(...page.map((letter) => Number(letter.event.id)));
+    }
+    expect(ids).toEqual(Array.from({ length: 200 }, (_, index) => index + 1));
+  },
+);

@@ -144,3 +144,21 @@ it('does not count keys as parked that were released during a pause', async () =
   await pass(2_000);
   expect([harness.session.deadLetters?.status().releasing, harness.calls]).toEqual([['a', 'b'], []]);
 });
+
+it('loads about a window of bytes when the dead letters of many keys turn large', async () => {
+  const keys = keysOf('k', 100);
+  const harness = await parked(Array.from({ length: 100 }, () => keys).flat(), { concurrency: 100 });
+  harness.put(keys, 1, 8 * 2 ** 20);
+  await pass(5_000);
+  let [running, most] = [0, 0];
+  harness.behave = async ({ bytes }) => {
+    most = Math.max(most, (running += bytes));
+    await sleep(bytes === 1 ? 1 : 500);
+    running -= bytes;
+  };
+  await harness.operator.retry('shop', {});
+  await pass(30_000);
+  expect(harness.isComplete).toBe(true);
+  expect(most / 2 ** 20).toBeLessThanOrEqual(64 + 8);
+  await harness.stop();
+});

@@ -1,8 +1,7 @@
 import type { HistoryEntry, OutboxReader, Position } from '@strandline/core';
-import { rowsWithIds } from '@strandline/delivery';
-import { hasChecksum, withAccepted } from '../history/entries.js';
+import { recordedRows } from '../history/recorded-rows.js';
+import { hasChecksum } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
-import { ROWS_PER_QUERY } from '../history/restore.js';
 import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf } from './divide.js';
@@ -31,21 +30,13 @@ export async function stateOfOlderRows(
   if (hasLostRows(notes)) return 'deleted';
   const hasSameMapping = notes.contentsChangedAt(request.source.keyMapping) === '';
   let state: 'unseen' | 'kept' | 'changed' = 'unseen';
+  const context = { outbox, history: request.history.store, pipeline: request.name };
   for await (const page of olderRecords(timeline, position)) {
-    for (let from = 0; from < page.length; from += ROWS_PER_QUERY) {
-      const records = page.slice(from, from + ROWS_PER_QUERY);
-      const rows = await rowsWithIds(
-        outbox,
-        records.map(({ id }) => id),
-      );
-      const checked = await withAccepted(request.history.store, request.name, records, rows);
-      for (const [index, { checksum }] of checked.entries()) {
-        const row = rows[index] ?? null;
-        if (row === null) return 'deleted';
-        if (hasSameMapping && state !== 'changed' && checksum !== null && !hasChecksum(row, checksum))
-          state = 'changed';
-        else if (state === 'unseen') state = 'kept';
-      }
+    for await (const [{ checksum }, row] of recordedRows(context, page)) {
+      if (row === null) return 'deleted';
+      if (hasSameMapping && state !== 'changed' && checksum !== null && !hasChecksum(row, checksum))
+        state = 'changed';
+      else if (state === 'unseen') state = 'kept';
     }
   }
   // The owner may have forgotten the id of a deleted row meanwhile. It notes the deletion first.

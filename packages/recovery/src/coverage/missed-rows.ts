@@ -1,6 +1,5 @@
-import { rowsWithIds } from '@strandline/delivery';
+import { ROWS_PER_QUERY, rowsWithIds } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
-import { ROWS_PER_QUERY } from '../history/restore.js';
 import type { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
 import { baselineLists, idsOf } from '../repair/baseline.js';
@@ -43,8 +42,9 @@ export async function findMissedRows(
       for await (const ids of idsOf(lists, pipeline, list)) await join.addKnown('preexisting', ids);
     await join.join(opening.signal);
     for await (const ids of join.unmatched(ROWS_PER_QUERY))
-      for (const row of await rowsWithIds(outbox, ids))
-        if (row !== null && !missed.has(keys && row.key)) missed.set(keys && row.key, row.id);
+      for await (const [rows] of rowsWithIds(outbox, ids))
+        for (const row of rows)
+          if (row !== null && !missed.has(keys && row.key)) missed.set(keys && row.key, row.id);
     return missed;
   } finally {
     await join.close();

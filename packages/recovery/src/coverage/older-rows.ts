@@ -6,9 +6,8 @@ import {
   type Position,
   type Source,
 } from '@strandline/core';
-import { isLogPosition, overlay, PipelineError, rowsWithIds } from '@strandline/delivery';
+import { isLogPosition, overlay, PipelineError, ROWS_PER_QUERY, rowsWithIds } from '@strandline/delivery';
 import { openUpTo } from '../history/open-log.js';
-import { ROWS_PER_QUERY } from '../history/restore.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
@@ -142,22 +141,22 @@ async function readRows(
   const ofKeys = new Map<string, string[]>();
   let [deleted, undeliverable]: (string | undefined)[] = [];
   let count = 0;
-  for await (const ids of join.unmatched(ROWS_PER_QUERY)) {
-    request.opening.signal.throwIfAborted();
-    const read = await rowsWithIds(outbox, ids);
-    deleted ??= ids[read.indexOf(null)];
-    const rows = read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false);
-    undeliverable ??= rows.find(isUndeliverable)?.id;
-    count += rows.length;
-    for (const { id, key } of keys === undefined ? [] : rows) {
-      const ofKey = ofKeys.get(key) ?? [];
-      ofKeys.set(key, ofKey);
-      if (fromTable) ofKey.push(id);
+  for await (const ids of join.unmatched(ROWS_PER_QUERY))
+    for await (const [read, from] of rowsWithIds(outbox, ids)) {
+      request.opening.signal.throwIfAborted();
+      if (read.includes(null)) deleted ??= ids[from + read.indexOf(null)];
+      const rows = read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false);
+      undeliverable ??= rows.find(isUndeliverable)?.id;
+      count += rows.length;
+      for (const { id, key } of keys === undefined ? [] : rows) {
+        const ofKey = ofKeys.get(key) ?? [];
+        ofKeys.set(key, ofKey);
+        if (fromTable) ofKey.push(id);
+      }
+      if (!fromTable) continue;
+      if (keys !== undefined && keys.size > 1 && count > MAX_OLDER_ROWS) throw tooManyRows();
+      await order.check(rows.filter(({ key, position }) => key !== `unordered:${position}`));
     }
-    if (!fromTable) continue;
-    if (keys !== undefined && keys.size > 1 && count > MAX_OLDER_ROWS) throw tooManyRows();
-    await order.check(rows.filter(({ key, position }) => key !== `unordered:${position}`));
-  }
   return { join, ofKeys, count, deleted, undeliverable, order };
 }
 

@@ -1,7 +1,8 @@
 import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader } from '@strandline/core';
-import { parkable, rowsWithIds, UNKNOWN_KEY, type Compare, discardedAmong } from '@strandline/delivery';
+import { discardedAmong, parkable, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { recordedRows } from './recorded-rows.js';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
-import { hasChecksum, withAccepted } from './entries.js';
+import { hasChecksum } from './entries.js';
 import {
   digestOf,
   digestsOf,
@@ -14,7 +15,6 @@ import {
   type ListAddress,
 } from './expired-keys.js';
 import { gapName, HistoryNotes } from './notes.js';
-import { ROWS_PER_QUERY } from './restore.js';
 import { sequenceOf } from './sequence.js';
 import { entriesOfSegment } from './spans.js';
 
@@ -121,15 +121,9 @@ export class ExpiredKeysWriter {
     const { store, pipeline } = this.#options;
     const isRemapped = notes.contentsChangedAt(undefined) !== '';
     const keys: (string | null)[] = [];
-    for (let from = 0; from < records.length; from += ROWS_PER_QUERY) {
-      const page = records.slice(from, from + ROWS_PER_QUERY);
-      const ids = page.map(({ id }) => id);
-      const rows = outbox === null ? [] : await rowsWithIds(outbox, ids);
-      for (const [index, { checksum }] of (await withAccepted(store, pipeline, page, rows)).entries()) {
-        const row = rows[index] ?? null;
-        const isSame = row !== null && (checksum === null || isRemapped || hasChecksum(row, checksum));
-        keys.push(isSame ? parkable(row).key : null);
-      }
+    for await (const [{ checksum }, row] of recordedRows({ outbox, history: store, pipeline }, records)) {
+      const isSame = row !== null && (checksum === null || isRemapped || hasChecksum(row, checksum));
+      keys.push(isSame ? parkable(row).key : null);
     }
     return keys;
   }

@@ -71,7 +71,7 @@ export class HistoryRecorder implements Recorder {
       this.#tableEnd = this.#queue.end;
       if (this.#writer instanceof TableWriter) this.#writer.noteType(event);
     }
-    if (this.#payloads) this.#bytes += event.bytes;
+    this.#bytes += entry.content?.bytes ?? 0;
   }
 
   passed(position: Position): void {
@@ -145,8 +145,7 @@ export class HistoryRecorder implements Recorder {
     await this.#owned.saveSettled();
     await this.#reuse?.check(end);
     this.#written = end;
-    const bytes = queue.dropContentBefore(end);
-    if (this.#payloads) this.#bytes -= bytes;
+    this.#bytes -= queue.dropContentBefore(end);
     if (end - RECENT <= queue.first) return;
     this.#recentAfter = queue.get(end - RECENT - 1).position;
     queue.first = end - RECENT;

@@ -12,16 +12,15 @@ import {
 } from '@strandline/core';
 import {
   currentRows,
+  firstRows,
   parkable,
   PipelineError,
+  ROWS_PER_QUERY,
   UNKNOWN_KEY,
   withError,
   withFields,
 } from '@strandline/delivery';
 import { contentOf, hasChecksum, wasUndeliverable, withAccepted } from './entries.js';
-
-/** Rows read per query. */
-export const ROWS_PER_QUERY = 500;
 
 /** The advice for a row that does not have its checksum. */
 export const REFORMATTED =
@@ -44,6 +43,8 @@ export interface Unrestorable {
 export interface Restored {
   readonly events: readonly OutboxEvent[];
   readonly failed: readonly Unrestorable[];
+  /** The number of entries in both. */
+  readonly count: number;
 }
 
 /**
@@ -96,17 +97,20 @@ export class Restorer {
 
   async *restore(pages: AsyncIterable<readonly HistoryEntry[]>): AsyncGenerator<Restored> {
     for await (const page of pages)
-      for (let from = 0; from < page.length; from += ROWS_PER_QUERY)
-        yield await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
+      for (let from = 0; from < page.length;) {
+        const restored = await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
+        yield restored;
+        from += restored.count;
+      }
   }
 
-  /** Events of the log, with each undeliverable one replaced by its row if that has been corrected. */
+  /** The first events of a batch of the log, with each undeliverable one replaced by its row if that has been corrected. */
   async corrected(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
     if (!events.some(isUndeliverable)) return events;
-    const outbox = await (this.#outbox ??= this.#open());
-    const rows =
-      outbox === null ? [] : await currentRows(outbox, events.filter(isUndeliverable).map(parkable));
-    return events.map((event) => {
+    const wanted = events.filter(isUndeliverable);
+    const rows = await currentRows(await (this.#outbox ??= this.#open()), wanted.map(parkable));
+    const unread = wanted[rows.length];
+    return events.slice(0, unread && events.indexOf(unread)).map((event) => {
       const row = isUndeliverable(event) ? rows.shift() : null;
       return row && !isUndeliverable(row) ? row : event;
     });
@@ -119,18 +123,19 @@ export class Restorer {
     await outbox?.close();
   }
 
-  /** For at most `ROWS_PER_QUERY` entries. */
+  /** Takes at most `ROWS_PER_QUERY` entries, and restores the first ones, whose rows fit in a page. */
   async restorePage(entries: readonly HistoryEntry[]): Promise<Restored> {
     const bare = entries.filter((entry) => entry.content === null && !wasUndeliverable(entry));
     const partial = entries.filter(wasUndeliverable).map(partialEventOf);
     const outbox = bare.length + partial.length === 0 ? null : await (this.#outbox ??= this.#open());
-    const rows = [...((await outbox?.read(bare)) ?? [])];
+    const rows = [...(await firstRows(outbox, bare))];
     const { store, pipeline = '' } = this.#history ?? {};
     const checked = [...(await withAccepted(store, pipeline, bare, rows))];
-    const current = outbox === null || partial.length === 0 ? [] : await currentRows(outbox, partial);
+    const current = partial.length === 0 ? [] : await currentRows(outbox, partial);
     const events: OutboxEvent[] = [];
     const failed: Unrestorable[] = [];
     for (const entry of entries) {
+      if (wasUndeliverable(entry) ? current.length === 0 : entry.content === null && rows.length === 0) break;
       if (wasUndeliverable(entry)) {
         events.push(retriedEventOf(entry, current.shift() ?? null));
         continue;
@@ -143,7 +148,7 @@ export class Restorer {
       if (content !== null) events.push(restoreEvent({ ...entry, ...content }));
       else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
     }
-    return { events, failed };
+    return { events, failed, count: events.length + failed.length };
   }
 }
 

@@ -106,17 +106,18 @@ export async function withoutRecorded(
 }
 
 /** By position. */
-type EntriesOfKey = (span: number, key: string) => Promise<ReadonlyMap<Position, HistoryEntry>>;
+type EntriesOfKey = (span: number, key: string) => Promise<ReadonlyMap<Position, StoredRow>>;
 
 /** Reads the entries with these ids, once for all rows of a key. */
 function readingOnce({ store, pipeline }: Recorded, ids: ReadonlyMap<string, unknown>): EntriesOfKey {
-  const read = new Map<string, Map<Position, HistoryEntry>>();
+  const read = new Map<string, Map<Position, StoredRow>>();
   return async (span, key) => {
     const name = `${String(span)} ${key}`;
-    const found = read.get(name) ?? new Map<Position, HistoryEntry>();
+    const found = read.get(name) ?? new Map<Position, StoredRow>();
     if (!read.has(name))
       for await (const page of store.read(pipeline, { span, key, content: true }))
-        for (const entry of page) if (ids.has(entry.id)) found.set(entry.position, entry);
+        for (const { id, position, checksum, content } of page)
+          if (ids.has(id)) found.set(position, { id, checksum, type: content?.type ?? null });
     read.set(name, found);
     return found;
   };
@@ -144,11 +145,11 @@ async function isInLog(
   return false;
 }
 
-type StoredRow = Pick<HistoryEntry, 'id' | 'checksum'> & Partial<Pick<HistoryEntry, 'content'>>;
+type StoredRow = Pick<HistoryEntry, 'id' | 'checksum'> & { readonly type?: string | null };
 
 /** An undeliverable row may have been corrected in between. That keeps its type, which a new row with its id may not have. */
 function isSameRow(recorded: StoredRow, entry: HistoryEntry, type: string | null = null): boolean {
   if (recorded.id !== entry.id) return false;
   if (!wasUndeliverable(recorded)) return recorded.checksum === entry.checksum;
-  return type === null || (recorded.content?.type ?? type) === type;
+  return type === null || (recorded.type ?? type) === type;
 }

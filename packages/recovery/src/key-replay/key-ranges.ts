@@ -1,6 +1,11 @@
 import type { LogReader, OutboxEvent, OutboxReader, Position } from '@strandline/core';
-import { decodePosition, problemOf, type PipelineError } from '@strandline/delivery';
-import { ROWS_PER_QUERY } from '../history/restore.js';
+import {
+  decodePosition,
+  firstRows,
+  problemOf,
+  ROWS_PER_QUERY,
+  type PipelineError,
+} from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
 import { isMissing, LAST_RESORT, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
 import { isStrict } from '../replay/mode.js';
@@ -123,19 +128,20 @@ export class KeyRanges {
     const history = at.kind === 'older row' ? at.history : '';
     const all = keys.flatMap((key) => (this.#olderIds.get(key) ?? []).map((id) => ({ key, id })));
     const outbox = all.length === 0 ? null : await openOutbox(this.#replay);
+    if (outbox === null) return;
     try {
-      for (let from = 0; outbox !== null && from < all.length; from += ROWS_PER_QUERY) {
+      for (let from = 0; from < all.length;) {
         const page = all.slice(from, from + ROWS_PER_QUERY);
-        const rows = await outbox.read(
-          referencesAt(page.map(({ id }, index) => ({ id, history, row: from + index + 1 }))),
-        );
-        for (const [index, { key, id }] of page.entries()) {
+        const places = page.map(({ id }, index) => ({ id, history, row: from + index + 1 }));
+        const rows = await firstRows(outbox, referencesAt(places));
+        from += rows.length;
+        for (const [index, { key, id }] of page.slice(0, rows.length).entries()) {
           const row = rows[index];
           yield { key, id, row: row?.key === key ? row : null };
         }
       }
     } finally {
-      await outbox?.close();
+      await outbox.close();
     }
   }
 }

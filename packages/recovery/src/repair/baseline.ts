@@ -10,7 +10,8 @@ import {
   type PipelineConfig,
   type Progress,
 } from '@strandline/delivery';
-import { checksumOf, hasChecksum, withAccepted } from '../history/entries.js';
+import { recordedRows } from '../history/recorded-rows.js';
+import { checksumOf, hasChecksum } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { type NoteOf } from '../ledger/kind.js';
 import { Ledger, PagedList, type ListOf } from '../ledger/ledger.js';
@@ -61,18 +62,20 @@ export async function acceptRows(
 
 /** Whether new rows have taken the ids of a list's first rows. */
 export async function hasReusedIds(
-  { outbox, history, pipeline }: { outbox: OutboxReader; history: HistoryStore; pipeline: string },
+  context: { outbox: OutboxReader; history: HistoryStore; pipeline: string },
   { sample = {} }: BaselineList,
 ): Promise<boolean> {
   const records = Object.entries(sample).map(([id, checksum]) => ({ id, checksum }));
-  const rows = records.length === 0 ? [] : await rowsWithIds(outbox, Object.keys(sample));
-  const checked = await withAccepted(history, pipeline, records, rows);
-  return checked.some(({ checksum }, index) => rows[index] && !hasChecksum(rows[index], checksum));
+  for await (const [{ checksum }, row] of recordedRows(context, records))
+    if (row !== null && !hasChecksum(row, checksum)) return true;
+  return false;
 }
 
 async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Record<string, number>> {
-  const rows = await rowsWithIds(outbox, ids);
-  return Object.fromEntries(rows.flatMap((row) => (row === null ? [] : [[row.id, checksumOf(row)]])));
+  const found = new Map<string, number>();
+  for await (const [rows] of rowsWithIds(outbox, ids))
+    for (const row of rows) if (row !== null) found.set(row.id, checksumOf(row));
+  return Object.fromEntries(found);
 }
 
 /** By default a new one. */

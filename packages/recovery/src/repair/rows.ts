@@ -8,6 +8,7 @@ import {
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
+  firstRows,
   isRetryable,
   referenceOf,
   repairPosition,
@@ -65,13 +66,13 @@ export async function readPage(at: RepairPosition, rows: PageRequest): ReturnTyp
     return referenceOf(id, repairPosition({ ...at, row }), row);
   });
   const marks = await plan.marksAfter(at);
-  const current = await outbox.read(references);
+  const current = await firstRows(outbox, references);
   const hasChanged = marks?.some((mark, index) => current[index] && markOf(current[index]) !== mark) === true;
   const reused = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
   const found = current.map((row) => (row !== null && reused?.has(row.id) === true ? null : row));
   if (found.includes(null)) await plan.noteDeletedRows();
-  const events = references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, rows));
-  return { events, rows: references.length };
+  const events = found.flatMap((row, index) => deliverable(row, references[index]?.id ?? '', rows));
+  return { events, rows: found.length };
 }
 
 /** The row was deliverable when the repair was planned. If it no longer is, `verify` goes on listing it. */

@@ -28,7 +28,7 @@ export async function readStartPage(
     position: repairPosition({ ...at, row: at.row + index + 1 }),
   }));
   const source = { outbox: () => Promise.resolve(outbox) };
-  const { events, failed } = await new Restorer(source, { pipeline: plan.pipeline, signal, log }, '', {
+  const { events, failed, count } = await new Restorer(source, { pipeline: plan.pipeline, signal, log }, '', {
     store: history,
     pipeline: start.note.pipeline,
   }).restorePage(entries);
@@ -46,5 +46,5 @@ export async function readStartPage(
   }
   if (failed.length > 0 && !start.note.omissions.includes(ROWS_GONE))
     await start.update({ omissions: [...start.note.omissions, ROWS_GONE] });
-  return { events, rows: entries.length };
+  return { events, rows: count };
 }

@@ -11,8 +11,14 @@ export function withCorrections(reader: LogReader, restorer: Restorer): LogReade
     await Promise.all([reader.close(), restorer.close()]);
   };
   async function* read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
-    for await (const { events, passed } of reader.read(options))
-      yield { events: await restorer.corrected(events), passed };
+    for await (const { events, passed } of reader.read(options)) {
+      let rest = events;
+      do {
+        const page = await restorer.corrected(rest);
+        rest = rest.slice(page.length);
+        yield { events: page, passed: rest.length === 0 ? passed : null };
+      } while (rest.length > 0);
+    }
   }
   return overlay(reader, { read, close, [Symbol.asyncDispose]: close });
 }

@@ -1,6 +1,12 @@
 import { isUndeliverable, type OutboxEvent, type Position, type RowReference } from '@strandline/core';
-import { olderRowPosition, PipelineError, referenceOf, type OlderRowPosition } from '@strandline/delivery';
-import { ROWS_PER_QUERY } from '../history/restore.js';
+import {
+  olderRowPosition,
+  PipelineError,
+  referenceOf,
+  rowPages,
+  ROWS_PER_QUERY,
+  type OlderRowPosition,
+} from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
 import { judgeOlderEvents, type OlderEvents } from '../coverage/older-events.js';
 import type { IdJoin } from '../support/id-join.js';
@@ -67,13 +73,13 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
     if (failed !== undefined) omissions.add(rowError(failed, mode));
     const only = key === undefined ? undefined : new Set(found.ofKeys.get(key));
     const rows = async function* (): AsyncGenerator<readonly OutboxEvent[]> {
-      for await (const references of rowsAfter(row, found.join, only)) {
-        const read = references.length === 0 ? [] : await outbox.read(references);
-        const gone = references[read.findIndex((one) => !isEvent(one))];
-        // If `failed` is set, the operator has allowed such rows.
-        if (gone !== undefined && failed === undefined) throw rowError(gone.id, mode);
-        yield read.filter(isEvent);
-      }
+      for await (const references of rowsAfter(row, found.join, only))
+        for await (const [read, from] of rowPages(outbox, references)) {
+          const gone = references.slice(from)[read.findIndex((one) => !isEvent(one))];
+          // If `failed` is set, the operator has allowed such rows.
+          if (gone !== undefined && failed === undefined) throw rowError(gone.id, mode);
+          yield read.filter(isEvent);
+        }
     };
     return { ...verdict, position: olderRowPosition(row), rows, tableOrder: outbox.order };
   } catch (error) {

@@ -15,12 +15,13 @@ import {
   loadProgress,
   PipelineError,
   repairPosition,
+  rowPages,
   type PipelineConfig,
   type StartFromConfig,
 } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { listsOf } from '../history/notes.js';
-import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';
+import { isRowOf } from '../history/restore.js';
 import { LISTING_TTL } from '../prune/settlement.js';
 import { StartPlan } from '../repair/start-plan.js';
 import { LogSlice } from '../replay/log-slice.js';
@@ -156,11 +157,9 @@ async function* entriesUpTo(
 ): AsyncGenerator<readonly HistoryEntry[]> {
   const slice = new LogSlice(reader, { undeliverable: 'include' }, { until, before: null });
   for await (const { events } of slice.read()) {
-    for (let from = 0; from < events.length; from += ROWS_PER_QUERY) {
+    for await (const [rows, from] of rowPages(outbox, events)) {
       signal.throwIfAborted();
-      const page = events.slice(from, from + ROWS_PER_QUERY);
-      const rows = (await outbox?.read(page)) ?? [];
-      yield page.map((event, index) => {
+      yield events.slice(from, from + rows.length).map((event, index) => {
         const [entry, row] = [entryOf(event, false), rows[index] ?? null];
         return row !== null && !isUndeliverable(row) && isRowOf(entry, row, '')
           ? entry

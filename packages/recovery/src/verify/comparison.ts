@@ -1,7 +1,6 @@
 import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
-import { deadLetterPages, repairOf, rowsWithIds } from '@strandline/delivery';
+import { deadLetterPages, repairOf, ROWS_PER_QUERY, rowsWithIds } from '@strandline/delivery';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
-import { ROWS_PER_QUERY } from '../history/restore.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
 import { StartPlan } from '../repair/start-plan.js';
@@ -269,11 +268,14 @@ export class Comparison {
       const isMissing = (id: string): boolean =>
         recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
       const ids = [...new Set(candidates)].filter(isMissing);
-      const events = await rowsWithIds(outbox, ids);
-      // A row that was missing at the scan, and has been deleted since.
-      const gone = ids.filter((id, index) => events[index] === null && recorded.get(id)?.pending !== false);
-      if (this.#check !== null) this.#check.counts.deleted += gone.length;
-      yield events.filter((event) => event !== null);
+      for await (const [events, from] of rowsWithIds(outbox, ids)) {
+        // A row that was missing at the scan, and has been deleted since.
+        const gone = ids.filter(
+          (id, at) => events[at - from] === null && recorded.get(id)?.pending !== false,
+        );
+        if (this.#check !== null) this.#check.counts.deleted += gone.length;
+        yield events.filter((event) => event !== null);
+      }
     }
   }
 

@@ -1,12 +1,7 @@
 import type { DeadLetter, OutboxEvent, Position, PositionRange } from '@strandline/core';
-import {
-  deadLetterPages,
-  isLogPosition,
-  repairPosition,
-  rowsWithIds,
-  type RepairPosition,
-} from '@strandline/delivery';
-import { checksumOf, hasChecksum, withAccepted } from '../history/entries.js';
+import { deadLetterPages, isLogPosition, repairPosition, type RepairPosition } from '@strandline/delivery';
+import { recordedRows } from '../history/recorded-rows.js';
+import { checksumOf, hasChecksum } from '../history/entries.js';
 import type { VerifyContext } from './context.js';
 import type { MissingRow } from './report.js';
 
@@ -208,17 +203,14 @@ async function firstOfEachRow(
 
 /** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */
 async function inTable(
-  { outbox, history, pipeline }: VerifyContext,
+  context: VerifyContext,
   letters: readonly WaitingLetter[],
 ): Promise<readonly WaitingLetter[]> {
-  if (letters.length === 0) return [];
-  const rows = await rowsWithIds(
-    outbox,
-    letters.map(({ event }) => event.id),
-  );
-  const records = letters.map((letter) => ({ ...letter, id: letter.event.id }));
-  const checked = await withAccepted(history, pipeline, records, rows);
-  return letters.filter((letter, index) => hasRow(checked[index] ?? letter, rows[index] ?? null));
+  const records = letters.map((letter) => ({ ...letter, id: letter.event.id, letter }));
+  const found: WaitingLetter[] = [];
+  for await (const [record, row] of recordedRows(context, records))
+    if (hasRow(record, row)) found.push(record.letter);
+  return found;
 }
 
 function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent | null): boolean {

@@ -1,7 +1,7 @@
 import { hasSpelling, isUndeliverable, type IdChecksum } from '@strandline/core';
-import { inLog, loadProgress, rowsWithIds } from '@strandline/delivery';
-import { entryOf, hasChecksum, pairOf, withAccepted } from '../history/entries.js';
-import { ROWS_PER_QUERY } from '../history/restore.js';
+import { inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
+import { recordedRows } from '../history/recorded-rows.js';
+import { entryOf, hasChecksum, pairOf } from '../history/entries.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -27,7 +27,7 @@ interface Recorded {
 
 /** Stores the present checksums of the changed rows whose ids are proven not to be reused. */
 export async function acceptReformatted(context: VerifyContext): Promise<Reformatted> {
-  const { history, outbox, pipeline, signal } = context;
+  const { history, pipeline, signal } = context;
   if (history.accept === undefined)
     throw unavailable('its history store cannot accept reformatted rows', 'Update the store.');
   // A repair and the log come first, because their events move to the history.
@@ -57,23 +57,13 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
     }
   };
   for await (const [page, isUnbroken] of recordsOf(context, timeline))
-    for (let from = 0; from < page.length; from += ROWS_PER_QUERY) {
+    for await (const [{ id, checksum }, row] of recordedRows(context, page)) {
       signal.throwIfAborted();
-      const records = page.slice(from, from + ROWS_PER_QUERY);
-      const rows = await rowsWithIds(
-        outbox,
-        records.map(({ id }) => id),
-      );
-      for (const [index, { id, checksum }] of (
-        await withAccepted(history, pipeline, records, rows)
-      ).entries()) {
-        const row = rows[index] ?? null;
-        if (row === null || checksum === null || hasChecksum(row, checksum)) continue;
-        // Only JSON has spellings. An application may have emptied the payloads of old rows.
-        if (isUnbroken && !isUndeliverable(row) && hasSpelling(row.payloadText, () => true))
-          changed.push({ id, recorded: checksum, checksum: pairOf(checksum, row) });
-        else counts.refused += 1;
-      }
+      if (row === null || checksum === null || hasChecksum(row, checksum)) continue;
+      // Only JSON has spellings. An application may have emptied the payloads of old rows.
+      if (isUnbroken && !isUndeliverable(row) && hasSpelling(row.payloadText, () => true))
+        changed.push({ id, recorded: checksum, checksum: pairOf(checksum, row) });
+      else counts.refused += 1;
       if (changed.length >= BATCH) await flush();
     }
   await flush();
@@ -98,8 +88,10 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
   try {
     await using reader = await source.reader({ pipeline, signal, log, from: { after, identity } });
     for await (const events of eventsUntil(reader, await outbox.logEnd(), signal))
-      for (const [index, row] of (await outbox.read(events)).entries())
-        if (row !== null && !hasChecksum(row, entryOf(events[index] ?? row, false).checksum)) count += 1;
+      for await (const [rows, from] of rowPages(outbox, events))
+        for (const [index, row] of rows.entries())
+          if (row !== null && !hasChecksum(row, entryOf(events[from + index] ?? row, false).checksum))
+            count += 1;
   } catch (error) {
     // A running owner has released the log, or there is a gap, which `unreadAmong` reports.
     if (recovery.gapOf(error) === null) throw error;

@@ -7,9 +7,17 @@ import {
   type RecordedId,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
-import { AlreadySettled, inLog, isSameLog, rowsWithIds, UNKNOWN_KEY } from '@strandline/delivery';
+import {
+  AlreadySettled,
+  inLog,
+  isSameLog,
+  rowPages,
+  ROWS_PER_QUERY,
+  UNKNOWN_KEY,
+} from '@strandline/delivery';
+import { recordedRows } from '../history/recorded-rows.js';
 import { checksumOf, hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
-import { isRowOf, ROWS_PER_QUERY } from '../history/restore.js';
+import { isRowOf } from '../history/restore.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -87,7 +95,7 @@ export class RowCheck {
     onRecorded: (ids: readonly string[]) => void,
     progress: CheckProgress | undefined,
   ): AsyncGenerator<readonly string[]> {
-    const { history, pipeline, outbox } = this.#context;
+    const { history, pipeline } = this.#context;
     const timeline = this.#timeline;
     this.#unsettled = new Set(await history.pendingIds(pipeline));
     const stretches = timeline.steps.map((step) => ({
@@ -134,17 +142,13 @@ export class RowCheck {
       onRecorded(page.map(({ id }) => id));
       for (const marks of chunksOf(page)) {
         const read = async (): Promise<typeof marks> => {
-          const rows = await rowsWithIds(
-            outbox,
-            marks.map(({ id }) => id),
-          );
-          return (await withAccepted(history, pipeline, marks, rows)).filter(({ id, checksum }, index) =>
-            this.#judge(
-              { id, checksum },
-              rows[index] ?? null,
-              (row) => checksum === null || this.#contentsChangedAt !== '' || hasChecksum(row, checksum),
-            ),
-          );
+          const found: (typeof marks)[number][] = [];
+          for await (const [{ id, checksum }, current] of recordedRows(this.#context, marks)) {
+            const matches = (row: OutboxEvent): boolean =>
+              checksum === null || this.#contentsChangedAt !== '' || hasChecksum(row, checksum);
+            if (this.#judge({ id, checksum }, current, matches)) found.push({ id, checksum });
+          }
+          return found;
         };
         yield settled(await kept(marks, 0, read));
       }
@@ -166,10 +170,11 @@ export class RowCheck {
     const { outbox, config } = this.#context;
     // A repair parks an undeliverable row again, and so puts it into the history.
     if (config.onUndeliverable !== 'stop') return [];
-    const rows = await outbox.read(
-      letters.map(({ event }) => event).filter(({ id }) => !this.reused.has(id)),
-    );
-    return rows.flatMap((row) => (row !== null && isUndeliverable(row) ? [row.id] : []));
+    const events = letters.map(({ event }) => event).filter(({ id }) => !this.reused.has(id));
+    const ids: string[] = [];
+    for await (const [rows] of rowPages(outbox, events))
+      for (const row of rows) if (row !== null && isUndeliverable(row)) ids.push(row.id);
+    return ids;
   }
 
   /**
@@ -213,10 +218,12 @@ export class RowCheck {
     let checked = this.counts.entries - this.#passed;
     for await (const page of entriesOf(this.#timeline, stretch, { content: true })) {
       onRecorded(page.map(({ id }) => id));
-      for (const entries of chunksOf(page.filter(hasId))) {
-        checked -= entries.length;
-        yield { entries, rows: checked >= 0 ? [] : await this.#context.outbox.read(entries) };
-      }
+      const entries = page.filter(hasId);
+      const passed = entries.splice(0, checked);
+      checked -= passed.length;
+      if (passed.length > 0) yield { entries: passed, rows: [] };
+      for await (const [rows, from] of rowPages(this.#context.outbox, entries))
+        yield { entries: entries.slice(from, from + rows.length), rows };
     }
   }
 

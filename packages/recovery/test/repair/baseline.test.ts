@@ -12,7 +12,7 @@ async function baselineOf(rows: string[], end: number): Promise<{ ids: string[];
     async *scan() {
       yield await Promise.resolve(rows);
     },
-    read: () => Promise.resolve([]),
+    read: (references: unknown[]) => Promise.resolve(references.map(() => null)),
     logEnd: () => Promise.resolve(position(end)),
     close: () => Promise.resolve(),
   } as unknown as OutboxReader;

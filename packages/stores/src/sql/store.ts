@@ -108,8 +108,8 @@ export class SqlDeadLetters implements DeadLetterStore {
     return this.#calls.park(fence, { key, letters: [letter], where: 'skipped', limits, retryAt: null });
   }
 
-  read(fence: DeadLetterFence, key: string, limit: number): Promise<readonly DeadLetter[]> {
-    return this.#calls.read(fence, { key, limit });
+  read(...[fence, key, limit, hasRoom]: Parameters<DeadLetterStore['read']>): Promise<readonly DeadLetter[]> {
+    return this.#calls.read(fence, { key, limit, hasRoom });
   }
 
   handled(fence: DeadLetterFence, letters: readonly DeadLetter[]): Promise<DeadLetterResult> {

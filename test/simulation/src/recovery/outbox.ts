@@ -12,20 +12,23 @@ export function outboxReader(world: World): OutboxReader {
   return {
     table: TABLE,
     order: scenario.setup.orderedBy,
-    read: (references) =>
+    // Pages of one to three rows, as if the rows were large.
+    read: (references, isPaged) =>
       Promise.resolve(
-        references.map(({ id, position, transaction }) => {
-          const row = database.contents.table.get(id);
-          return row === undefined
-            ? null
-            : eventOf(
-                row,
-                scenario.setup,
-                row.n < world.healedBelow,
-                { id, position, transaction },
-                row.n < world.reformattedBelow,
-              );
-        }),
+        references
+          .slice(0, isPaged === true ? 1 + (references.length % 3) : Infinity)
+          .map(({ id, position, transaction }) => {
+            const row = database.contents.table.get(id);
+            return row === undefined
+              ? null
+              : eventOf(
+                  row,
+                  scenario.setup,
+                  row.n < world.healedBelow,
+                  { id, position, transaction },
+                  row.n < world.reformattedBelow,
+                );
+          }),
       ),
     remap: (events) =>
       Promise.resolve(

@@ -68,7 +68,7 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
           promises.leftOut(letter.event);
         }),
       ),
-    read: (fence, key, limit) => calls.call(() => store.read(fence, key, limit), { onlyReads: true }),
+    read: (...args) => calls.call(() => store.read(...args), { onlyReads: true }),
     handled: (fence, letters) =>
       calls.call(() =>
         noted(store.handled(fence, letters), () => {

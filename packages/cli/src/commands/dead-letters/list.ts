@@ -1,5 +1,5 @@
-import { joinCauses, cutChain, type DeadLetter, type DeadLetterFilter } from '@strandline/core';
-import type { DeadLetterClient } from '@strandline/pipeline';
+import { cutChain, joinCauses, type DeadLetterFilter } from '@strandline/core';
+import { summariesOf, type DeadLetterClient } from '@strandline/pipeline';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable, table } from '../../output/text.js';
@@ -49,9 +49,11 @@ export async function list(
 async function matching(client: DeadLetterClient, options: ListOptions): Promise<LetterSummary[]> {
   const filter = filterOf(options);
   const { state } = options;
-  if (state !== 'unresolved') return pages(client, state === 'all' ? filter : { ...filter, state }, options);
+  const read = (query: DeadLetterFilter): Promise<LetterSummary[]> =>
+    summariesOf((page) => client.list(query, page), options, letterSummary);
+  if (state !== 'unresolved') return read(state === 'all' ? filter : { ...filter, state });
   const found: LetterSummary[] = [];
-  for (const one of UNRESOLVED) found.push(...(await pages(client, { ...filter, state: one }, options)));
+  for (const one of UNRESOLVED) found.push(...(await read({ ...filter, state: one })));
   found.sort((a, b) => compareNumbers(a.id, b.id));
   return found.slice(0, options.limit);
 }
@@ -59,23 +61,6 @@ async function matching(client: DeadLetterClient, options: ListOptions): Promise
 /** Compares decimal strings without leading zeros. They can exceed the precision of a number. */
 function compareNumbers(a: string, b: string): number {
   return a.length - b.length || (a < b ? -1 : 1);
-}
-
-/** Reads pages up to the limit, because the store may return short ones. Keeps only the summaries. */
-async function pages(
-  client: DeadLetterClient,
-  filter: DeadLetterFilter,
-  { limit, after: first }: ListOptions,
-): Promise<LetterSummary[]> {
-  const found: LetterSummary[] = [];
-  let after = first ?? null;
-  while (found.length < limit) {
-    const page: readonly DeadLetter[] = await client.list(filter, { after, limit: limit - found.length });
-    if (page.length === 0) break;
-    found.push(...page.map(letterSummary));
-    after = page.at(-1)?.id ?? null;
-  }
-  return found;
 }
 
 function row(letter: LetterSummary): string[] {

@@ -12,7 +12,6 @@ import {
   checksumOf,
   discardedAmong,
   isLogPosition,
-  rowsWithIds,
   UNKNOWN_KEY,
   unlessStopped,
   type DeadLetterOperations,
@@ -20,7 +19,7 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { hasChecksum, isCut, isVoid, ROWS_PER_QUERY, withAccepted } from '@strandline/recovery';
+import { hasChecksum, isCut, isVoid, recordedRows } from '@strandline/recovery';
 import { inspect } from '../locate.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
@@ -77,7 +76,7 @@ export class EventStates {
         entries.push({ ...entry, id: event.id, key: event.key });
       } else if (recorded.spans.length === 0) expired.push(event);
     }
-    for (const [event, row] of await this.#rowsOf(expired, known)) {
+    for await (const [event, row] of this.#rowsOf(expired, known)) {
       states.set(event, this.#filter?.rejects(row) === true ? 'skipped' : 'delivered');
       const { id, key, position, transaction } = row;
       for (const checksum of [checksumOf(row), known.get(id)?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM])
@@ -115,30 +114,21 @@ export class EventStates {
   }
 
   /** Only the id and checksum remain of an expired entry, so its row must show the key, and whether it was filtered. */
-  async #rowsOf<Event extends EventName>(
+  async *#rowsOf<Event extends EventName>(
     events: readonly Event[],
     known: ReadonlyMap<string, RecordedId>,
-  ): Promise<Map<Event, OutboxEvent>> {
+  ): AsyncGenerator<readonly [Event, OutboxEvent]> {
     const { name: pipeline, source, signal, log } = this.#context;
-    const rows = new Map<Event, OutboxEvent>();
-    const outbox = events.length === 0 ? null : await source.outbox?.({ pipeline, signal, log });
+    const outbox = events.length === 0 ? null : ((await source.outbox?.({ pipeline, signal, log })) ?? null);
+    const checksumOf = ({ id }: Event): number | null => known.get(id)?.expiredChecksum ?? null;
+    const records = events.map((event) => ({ event, id: event.id, checksum: checksumOf(event) }));
+    const context = { outbox, history: this.#store, pipeline };
     try {
-      for (let from = 0; outbox && from < events.length; from += ROWS_PER_QUERY) {
-        const page = events.slice(from, from + ROWS_PER_QUERY);
-        const ids = page.map(({ id }) => id);
-        const found = await rowsWithIds(outbox, ids);
-        const records = ids.map((id) => ({ id, checksum: known.get(id)?.expiredChecksum ?? null }));
-        const checked = await withAccepted(this.#store, pipeline, records, found);
-        for (const [index, event] of page.entries()) {
-          const [row, checksum = null] = [found[index], checked[index]?.checksum];
-          if (row?.key === event.key && (checksum === null || hasChecksum(row, checksum)))
-            rows.set(event, row);
-        }
-      }
+      for await (const [{ event, checksum }, row] of recordedRows(context, records))
+        if (row?.key === event.key && (checksum === null || hasChecksum(row, checksum))) yield [event, row];
     } finally {
       await outbox?.close();
     }
-    return rows;
   }
 }
 

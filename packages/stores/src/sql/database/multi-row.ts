@@ -1,4 +1,5 @@
-import { chunksOf, chunksOfBytes, LIST } from './chunks.js';
+import { pagesOf, rowBytes } from '@strandline/core';
+import { CHUNK, chunksOf, LIST } from './chunks.js';
 import type { Row, SqlSession, Value } from './dialect.js';
 import { insertInto, marks } from './insert.js';
 
@@ -28,7 +29,7 @@ export async function insertRows(
   columns: readonly string[],
   rows: readonly Values[],
 ): Promise<void> {
-  for (const chunk of chunksOfBytes(rows, sizeOf, STATEMENT))
+  for (const chunk of pagesOf(rows, rowBytes, STATEMENT, CHUNK))
     await session.run(insertInto(table, columns, chunk.length), chunk.flat());
 }
 
@@ -46,7 +47,7 @@ export async function updateRows(
   where: (count: number) => string = (count) => `${id} in (${marks(count)})`,
   values: Values = [],
 ): Promise<void> {
-  for (const chunk of chunksOfBytes(rows, sizeOf, STATEMENT)) {
+  for (const chunk of pagesOf(rows, rowBytes, STATEMENT, CHUNK)) {
     const cases = 'when ? then ? '.repeat(chunk.length);
     // Postgres takes the type of the parameters from the `else` branch.
     const changes = columns.map((column) => `${column} = case ${id} ${cases} else ${column} end`);
@@ -57,12 +58,4 @@ export async function updateRows(
       ...chunk.map((row) => row[0] ?? null),
     ]);
   }
-}
-
-/** The total length of a row's strings and buffers. */
-export function sizeOf(row: Values): number {
-  return row.reduce<number>(
-    (sum, value) => sum + (value === null || typeof value === 'number' ? 0 : value.length),
-    0,
-  );
 }

@@ -1,10 +1,15 @@
-import type { DeadLetter, Failure, DeadLetterFence, DeadLetterResult } from '@strandline/core';
+import {
+  rowBytes,
+  type DeadLetter,
+  type DeadLetterFence,
+  type DeadLetterResult,
+  type Failure,
+} from '@strandline/core';
 import { LIST } from '../database/chunks.js';
 import { Coalescer, type Coalesced } from './coalescer.js';
 import type { SqlSession } from '../database/dialect.js';
 import { saveFailures, type FailureRequest } from './save-failures.js';
 import { toFailureColumns } from './letter-rows.js';
-import { sizeOf } from '../database/multi-row.js';
 import type { Owner } from './owner-row.js';
 import type { OwnerWrites } from './owner-writes.js';
 import { readWaiting, type KeyPage } from './pages.js';
@@ -75,5 +80,5 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
 }
 
 function bytesOf(failure: Failure | null): number {
-  return sizeOf(toFailureColumns(failure));
+  return rowBytes(toFailureColumns(failure));
 }

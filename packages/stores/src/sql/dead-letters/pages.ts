@@ -1,4 +1,4 @@
-import type { DeadLetter, DeadLetterFence } from '@strandline/core';
+import { PAGE_BYTES, pagesOf, type DeadLetter, type DeadLetterFence } from '@strandline/core';
 import type { Statement, Row } from '../database/dialect.js';
 import { firstLetters } from './first-letters.js';
 import { marks } from '../database/insert.js';
@@ -8,8 +8,6 @@ import type { Tables } from './tables.js';
 import { hashOf } from '../database/text.js';
 import type { Transactions } from '../database/transactions.js';
 
-/** The approximate size of a page in bytes. A single dead letter may be larger. */
-const PAGE_BYTES = 8 * 1024 * 1024;
 /** Dead letters that the keys of one batch share. */
 const BATCH_LETTERS = 4_000;
 
@@ -17,6 +15,7 @@ const BATCH_LETTERS = 4_000;
 export interface KeyPage {
   readonly key: string;
   readonly limit: number;
+  readonly hasRoom: ((bytes: number) => boolean) | undefined;
 }
 
 /**
@@ -52,7 +51,9 @@ export async function readWaiting(
     'bytes',
     lookups,
   );
-  const idsOf = rowsOf.map((rows) => idsWithin(rows, PAGE_BYTES / requests.length));
+  const idsOf = rowsOf.map((rows, at) =>
+    idsWithin(rows, PAGE_BYTES / requests.length, requests[at]?.hasRoom),
+  );
   const byId = await readLetters(transactions, tables, idsOf.flat(), {
     sql: `and state = 'waiting' and exists (select 1 from ${tables.owners} where pipeline_hash = ? and epoch <= ?)`,
     values: [hashOf(pipeline), epoch],
@@ -60,16 +61,11 @@ export async function readWaiting(
   return idsOf.map((ids) => ids.flatMap((id) => byId.get(id) ?? []));
 }
 
-/** The first row is always included. */
-function idsWithin(rows: readonly Row[], maxBytes: number): string[] {
-  const ids: string[] = [];
-  let bytes = 0;
-  for (const row of rows) {
-    bytes += integerOf(row, 'bytes');
-    if (ids.length > 0 && bytes > maxBytes) break;
-    ids.push(String(row['id']));
-  }
-  return ids;
+/** The first row is always included, unless the caller has no room. */
+function idsWithin(rows: readonly Row[], maxBytes: number, hasRoom?: KeyPage['hasRoom']): string[] {
+  const [page = []] = pagesOf(rows, (row) => integerOf(row, 'bytes'), maxBytes);
+  const bytes = page.reduce((sum, row) => sum + integerOf(row, 'bytes'), 0);
+  return hasRoom?.(bytes) === false ? [] : page.map((row) => String(row['id']));
 }
 
 async function readLetters(

@@ -1,4 +1,5 @@
-import { chunksOf, chunksOfBytes, LIST } from '../database/chunks.js';
+import { pagesOf } from '@strandline/core';
+import { CHUNK, chunksOf, LIST } from '../database/chunks.js';
 import type { Value } from '../database/dialect.js';
 import { insertRows } from '../database/multi-row.js';
 import { integerOf } from '../database/row.js';
@@ -119,7 +120,7 @@ export class HashIndex {
     const most = Math.min(PASSED_BYTES, (this.#scope.session.maxValueBytes ?? Infinity) / 2);
     const taken = nodes.map((node) => {
       const own = rows.filter((row) => row.node === node).sort((a, b) => a.segment - b.segment);
-      return { node, rows: chunksOfBytes(own, ({ data }) => data.length, most)[0] ?? [] };
+      return { node, rows: pagesOf(own, ({ data }) => data.length, most, CHUNK)[0] ?? [] };
     });
     await this.#delete(taken.flatMap((one) => one.rows));
     return taken.map(({ node, rows: own }) => ({

@@ -1,11 +1,11 @@
 import {
+  pagesOf,
   UNDELIVERABLE_CHECKSUM,
   type HistoryEntry,
   type HistoryRead,
   type RecordedEntry,
   type RecordedId,
 } from '@strandline/core';
-import { chunksOfBytes } from '../database/chunks.js';
 import { HashIndex } from './hash-index.js';
 import { cutoffOf } from './holds.js';
 import { IdMarks } from './id-marks.js';
@@ -17,8 +17,8 @@ import { VERSIONS } from './schema.js';
 import type { Scope } from './scope.js';
 import { lastWhere, nextSegment, segmentsById } from './segments.js';
 
-/** Rows that a search reads with one statement, without and with their content. All their entries may be wanted. */
-const PAGE_ROWS = { bare: 200, content: 16 } as const;
+/** Rows that a search reads with one statement. All their entries may be wanted. */
+const PAGE_ROWS = 200;
 /** What a whole segment counts as. */
 const SEGMENT_ROWS = 100;
 
@@ -109,7 +109,7 @@ async function* rowsAt(
 ): AsyncGenerator<EntryRow[]> {
   const sizeOf = ([, ordinals]: Located[number]): number =>
     ordinals === 'whole' ? SEGMENT_ROWS : ordinals.size;
-  for (const page of chunksOfBytes(located, sizeOf, content ? PAGE_ROWS.content : PAGE_ROWS.bare)) {
+  for (const page of pagesOf(located, sizeOf, PAGE_ROWS)) {
     const segments = await segmentsById(
       scope,
       page.map(([id]) => id),
@@ -118,7 +118,8 @@ async function* rowsAt(
       const segment = segments.get(id);
       return segment === undefined || (span ?? segment.span) !== segment.span ? [] : [[segment, ordinals]];
     });
-    yield await readRows(scope, parts, content);
+    for (const some of pagesOf(parts, ([{ contentBytes }]) => (content ? contentBytes : 0)))
+      yield await readRows(scope, some, content);
   }
 }
 

@@ -1,0 +1,15 @@
+import type { HistoryStore, OutboxEvent, OutboxReader } from '@strandline/core';
+import { rowsWithIds } from '@strandline/delivery';
+import { withAccepted } from './entries.js';
+
+/** Each record, as `withAccepted` returns it, with the row that has its id now, or null. Only a page of rows is in memory. */
+export async function* recordedRows<Record extends { readonly id: string; readonly checksum: number | null }>(
+  { outbox, history, pipeline }: { outbox: OutboxReader | null; history: HistoryStore; pipeline: string },
+  records: readonly Record[],
+): AsyncGenerator<readonly [Record, OutboxEvent | null]> {
+  const ids = records.map(({ id }) => id);
+  for await (const [rows, from] of rowsWithIds(outbox, ids)) {
+    const checked = await withAccepted(history, pipeline, records.slice(from, from + rows.length), rows);
+    for (const [index, record] of checked.entries()) yield [record, rows[index] ?? null];
+  }
+}
