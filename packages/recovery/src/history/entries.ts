@@ -21,7 +21,7 @@ export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false)
   return filtered ? { ...entry, filtered } : entry;
 }
 
-export function contentOf(event: OutboxEvent): EventContent {
+export function contentOf(event: EventContent): EventContent {
   const { type, payloadText, payloadFormat, headersText, columns, bytes } = event;
   return { type, payloadText, payloadFormat, headersText, columns, bytes };
 }

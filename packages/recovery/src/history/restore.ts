@@ -142,10 +142,8 @@ export class Restorer {
       }
       const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
       const content =
-        row !== null && hasContent(row) && isRowOf(recorded, row, this.#keysChangedAt)
-          ? contentOf(row)
-          : entry.content;
-      if (content !== null) events.push(restoreEvent({ ...entry, ...content }));
+        row !== null && hasContent(row) && isRowOf(recorded, row, this.#keysChangedAt) ? row : entry.content;
+      if (content !== null) events.push(eventOf(entry, content));
       else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
     }
     return { events, failed, count: events.length + failed.length };
@@ -157,8 +155,16 @@ function hasContent(row: OutboxEvent): boolean {
   return !isUndeliverable(row) || row.undeliverable('').code.endsWith('_NULL_KEY');
 }
 
+/** Spreading the two took a tenth of a rebuild's time. */
+function eventOf(
+  { id, key, position, table, transaction }: HistoryEntry,
+  content: EventContent,
+): OutboxEvent {
+  return restoreEvent(Object.assign(contentOf(content), { id, key, position, table, transaction }));
+}
+
 function partialEventOf(entry: HistoryEntry): OutboxEvent {
-  return restoreEvent({ ...entry, ...(entry.content ?? NO_CONTENT) });
+  return eventOf(entry, entry.content ?? NO_CONTENT);
 }
 
 /** The event that a retry of its dead letter would deliver. One that is still undeliverable keeps the entry's id and key. */

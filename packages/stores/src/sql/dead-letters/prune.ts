@@ -1,9 +1,9 @@
-import type { DeadLetterStore } from '@strandline/core';
+import { pagesOf, type DeadLetter, type DeadLetterStore } from '@strandline/core';
 import { chunksOf, LIST } from '../database/chunks.js';
 import { marks } from '../database/insert.js';
 import { fromRow, SELECTED } from './letter-rows.js';
 import { fencedOwner } from './owner-row.js';
-import { textOf } from '../database/row.js';
+import { integerOf, textOf } from '../database/row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from '../database/text.js';
 import type { Transactions } from '../database/transactions.js';
@@ -25,12 +25,11 @@ export async function prune(
   const handled = ids.length;
   await findSettled(transactions, tables, fence.pipeline, 'discarded', isSettled, limit, ids);
   if (ids.length === 0) return 0;
-  for (const chunk of recordDiscarded === undefined ? [] : chunksOf(ids.slice(handled), 20)) {
-    const sql = `select ${SELECTED} from ${tables.letters} where id in (${marks(chunk.length)}) and state = 'discarded'`;
-    const letters = (await transactions.rows(sql, chunk)).map(fromRow);
-    const events = letters.map(({ event: { id, key } }) => ({ id, key }));
-    if (events.length > 0 && (await recordDiscarded?.(events, letters)) === 'fenced') return 0;
-  }
+  if (recordDiscarded !== undefined)
+    for await (const letters of discardedAmong(transactions, tables, ids.slice(handled))) {
+      const events = letters.map(({ event: { id, key } }) => ({ id, key }));
+      if ((await recordDiscarded(events, letters)) === 'fenced') return 0;
+    }
   return transactions.run(async (session) => {
     const owner = await fencedOwner(session, tables, fence);
     if (owner === 'fenced') return 0;
@@ -44,6 +43,26 @@ export async function prune(
     }
     return deleted;
   });
+}
+
+async function* discardedAmong(
+  transactions: Transactions,
+  { letters }: Tables,
+  ids: readonly string[],
+): AsyncGenerator<DeadLetter[]> {
+  const select = (columns: string, some: readonly string[]): ReturnType<Transactions['rows']> =>
+    transactions.rows(
+      `select ${columns} from ${letters} where id in (${marks(some.length)}) and state = 'discarded'`,
+      some,
+    );
+  for (const chunk of chunksOf(ids, LIST))
+    for (const page of pagesOf(await select('id, bytes', chunk), (row) => integerOf(row, 'bytes')))
+      yield (
+        await select(
+          SELECTED,
+          page.map((row) => String(row['id'])),
+        )
+      ).map(fromRow);
 }
 
 async function findSettled(
