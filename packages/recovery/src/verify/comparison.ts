@@ -14,7 +14,7 @@ import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
 import { IdTypes } from './id-types.js';
-import { LateRows, passedBy } from './late-rows.js';
+import { LateRows } from './late-rows.js';
 import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
@@ -168,7 +168,7 @@ export class Comparison {
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();
-    const late = new LateRows(context, gaps, gap !== null, passedBy(timeline, log.offset.watermark));
+    const late = new LateRows(context, gaps, gap !== null, timeline, log.offset.watermark);
     return { log, gaps, hasGap, baseline, late };
   }
 

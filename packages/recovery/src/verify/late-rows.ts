@@ -38,10 +38,21 @@ export class LateRows {
   readonly #checked = new Set<string>();
   #hasKeyless: boolean | undefined;
   readonly #isPassed: IsPassed;
+  /** An owner without a history may have delivered a pending event, and newer ones. */
+  readonly #hasUnrecorded: boolean;
 
   /** @param hasGap whether the log has a gap after the saved offset. The rows of that gap follow all recorded events. */
-  constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean, isPassed: IsPassed) {
-    this.#isPassed = isPassed;
+  constructor(
+    context: VerifyContext,
+    gaps: readonly OpenGap[],
+    hasGap: boolean,
+    timeline: Timeline | null,
+    watermark: Position,
+  ) {
+    this.#isPassed = passedBy(timeline, watermark);
+    this.#hasUnrecorded = [...(timeline?.notes.gaps.values() ?? [])].some(
+      ({ state }) => state === 'unrecorded',
+    );
     this.#context = context;
     // Without any gap, the rows have bypassed the log at an unknown time.
     const spans = gaps.flatMap(({ span, isCovered }) => (isCovered ? [] : span));
@@ -73,7 +84,7 @@ export class LateRows {
       const { pending = false, entries = [] } = recorded.get(id) ?? {};
       if (key === null || !pending || !this.#isPassed(entries)) continue;
       const [newest] = await history.newest(pipeline, key, 1);
-      if (newest?.id !== id) return id;
+      if (newest?.id !== id || this.#hasUnrecorded) return id;
     }
     return null;
   }

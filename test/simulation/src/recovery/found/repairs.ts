@@ -3,6 +3,24 @@ import { commit, scenario, type Found } from './notation.js';
 /** The planning and delivery of repairs. */
 export const repairs: readonly Found[] = [
   {
+    name: 'an event that was pending when the history was turned off came again without a warning',
+    scenario: scenario(
+      756005306,
+      { log: 'binlog', stateTables: true, slowest: 400, checks: false, offersServer: true },
+      {
+        commits: [commit(0, 'aca'), commit(0, 'b'), commit(1562, 'ab'), commit(3072, 'b')],
+        faults: [
+          { at: 245, kind: 'prepared failover', down: 245, lag: 245 },
+          { at: 3325, kind: 'purge log', lag: 150, down: 50 },
+        ],
+        commands: [
+          { at: 465, kind: 'switch history' },
+          { at: 1710, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a repaired row with the id of an undeliverable one got no entry',
     scenario: scenario(
       745012446,
