@@ -1,6 +1,14 @@
 import type { HistorySpan, LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
 import type { Compare } from '@strandline/delivery';
-import { cutAt, GENERATION_FIELD, isLogSpan, reachesLog, withSource } from './spans.js';
+import {
+  cutAt,
+  GENERATION_FIELD,
+  isLogSpan,
+  movedTo,
+  reachesLog,
+  unfinishedAt,
+  withSource,
+} from './spans.js';
 
 /*
  * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
@@ -32,6 +40,7 @@ export function rebased(
       return { ...span, obsolete: true, identity: { ...span.identity, [GENERATION_FIELD]: generation } };
     const { at } = relation;
     if (isLogSpan(span) && log.compare(span.after, at) > 0) return voided(span);
+    if (log.compare(unfinishedAt(span) ?? at, at) > 0) return withSource(movedTo(span, at), log.identity);
     const isCut = reachesLog(span) && log.compare(span.through, at) > 0;
     return withSource(isCut ? cutAt(span, at) : span, log.identity);
   });

@@ -9,6 +9,7 @@ import {
   decodeProgress,
   fieldsOf,
   inLog,
+  isSameServer,
   recordsOf,
   storedAs,
   type Compare,
@@ -22,7 +23,16 @@ import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
 import { sequenceOf } from './sequence.js';
-import { furthestSpan, isCut, markOf, isLogSpan, logSpans, reachesLog, withMark } from './spans.js';
+import {
+  furthestSpan,
+  isCut,
+  markOf,
+  isLogSpan,
+  logSpans,
+  reachesLog,
+  unfinishedAt,
+  withMark,
+} from './spans.js';
 import { TableWriter } from './table-writer.js';
 
 /** A claimed history, positioned at the claimed watermark. */
@@ -52,7 +62,17 @@ export async function claimHistory(
   const owned = new OwnedHistory({ store, fence, state }, await store.pendingIds(fence.pipeline), log);
   const marked = log.marks.reduce((spans, offset) => withMark(spans, offset, log.compare), owned.spans);
   const end = recordedEnd(marked);
-  const spans = end === null ? marked : rebased(marked, await log.relationTo(end), log);
+  let spans = end === null ? marked : rebased(marked, await log.relationTo(end), log);
+  // MySQL reports only a fork before the position that it is asked about, and a repair can lie beyond the recorded log.
+  const repair = spans.at(-1);
+  if (
+    repair?.obsolete === false &&
+    unfinishedAt(repair) !== undefined &&
+    !isSameServer(repair.identity, log.identity)
+  ) {
+    const relation = await log.relationTo({ identity: repair.identity, watermark: repair.after });
+    if (relation.kind === 'forked') spans = [...spans.slice(0, -1), ...rebased([repair], relation, log)];
+  }
   const changed = spans.filter((span) => !owned.spans.includes(span));
   if (changed.length > 0) await owned.save(changed);
   return owned;

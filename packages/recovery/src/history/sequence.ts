@@ -1,7 +1,7 @@
 import type { HistorySpan, Position } from '@strandline/core';
-import { isLogPosition, repairOf, type Compare } from '@strandline/delivery';
+import type { Compare } from '@strandline/delivery';
 import { earlierGenerations } from './generations.js';
-import { hasExpired, isLogSpan, logSpans } from './spans.js';
+import { hasExpired, isLogSpan, logSpans, reachesLog, unfinishedAt } from './spans.js';
 
 /** A part of the sequence that the handler was given: a range of the log, or the rows of a snapshot or repair. */
 export interface Step {
@@ -93,10 +93,7 @@ function interleaved(spans: readonly HistorySpan[], compare: Compare): readonly 
 }
 
 /** A snapshot that was abandoned lies before whatever was recorded next. One that is still being read has no location yet. */
-function locationOf(
-  { id, after, through }: HistorySpan,
-  spans: readonly HistorySpan[],
-): Position | undefined {
-  if (isLogPosition(through)) return through;
-  return repairOf(after)?.log ?? spans.find((next) => next.id > id && isLogSpan(next))?.after;
+function locationOf(span: HistorySpan, spans: readonly HistorySpan[]): Position | undefined {
+  if (reachesLog(span)) return span.through;
+  return unfinishedAt(span) ?? spans.find((next) => next.id > span.id && isLogSpan(next))?.after;
 }

@@ -108,6 +108,9 @@ const BEGINS_FIELD = 'begins';
 /** Marks a span that has void entries after its end. */
 const CUT_FIELD = 'cut';
 
+/** Where an unfinished repair lies, if a failover has lost the position that its rows name. */
+const FORK_FIELD = 'fork';
+
 /** Says which obsolete spans belong together: see `generations.ts`. */
 export const GENERATION_FIELD = 'generation';
 
@@ -118,10 +121,11 @@ export function hasExpired({ identity, after }: HistorySpan): boolean {
 
 /** The span with the source's present identity. */
 export function withSource(span: HistorySpan, identity: SourceIdentity): HistorySpan {
-  const generation = span.identity[GENERATION_FIELD];
+  const { [GENERATION_FIELD]: generation, [FORK_FIELD]: fork } = span.identity;
   const own = {
     [BEGINS_FIELD]: span.identity[BEGINS_FIELD] ?? span.after,
     ...(isCut(span) && { [CUT_FIELD]: '' }),
+    ...(fork !== undefined && { [FORK_FIELD]: fork }),
     ...(generation !== undefined && { [GENERATION_FIELD]: generation }),
   };
   return { ...span, identity: { ...identity, ...own } };
@@ -130,6 +134,16 @@ export function withSource(span: HistorySpan, identity: SourceIdentity): History
 /** The span without its entries after a position. They stay until they expire, so it must not be extended again. */
 export function cutAt(span: HistorySpan, through: Position): HistorySpan {
   return { ...span, through, identity: { ...span.identity, [CUT_FIELD]: '' } };
+}
+
+/** The position before which the rows of an unfinished repair lie. Undefined for any other span. */
+export function unfinishedAt(span: HistorySpan): Position | undefined {
+  return reachesLog(span) ? undefined : (span.identity[FORK_FIELD] ?? repairOf(span.after)?.log);
+}
+
+/** The span of an unfinished repair at a fork. `cutAt` would make it look finished. */
+export function movedTo(span: HistorySpan, fork: Position): HistorySpan {
+  return { ...span, identity: { ...span.identity, [FORK_FIELD]: fork } };
 }
 
 export function isCut({ identity }: HistorySpan): boolean {

@@ -3,6 +3,40 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'the rows of a repair that a failover had ended lay beyond the fork',
+    scenario: scenario(
+      756005405,
+      { log: 'binlog', stateTables: true, oldRows: 2, slowest: 2, checks: false, offersServer: false },
+      {
+        commits: [
+          commit(1116, 'a'),
+          commit(1677, 'c'),
+          {
+            at: 3212,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'flaky' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+          { at: 3446, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          commit(3548, 'w'),
+        ],
+        faults: [
+          { at: 1279, kind: 'lose log', down: 600 },
+          { at: 2359, kind: 'purge log', lag: 600, down: 50 },
+          { at: 3927, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 359, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 1449, kind: 'prune' },
+          { at: 2217, kind: 'prune' },
+          { at: 2254, kind: 'offset forward' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a failover lost the only payload of a row that had failed in a repair',
     scenario: scenario(
       751000196,
