@@ -6,6 +6,7 @@ import {
   type LogReaderRequest,
   type LogState,
   type Offset,
+  type OffsetSeed,
 } from '@strandline/core';
 import {
   checkpointsOf,
@@ -19,6 +20,7 @@ import {
   type PipelineConfig,
   type SharedLimits,
 } from '@strandline/delivery';
+import { openUpTo } from '../history/open-log.js';
 import { pinWhileUnfinished, unpin } from '../history/pin.js';
 import { Restorer } from '../history/restore.js';
 import { withCorrections } from './corrected-log.js';
@@ -90,7 +92,8 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   }
   const end = await endOf(asked, state, recorded);
   const from = startOf(asked.from, state);
-  const opened = await (recorded?.open({ ...request, ...end, from }) ?? openLog(replay, from, state));
+  const opened = await (recorded?.open({ ...request, ...end, from }) ??
+    openLog(replay, from, { identity: state.identity, watermark: end.until }, state));
   const { reader, omissions } = opened;
   return closeOnError(reader, async () => {
     // A start beyond `now` is a position of another log, of which the replay would deliver nothing and report success.
@@ -140,7 +143,8 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     ? await timelinePosition(recorded.timeline, { identity, watermark: range.until })
     : range.until;
   const opened = await (
-    recorded?.open({ ...request, from, until, before: range.before }) ?? openLog(replay, from, null)
+    recorded?.open({ ...request, from, until, before: range.before }) ??
+    openLog(replay, from, { identity, watermark: until }, null)
   ).catch((error: unknown) => adviseRestart(error, request.mode));
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return closeOnError(opened.reader, async () => {
@@ -165,11 +169,12 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
 async function openLog(
   { config, signal, log }: OpenReplayRequest,
   from: RangeRequest['from'],
+  end: OffsetSeed,
   state: LogState | null,
 ): Promise<OpenedRange> {
   let mayLackEarlier = from === 'earliest' && state?.isWhole !== true && (await hasRun(config));
   const opening = { pipeline: config.name, signal, log };
-  const source = await config.source.reader({ ...opening, from });
+  const source = await openUpTo(config.source, { ...opening, from }, end);
   const reader = withCorrections(source, new Restorer(config.source, opening, ''));
   // A purge may have come between `state` and the reader.
   if (from === 'earliest' && state?.isWhole === true)

@@ -3,6 +3,21 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'without a history, a resumed replay waited for an end that a failover had lost',
+    scenario: scenario(
+      757004979,
+      { log: 'binlog', history: false, slowest: 2, checks: false, offersServer: false },
+      {
+        commits: [
+          { at: 2365, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          { at: 2379, rows: [{ key: 'y', fate: 'ok' }], open: 5449 },
+        ],
+        faults: [{ at: 2404, kind: 'failover', down: 50, lag: 150 }],
+        commands: [{ at: 2381, kind: 'replay', from: 'earliest', key: 'a', option: 'none', killAfter: 104 }],
+      },
+    ),
+  },
+  {
     name: 'the span of a repair expired before the older span in which it lay',
     scenario: scenario(
       747016636,
