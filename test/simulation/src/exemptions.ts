@@ -237,7 +237,8 @@ export const EXEMPTIONS = {
   },
   onlyInLog: {
     page: 'docs/guides/cleaning-up.md',
-    sentence: 'If rows were deleted before it began, a lost log can keep it from finishing.',
+    sentence:
+      'If rows were deleted before it began, or none are left, a lost log can keep it from finishing.',
   },
   ranMeanwhile: {
     page: 'docs/guides/operating.md',

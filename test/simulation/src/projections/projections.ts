@@ -32,6 +32,10 @@ export const projections = new Simulation<Scenario>({
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(752001777))),
     },
     {
+      name: 'a failover during a rebuild lost every row',
+      scenario: withLosses(rebuildScenarioOf(758004769)),
+    },
+    {
       name: 'a repair stored an unsaved dead letter again behind a corrected row',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(741001437))),
     },

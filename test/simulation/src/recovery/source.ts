@@ -178,8 +178,9 @@ export class RecoverySource implements Source {
       after !== pointOf(saved.watermark) || saved.completed.some(({ last }) => pointOf(last) > fork);
     const log = isForked ? saved.identity : database.identity;
     const identity = { ...log, lastEvent: positionOf(lastEventOf(saved)) };
-    const { relate: relateTo, isUnproven }: Partial<LogRecovery> =
+    const server: Partial<LogRecovery> =
       world.scenario.setup.offersServer === true ? await this.recovery(request) : {};
+    const [relateTo, isUnproven] = [server.relate?.bind(server), server.isUnproven?.bind(server)];
     // The connection of the start ends with its server.
     const onSession =
       <T>(ask: (seed: OffsetSeed) => Promise<T>) =>

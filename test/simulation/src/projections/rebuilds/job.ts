@@ -267,7 +267,8 @@ export class Job {
   #takeLastResort(message: string): void {
     const stage = this.#stage;
     const isDoubted = this.#deleted.length > 0 && message.includes('rows get deleted from the outbox');
-    const lacksProof = (this.#needsLog || isDoubted) && stage.losses.count > 0;
+    const isEmptied = stage.losses.hasEmptiedTable && message.includes('nothing shows that the outbox keeps');
+    const lacksProof = (this.#needsLog || isDoubted || isEmptied) && stage.losses.count > 0;
     if (!exempt('onlyInLog', lacksProof)) stage.broken('a rebuild can only be given up', message);
     for (const row of this.#deleted) stage.skipped.add(row);
     [this.#kind, this.#fromTable, this.#allowIncomplete] = ['replay', true, true];

@@ -17,6 +17,8 @@ export class Losses {
   /** The dead letters after the saved offset's watermark at the time of a fault. */
   readonly parkedUnsaved = new Set<Row>();
   count = 0;
+  /** A failover has left the outbox without a row. */
+  hasEmptiedTable = false;
   readonly #stage: RebuildWorld;
 
   constructor(stage: RebuildWorld) {
@@ -72,6 +74,7 @@ export class Losses {
         // The standby has every deletion. One that it lacked would bring back rows, which is not about rebuilds.
         for (const [id, row] of standby.table) if (!world.isInTable(row)) standby.table.delete(id);
         for (const row of database.promote(standby)) this.rows.add(row);
+        this.hasEmptiedTable ||= !world.rows.some((row) => world.isInTable(row));
         world.lostEnds += 1;
         if (world.scenario.setup.sharedStore) world.store.backUp()();
       }
