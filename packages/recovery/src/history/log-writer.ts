@@ -1,4 +1,4 @@
-import type { HistorySpan, Position } from '@strandline/core';
+import type { HistorySpan, Position, RecordedEntry } from '@strandline/core';
 import type { Compare } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
@@ -12,12 +12,15 @@ import { countThrough, cutAt, isCut, entriesBetween, logSpans, markOf, spanAfter
 export class LogWriter {
   readonly #history: OwnedHistory;
   readonly #compare: Compare;
+  readonly #serverSince: Position;
   /** Every event up to here is recorded. */
   #position: Position;
   /** The span that was last written or compared. If it ends before `#position`, there is no event in between. */
   #span: number | undefined;
 
-  constructor(history: OwnedHistory, start: Position, compare: Compare) {
+  /** @param serverSince the log up to here was recorded on a former server */
+  constructor(history: OwnedHistory, start: Position, compare: Compare, serverSince = start) {
+    this.#serverSince = serverSince;
     this.#history = history;
     this.#compare = compare;
     this.#position = start;
@@ -51,7 +54,7 @@ export class LogWriter {
       );
       if (existing === undefined) {
         if (part.length > 0 || meetsLimit || !this.isCovered) await this.#append(part, end);
-      } else if (await this.#matches(existing, part, end)) {
+      } else if ((await this.#matches(existing, part, end)) || (await this.#areOnlyShifted(part))) {
         this.#span = existing.id;
       } else {
         await this.#mismatched(existing);
@@ -98,6 +101,27 @@ export class LogWriter {
       }
     }
     return index === entries.length;
+  }
+
+  /**
+   * A new server's log can have a former one's events at other positions, or omit some. Their entries must stay, because those
+   * events that now lie before the offset would not be recorded again.
+   */
+  async #areOnlyShifted(entries: EntryList): Promise<boolean> {
+    if (this.#compare(this.#position, this.#serverSince) >= 0) return false;
+    const [{ store, fence }, spans, read] = [this.#history, this.#spans(), [...entries]];
+    const ids = read.map(({ id }) => id);
+    const recorded = await store.lookUp(fence.pipeline, ids, { entries: true });
+    const isValid = ({ span, position }: RecordedEntry): boolean =>
+      spans.some(({ id, through }) => id === span && this.#compare(position, through) <= 0);
+    return read.every(
+      ({ id, checksum, transaction: { commitTime } }) =>
+        recorded
+          .get(id)
+          ?.entries?.some(
+            (one) => one.checksum === checksum && one.transaction?.commitTime === commitTime && isValid(one),
+          ) === true,
+    );
   }
 
   /** Unless the entries have just expired, the log was restored or has forked: the entries from here on are void. */

@@ -104,10 +104,15 @@ export async function openHistory(
     ...owned.newSpan(watermark),
     ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
   };
-  await keepNotes(config, owned.spans, found === undefined ? span : null, stream);
+  const lists = listsOf(config);
+  await lists?.prepare();
+  const notes = await HistoryNotes.read(lists, config.name);
+  await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);
   const writer =
-    at.kind === 'log' ? new LogWriter(owned, watermark, compare) : new TableWriter(owned, span, compare);
+    at.kind === 'log'
+      ? new LogWriter(owned, watermark, compare, notes.serverSince(stream.identity))
+      : new TableWriter(owned, span, compare);
   const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
   return { owned, writer, historyMark, continues: found !== undefined };
 }
@@ -115,13 +120,11 @@ export async function openHistory(
 /** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */
 async function keepNotes(
   config: PipelineConfig,
+  notes: HistoryNotes,
   spans: readonly HistorySpan[],
   begun: HistorySpan | null,
   stream: SourceStream,
 ): Promise<void> {
-  const lists = listsOf(config);
-  await lists?.prepare();
-  const notes = await HistoryNotes.read(lists, config.name);
   await notes.setContents(config.source.keyMapping);
   const all = begun === null ? spans : [...spans, begun];
   const compare: Compare = (a, b) => stream.compare(a, b);

@@ -3,6 +3,18 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'moving the offset back in a shifted log voided an entry that did not come again',
+    scenario: scenario(
+      759001930,
+      { log: 'binlog', slowest: 2, checks: true, offersServer: false },
+      {
+        commits: [commit(516, 'cc'), commit(1428, 'c'), commit(1601, 'a')],
+        faults: [{ at: 1819, down: 0, kind: 'shift positions', commits: -1 }],
+        commands: [{ at: 2528, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
     name: 'the rows of a repair that a failover had ended lay beyond the fork',
     scenario: scenario(
       756005405,
