@@ -3,6 +3,47 @@ import { commit, scenario, type Found } from './notation.js';
 /** The planning and delivery of repairs. */
 export const repairs: readonly Found[] = [
   {
+    name: 'an operator moved the offset past a repair of rows that the log omits',
+    scenario: scenario(
+      761003549,
+      { onGap: 'repair', log: 'binlog', failingCalls: 0.02, slowest: 2, checks: true, offersServer: false },
+      {
+        commits: [
+          { at: 1209, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          commit(1217, 'c'),
+          commit(1224, 'a'),
+          { at: 1236, rows: [{ key: 'y', fate: 'ok' }], open: 2364 },
+          {
+            at: 1245,
+            rows: [
+              { key: 'b', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(1266, 'bbb'),
+          commit(1283, 'a'),
+          commit(1347, 'a'),
+          { at: 1353, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          {
+            at: 2589,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'c', fate: 'poison' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1209, kind: 'lose log', down: 0 },
+          { at: 1536, down: 600, kind: 'omit commits', lag: 600 },
+        ],
+        commands: [
+          { at: 1269, kind: 'prune' },
+          { at: 1671, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'an event that was pending when the history was turned off came again without a warning',
     scenario: scenario(
       756005306,
