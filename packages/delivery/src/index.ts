@@ -58,7 +58,7 @@ export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { TypeList } from './config/type-list.js';
 export { MAX_TIMEOUT, validated } from './config/validation.js';
 export { configure } from './configure.js';
-export { discardedAmong, discardMarksOf } from './dead-letters/discard-marks.js';
+export { discardedAmong, discardMarksOf, mayBeOf } from './dead-letters/discard-marks.js';
 export { checksumOf } from './support/checksum.js';
 export { deadLetterError } from './dead-letters/failure.js';
 export { previewKeyMapping } from './dead-letters/key-mapping-guard.js';

@@ -77,3 +77,28 @@ test.each(sourceKinds)('%s: a replay passes over the events that were skipped li
   };
   await expect(replay({ handler: broken, key: 'a' }, {})).rejects.toThrow(`event ${ids[3] ?? ''},`);
 });
+
+test('the history tells a skipped or discarded event from a later row with its id and key', async () => {
+  await using stage = await HistoryStage.create('postgres');
+  let calls = 0;
+  const handle = (): void => {
+    if ((calls += 1) === 1) throw new PermanentError('poison');
+  };
+  const live = await stage.start({ handle, onFailure: 'skip' });
+  const ids = await stage.insert('a');
+  await stage.sql('truncate outbox restart identity');
+  await waitUntil('the first is skipped', async () => (await statesOf(live, 'a')) === 'skipped');
+  expect(await stage.insert('a')).toEqual(ids);
+  await waitUntil('the second has settled', async () => /,(?!pending)/.test(await statesOf(live, 'a')));
+  expect(await statesOf(live, 'a')).toBe('skipped,delivered');
+  await live.deadLetters?.discard('a');
+  expect(await statesOf(live, 'a')).toBe('skipped,delivered');
+  await live.stop();
+  const next = await stage.start({ handle });
+  await stage.insert('b');
+  await waitUntil(
+    'only a mark is left',
+    async () => (await next.deadLetters?.list({ key: 'a' }, { after: null, limit: 1 }))?.length === 0,
+  );
+  expect(await statesOf(next, 'a')).toBe('skipped,delivered');
+});

@@ -26,12 +26,8 @@ export function discardMarksOf(
   { id, key }: DiscardedEvent,
   letter: DeadLetter | undefined,
 ): DiscardedEvent[] {
-  if (letter === undefined) return [{ id, key }];
-  const { event, reason } = letter;
-  const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
-  const origin = isLogPosition(event.position) ? 'log' : 'table';
-  const traits = [timeOf(event.transaction), `${origin} ${String(checksum)}`, HAS_TRAITS];
-  return [...traits.map((trait) => markOf(event, trait)), { id, key }];
+  const traits = letter === undefined ? [] : traitsOfLetter(letter);
+  return [...traits.map((trait) => markOf({ id, key }, trait)), { id, key }];
 }
 
 /** Those of the events that were discarded. It takes one query unless some id and key is marked. */
@@ -50,6 +46,23 @@ export async function discardedAmong<Event extends Candidate>(
   const described = await having(() => [HAS_TRAITS]);
   const matching = await having(traitsOf);
   return marked.filter((event) => matching.has(event) || !described.has(event));
+}
+
+/** Returns a test that is false for another event with the letter's id. An undeliverable row passes, because it may be corrected. */
+export function mayBeOf(letter: DeadLetter): (event: Candidate) => boolean {
+  const [{ id }, isPartial] = [letter.event, letter.reason === 'undeliverable'];
+  const traits = traitsOfLetter(letter);
+  return (event) =>
+    event.id === id &&
+    (isPartial ||
+      event.checksum === UNDELIVERABLE_CHECKSUM ||
+      traitsOf(event).some((one) => traits.includes(one)));
+}
+
+function traitsOfLetter({ event, reason }: DeadLetter): string[] {
+  const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
+  const origin = isLogPosition(event.position) ? 'log' : 'table';
+  return [timeOf(event.transaction), `${origin} ${String(checksum)}`, HAS_TRAITS];
 }
 
 function traitsOf({ position, transaction, checksum }: Candidate): string[] {

@@ -1,6 +1,7 @@
 import type { HistoryEntry, DeadLetterState, Position } from '@strandline/core';
 import {
   discardedAmong,
+  mayBeOf,
   pages,
   validated,
   type DeadLetterClient,
@@ -85,12 +86,12 @@ export class HistoryOperations implements HistoryClient {
       if (entries.length === 0) continue;
       // Read in the order in which an event moves: from pending to the dead-letter table, and from there to a mark.
       const pending = new Set(await store.pendingIds(name));
-      const stored = await this.#deadLetterStates(key);
+      const stored = await this.#deadLetterStates(key, entries);
       const discarded = new Set(await discardedAmong(store, name, entries));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';
-        return stored.get(entry.id) ?? (pending.has(entry.id) ? 'pending' : 'delivered');
+        return stored.get(entry) ?? (pending.has(entry.id) ? 'pending' : 'delivered');
       };
       found = found.concat(
         entries.map((entry) => ({
@@ -117,10 +118,17 @@ export class HistoryOperations implements HistoryClient {
     return { retention, payloads, ranges };
   }
 
-  async #deadLetterStates(key: string): Promise<ReadonlyMap<string, RecordedEvent['state']>> {
-    const states = new Map<string, RecordedEvent['state']>();
+  async #deadLetterStates(
+    key: string,
+    entries: readonly HistoryEntry[],
+  ): Promise<ReadonlyMap<HistoryEntry, RecordedEvent['state']>> {
+    const byId = new Map<string, HistoryEntry[]>();
+    for (const entry of entries) byId.set(entry.id, [...(byId.get(entry.id) ?? []), entry]);
+    const states = new Map<HistoryEntry, RecordedEvent['state']>();
     for await (const page of pages((after) => this.#deadLetters?.list({ key }, { after, limit: 1_000 })))
-      for (const { event, state } of page) states.set(event.id, STATES[state]);
+      for (const letter of page)
+        for (const entry of byId.get(letter.event.id)?.filter(mayBeOf(letter)) ?? [])
+          states.set(entry, STATES[letter.state]);
     return states;
   }
 }

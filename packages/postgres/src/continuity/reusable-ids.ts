@@ -27,7 +27,7 @@ export async function describeReusableIds(
   }
   const named = ranges.length === 0 ? '' : ` (${ranges.join(', ')})`;
   const sentences = [
-    `New rows can reuse the ids of lost events${named}, and an inbox or a receiver that deduplicates would drop them.`,
+    `New rows can reuse the ids of lost events${named}, and a receiver that deduplicates would drop them.`,
   ];
   if (statements.length > 0)
     sentences.push(`Before the application writes again, run as the table's owner: ${statements.join(' ')}`);

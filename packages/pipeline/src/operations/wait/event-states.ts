@@ -12,6 +12,8 @@ import {
   checksumOf,
   discardedAmong,
   isLogPosition,
+  mayBeOf,
+  pages,
   UNKNOWN_KEY,
   unlessStopped,
   type DeadLetterOperations,
@@ -23,6 +25,8 @@ import { hasChecksum, isCut, isVoid, recordedRows } from '@strandline/recovery';
 import { inspect } from '../locate.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
+
+type Entry = Omit<RecordedEntry, 'span'> & EventName;
 
 /** Finds out from the SQL store what has become of events. */
 export class EventStates {
@@ -66,7 +70,7 @@ export class EventStates {
     if (history === null) return states;
     const known = await this.#store.lookUp(name, [...new Set(events.map(({ id }) => id))], { entries: true });
     const expired: Event[] = [];
-    const entries: (Omit<RecordedEntry, 'span'> & EventName)[] = [];
+    const entries: Entry[] = [];
     for (const event of events) {
       const recorded = known.get(event.id);
       if (recorded === undefined || recorded.pending) continue;
@@ -85,7 +89,12 @@ export class EventStates {
 
     const outcomes = new Map<string, DeadLetterOutcome['outcome']>();
     for (const found of await this.#deadLetters.outcomes(name, withUnknownKey(events)))
-      outcomes.set(nameOf(found), found.outcome);
+      if (
+        found.outcome !== 'skipped' ||
+        !mayBeReused(known.get(found.id)) ||
+        (await this.#isSkipped(found, entries))
+      )
+        outcomes.set(nameOf(found), found.outcome);
     const marked = await discardedAmong(this.#store, name, withUnknownKey(entries));
     for (const event of marked) if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
     for (const event of events) {
@@ -94,6 +103,22 @@ export class EventStates {
       else if (outcome !== undefined) states.set(event, outcome);
     }
     return states;
+  }
+
+  /** False if the skipped dead letters with this id and key are those of lost commits, and the entries are a new row's. */
+  async #isSkipped({ id, key }: EventName, entries: readonly Entry[]): Promise<boolean> {
+    const own = entries.filter((entry) => entry.id === id && entry.key === key);
+    if (own.length === 0) return true;
+    let hasOther = false;
+    for (const state of ['skipped', 'discarded'] as const)
+      for await (const page of pages((after) =>
+        this.#deadLetters.list({ key, state }, { after, limit: 1_000 }),
+      ))
+        for (const letter of page.filter(({ event }) => event.id === id)) {
+          if (own.some(mayBeOf(letter))) return true;
+          hasOther = true;
+        }
+    return !hasOther;
   }
 
   /** Passes over the entries of commits that the database has lost, because new rows get their ids. */
@@ -130,6 +155,10 @@ export class EventStates {
       await outbox?.close();
     }
   }
+}
+
+function mayBeReused(recorded: RecordedId | undefined): boolean {
+  return (recorded?.spans.length ?? 0) > 1 || typeof recorded?.expiredChecksum === 'number';
 }
 
 /** A row whose key could not be read is stored under a common key, and moves to its own once it is corrected. */
