@@ -46,6 +46,7 @@ export class Checkpointer implements CommitPrerequisite {
   /** The checkpoint that the next offset names, and the one that the saved offset names. */
   #named: string;
   #acknowledged: string | null;
+  #isOffsetBehind: boolean;
   #records: Records;
   #savedControls: ControlsVersion | undefined;
   /** The count of events when the offset last moved. */
@@ -71,6 +72,7 @@ export class Checkpointer implements CommitPrerequisite {
     this.#stored = { id: first.id, watermark: context.stream.offset.watermark, version: this.#version() };
     this.#named = first.id;
     this.#acknowledged = first.follows;
+    this.#isOffsetBehind = first.isOffsetBehind;
     this.#records = { ...recordsOf(first.identity), checkpoint: first.id };
     this.#savedControls = this.#records.controls;
   }
@@ -81,6 +83,7 @@ export class Checkpointer implements CommitPrerequisite {
   }
 
   get needsCommit(): boolean {
+    if (this.#isOffsetBehind) return true;
     if (this.#recorder?.needsCommit === true || !isVersionOf(this.#controls(), this.#savedControls))
       return true;
     // Commit at once: an offset that names no checkpoint would be mistaken for one that an operator has set.
@@ -125,6 +128,7 @@ export class Checkpointer implements CommitPrerequisite {
   saved({ checkpoint, controls }: Records): void {
     this.#acknowledged = checkpoint ?? null;
     this.#savedControls = controls;
+    this.#isOffsetBehind = false;
   }
 
   async close(): Promise<void> {

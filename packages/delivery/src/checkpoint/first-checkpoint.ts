@@ -14,6 +14,8 @@ export interface FirstCheckpoint {
   /** The checkpoint that the saved offset names, if its settled ranges still hold. */
   readonly follows: string | null;
   readonly identity: SourceIdentity;
+  /** The last owner ended between a checkpoint and its offset. In an idle log, nothing else would make that catch up. */
+  readonly isOffsetBehind: boolean;
 }
 
 /** Stores where a session begins, before it admits an event. Null if the pipeline keeps no checkpoints. */
@@ -42,5 +44,7 @@ export async function firstCheckpoint(
     identity: unbound({ ...stream.identity, ...fieldsOf(records) }),
   };
   const result = await store.save({ pipeline: storedAs(config), epoch }, { ...first, watermark });
-  return result === 'fenced' ? result : { ...first, store, server };
+  return result === 'fenced'
+    ? result
+    : { ...first, store, server, isOffsetBehind: holds && saved.watermark !== watermark };
 }

@@ -36,6 +36,10 @@ export const projections = new Simulation<Scenario>({
       scenario: withLosses(rebuildScenarioOf(758004769)),
     },
     {
+      name: 'after a crash in an idle log, the offset stayed behind its checkpoint',
+      scenario: withSlowCommits(rebuildScenarioOf(762005499)),
+    },
+    {
       name: 'a repair stored an unsaved dead letter again behind a corrected row',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(741001437))),
     },
