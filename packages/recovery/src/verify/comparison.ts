@@ -1,5 +1,12 @@
 import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
-import { deadLetterPages, repairOf, ROWS_PER_QUERY, rowsWithIds } from '@strandline/delivery';
+import {
+  deadLetterPages,
+  inLog,
+  isSameServer,
+  repairOf,
+  ROWS_PER_QUERY,
+  rowsWithIds,
+} from '@strandline/delivery';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
@@ -159,13 +166,18 @@ export class Comparison {
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
       unrepeated: await unrepeatedIds(context, log.offset, timeline),
     };
+    // `verify` can come before the owner has checked a new server.
+    const isNewServer =
+      !hasGap && timeline !== null && !isSameServer(log.offset.identity, timeline.state.identity);
+    const isStrict =
+      this.#options.isStrict === true ||
+      (isNewServer && (await context.recovery.isUnproven?.(inLog(log.offset))) === true);
     // The span that shows lost commits may have expired before their repair has ended.
     const hasLostIds =
-      this.#options.isStrict === true &&
-      (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
+      isStrict && (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
     this.#check =
       timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
-    await this.#addSettled();
+    await this.#addSettled(isStrict);
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();
     const late = new LateRows(context, gaps, gap !== null, timeline, log.offset.watermark);
@@ -300,7 +312,7 @@ export class Comparison {
     }
   }
 
-  async #addSettled(): Promise<void> {
+  async #addSettled(isStrict: boolean): Promise<void> {
     const { history, deadLetters, pipeline, signal } = this.#context;
     const check = this.#check;
     const onRecorded = (ids: readonly string[]): void => {
@@ -312,7 +324,7 @@ export class Comparison {
       if (checked === undefined) onRecorded(ids);
       await this.#join.addKnown('delivered', ids);
     }
-    if (this.#options.isStrict === true) return;
+    if (isStrict) return;
     for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
       await this.#join.addKnown(
         'deadLetters',

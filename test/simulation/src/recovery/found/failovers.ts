@@ -3,6 +3,54 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'before the check of a new server, the dead letter of a lost commit accounted for an omitted row',
+    scenario: scenario(
+      763006519,
+      { log: 'binlog', sharedStore: true, oldRows: 2, slowest: 400, checks: true, offersServer: true },
+      {
+        commits: [
+          {
+            at: 995,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(2605, 'a'),
+        ],
+        faults: [
+          { at: 1052, kind: 'failover', down: 0, lag: 150 },
+          { at: 2704, down: 200, kind: 'omit commits', lag: 150 },
+        ],
+        commands: [{ at: 2841, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'before the check of a new server, verify took an omitted row for a lost one with its id',
+    scenario: scenario(
+      763006519,
+      { log: 'binlog', expires: true, oldRows: 2, slowest: 2, checks: true, offersServer: true },
+      {
+        commits: [
+          {
+            at: 995,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(2605, 'a'),
+        ],
+        faults: [
+          { at: 1052, kind: 'failover', down: 0, lag: 150 },
+          { at: 2704, down: 200, kind: 'omit commits', lag: 150 },
+        ],
+        commands: [{ at: 2841, kind: 'verify' }],
+      },
+    ),
+  },
+  {
     name: 'moving the offset back in a shifted log voided an entry that did not come again',
     scenario: scenario(
       759001930,
