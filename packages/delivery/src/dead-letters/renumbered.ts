@@ -208,12 +208,12 @@ function raise(places: Map<string, number>, key: string, place: number): number 
 }
 
 /** Whether it is a row of a repair that took place further on in the log. */
-function isRepairAhead(position: Position, watermark: Position, log: Log): boolean {
+export function isRepairAhead(position: Position, watermark: Position, log: Log): boolean {
   const repair = repairOf(position);
   return repair !== null && log.compare(repair.log, repairOf(watermark)?.log ?? watermark) > 0;
 }
 
-function rowOf({ transaction, table, key, id }: OutboxEvent): string {
+export function rowOf({ transaction, table, key, id }: OutboxEvent): string {
   return JSON.stringify([transaction.id, table, key, id]);
 }
 

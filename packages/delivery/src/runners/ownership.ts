@@ -19,6 +19,7 @@ import { isDiscarded, isSameLog, relationTo } from '../checkpoint/log-relation.j
 import type { SessionOptions } from '../session/session.js';
 import { inLog, isLogPosition, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
+import { undoMovesOfRepair } from './moved-by-repair.js';
 import type { RunnerRecovery } from './recovery.js';
 
 export type Ownership = Required<
@@ -82,7 +83,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
 }
 
 async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | null> {
-  const { config, stream, signal } = request;
+  const { config, stream, progress, signal, log } = request;
   const claimed = unlessFenced(await claimTable(config, stream.offset));
   if (claimed === null) return null;
   const change = {
@@ -92,7 +93,17 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
     signal,
     plan: repairOf(stream.offset.watermark)?.plan,
   };
-  if (!(await moveEarlierDeadLetters(claimed.store, change))) return claimed;
+  const hasMoved = await moveEarlierDeadLetters(claimed.store, change);
+  // An attempt that has failed after its claim has saved the lost offset again, so only an operator's offset is ruled out.
+  const hasMovedBack =
+    progress.offset !== null &&
+    decodeProgress(progress.offset).isCommitted &&
+    (await undoMovesOfRepair(
+      claimed,
+      { source: config.source, stream },
+      { pipeline: config.name, signal, log },
+    ));
+  if (!hasMoved && !hasMovedBack) return claimed;
   return unlessFenced(await claimTable(config, stream.offset));
 }
 

@@ -3,6 +3,31 @@ import { commit, scenario, type Found } from './notation.js';
 /** The order of parked keys. */
 export const parkedKeys: readonly Found[] = [
   {
+    name: 'the offset was lost after a repair had moved the dead letters of an overflowed key',
+    scenario: scenario(
+      766006492,
+      {
+        log: 'binlog',
+        sharedStore: true,
+        neighbour: true,
+        failingCalls: 0.02,
+        slowest: 40,
+        overflows: true,
+        checks: false,
+        offersServer: true,
+      },
+      {
+        commits: [commit(281, 'b'), commit(289, 'bb'), commit(2309, 'b')],
+        faults: [
+          { at: 318, kind: 'prepared failover', down: 0, lag: 20 },
+          { at: 2453, kind: 'failover', down: 50, lag: 2000 },
+          { at: 3605, kind: 'lose offsets', down: 600 },
+        ],
+        commands: [{ at: 2140, kind: 'prune' }],
+      },
+    ),
+  },
+  {
     name: 'a repair stored the events that a held key had in memory behind those that had overflowed',
     scenario: scenario(
       1,
