@@ -55,15 +55,19 @@ export interface Coverage {
  * Answers whether the history and the log together have every event of a range. Replays of a range, of keys and of changed keys,
  * `startFrom` and bookmarks all ask here. It judges which events there are, and reads no payload: whether each one can still be
  * restored is found out by `planRoute`. The events before the range are judged by `judgeOlderEvents`.
+ *
+ * @param followsTable the table serves those, and so also the rows of an earlier repair
  */
-export async function coverage(timeline: Timeline, range: Range): Promise<Coverage> {
+export async function coverage(timeline: Timeline, range: Range, followsTable = false): Promise<Coverage> {
   const repeats: Stretch[] = [];
   const stretches = stretchesOf(timeline, range, repeats);
   const omissions = [
     ...stretches.flatMap((stretch) => omissionsIn(timeline, stretch)),
     ...(await unrepaired(timeline, repeats)),
     ...(await uncheckedAmong(timeline, stretches)),
-    ...(mayPrecedeRepairedRows(timeline, range.after) ? [{ cause: 'earlier repair' } as const] : []),
+    ...(!followsTable && mayPrecedeRepairedRows(timeline, range.after)
+      ? [{ cause: 'earlier repair' } as const]
+      : []),
   ];
   return { stretches, omissions };
 }

@@ -64,7 +64,7 @@ export class KeyRanges {
       const range = { after, isOrigin, outbox, fromTable, isStrict: isStrict(mode), keys, keptUntil: until };
       const older = await judgeOlderEvents(timeline, range);
       await older.rows?.join.close();
-      const { omissions } = await coverage(timeline, { after, until });
+      const { omissions } = await coverage(timeline, { after, until }, at.kind === 'older row');
       this.#omissionsOf = (key) => [...older.omissionsOf(key), ...omissions];
       const doubts = new Map<string, Omission>();
       for (const key of keys)

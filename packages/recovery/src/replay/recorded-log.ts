@@ -165,7 +165,7 @@ async function openRange(
     const openLog = (position: Position): Promise<LogReader> => timeline.openLog(position, until);
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
     const route = { timeline, restorer, openLog, keys, omissions };
-    const covered = await coverage(timeline, { after, until, since, before });
+    const covered = await coverage(timeline, { after, until, since, before }, row !== null);
     // `KeyRanges` reports the doubts of a group once, for all its keys.
     for (const omission of covered.omissions)
       if (group === undefined || isMissing(omission, mode)) omissions.judge(omission);

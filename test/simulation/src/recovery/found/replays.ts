@@ -3,6 +3,30 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a replay from the table doubted an earlier repair whose rows it had',
+    scenario: scenario(
+      767008648,
+      { log: 'binlog', sharedStore: true, expires: true, slowest: 2, checks: true, offersServer: true },
+      {
+        commits: [
+          commit(1961, 'c'),
+          {
+            at: 2033,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 2053, kind: 'purge log', lag: 60, down: 0 },
+          { at: 2676, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 593, kind: 'hold', key: 'c', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'without a history, a resumed replay waited for an end that a failover had lost',
     scenario: scenario(
       757004979,
