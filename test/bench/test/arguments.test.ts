@@ -26,7 +26,7 @@ test('--database replaces the default databases', () => {
 test.each([
   [['--rows', '12'], /--rows is 12.*from 1000 to 10000000/],
   [['--rounds', '1.5'], /--rounds is 1\.5/],
-  [['--only', 'inboxes'], /--only is inboxes.*webhook, inbox/],
+  [['--only', 'inboxes'], /--only is inboxes.*inbox, orm-inbox/],
   [['--database', 'oracle'], /--database is oracle.*postgres, mysql, mariadb/],
   [['--ids', 'ulid'], /--ids is ulid.*serial, uuid/],
   [['--json', '--markdown'], /--json and --markdown/],
