@@ -113,7 +113,10 @@ function isUnplaced({ store, faults }: World, row: Row): boolean {
   const isFromTable = store.history
     .all(PIPELINE)
     .some(
-      ({ id, key, position }) => id === row.id && key === row.key && position.startsWith(SNAPSHOT_PREFIX),
+      ({ id, key, position }) =>
+        id === row.id &&
+        (key === row.key || (row.fate === 'keyless' && key === 'unordered:unknown')) &&
+        position.startsWith(SNAPSHOT_PREFIX),
     );
   return exempt('unplacedLoss', isFromTable || faults.lostBeforeMove.has(row));
 }

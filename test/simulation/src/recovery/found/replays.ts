@@ -3,6 +3,24 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a failover lost a row without a key that a repair had read',
+    scenario: scenario(
+      768008714,
+      { log: 'binlog', slowest: 2, checks: true, offersServer: true },
+      {
+        commits: [
+          { at: 781, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          { at: 1092, rows: [{ key: 'c', fate: 'keyless' }] },
+        ],
+        faults: [
+          { at: 827, down: 600, kind: 'shift positions', commits: -3 },
+          { at: 3046, kind: 'failover', down: 0, lag: 2000 },
+        ],
+        commands: [],
+      },
+    ),
+  },
+  {
     name: 'a replay from the table doubted an earlier repair whose rows it had',
     scenario: scenario(
       767008648,
