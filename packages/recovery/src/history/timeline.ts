@@ -13,7 +13,6 @@ import type {
 import {
   earlierPosition,
   inLog,
-  isDiscarded,
   isLogPosition,
   relationTo,
   storedAs,
@@ -228,10 +227,14 @@ export async function withoutRefuted(
   notes: HistoryNotes,
 ): Promise<LogState> {
   const [refuted, { earliest }] = [notes.refutedThrough, state];
-  if (refuted === null || earliest === null || (await isDiscarded(request.source, request.opening, refuted)))
-    return state;
-  if (state.compare(refuted.watermark, earliest) <= 0) return state;
-  return Object.assign(Object.create(state) as LogState, { earliest: refuted.watermark, isWhole: false });
+  if (refuted === null || earliest === null) return state;
+  const relation = await relationTo(request.source, request.opening, refuted, state.identity);
+  if (relation.kind === 'unrelated') return state;
+  // If a later failover has lost the end of that part, the rest of it is still wrong.
+  const isForked = relation.kind === 'forked' && state.compare(relation.at, refuted.watermark) < 0;
+  const end = isForked ? relation.at : refuted.watermark;
+  if (state.compare(end, earliest) <= 0) return state;
+  return Object.assign(Object.create(state) as LogState, { earliest: end, isWhole: false });
 }
 
 /** The offset of the last stop, which the offset store may have lost, if the log still begins there. */
