@@ -8,13 +8,16 @@ import {
 } from '@strandline/core';
 import {
   BatchCallContext,
+  discardedAmong,
   errorFields,
+  mayBeOf,
   pages,
   storedAs,
   UNKNOWN_KEY,
   type AnyHandler,
   type PipelineConfig,
 } from '@strandline/delivery';
+import { entryOf } from '../history/entries.js';
 
 const PAGE = 1_000;
 /** The most dead letters that are cached, so that a key with many is not listed once for each. */
@@ -25,7 +28,8 @@ export class SkippedLive {
   readonly #config: PipelineConfig;
   readonly #log: Logger;
   readonly #found = new WeakSet<OutboxEvent>();
-  readonly #letters = new Set<string>();
+  /** By name, and then by the id of the dead letter. A new row can have the id and key of a lost commit. */
+  readonly #letters = new Map<string, Map<string, ReturnType<typeof mayBeOf>>>();
   #client: DeadLetterStoreClient | undefined;
 
   /** @param config the live pipeline's config */
@@ -54,15 +58,23 @@ export class SkippedLive {
     if (this.#letters.size > CACHED) this.#letters.clear();
     const listed = new Set<string>();
     for (const event of events) {
-      if (!this.#letters.has(nameOf(event)) && !listed.has(event.key)) {
+      if (!this.#hasLetter(event) && !listed.has(event.key)) {
         listed.add(event.key);
         await this.#list(event.key);
       }
-      if (this.#letters.has(nameOf(event))) this.#found.add(event);
+      if (this.#hasLetter(event)) this.#found.add(event);
     }
     // Last, because a discarded dead letter is deleted after the history has marked it.
-    const marked = await this.#config.history?.store.discarded(storedAs(this.#config), events);
-    for (const event of marked ?? []) this.#found.add(event);
+    const store = this.#config.history?.store;
+    const entries = events.map((event) => ({ ...entryOf(event, false), event }));
+    const marked = store && (await discardedAmong(store, storedAs(this.#config), entries));
+    for (const { event } of marked ?? []) this.#found.add(event);
+  }
+
+  #hasLetter(event: OutboxEvent): boolean {
+    return [...(this.#letters.get(nameOf(event))?.values() ?? [])].some((isOf) =>
+      isOf(entryOf(event, false)),
+    );
   }
 
   async #list(key: string): Promise<void> {
@@ -71,7 +83,10 @@ export class SkippedLive {
       for await (const page of pages((after) =>
         this.#client?.list(storedAs(this.#config), { key, state }, { after, limit: PAGE }),
       ))
-        for (const { event } of page) this.#letters.add(nameOf(event));
+        for (const letter of page) {
+          const name = nameOf(letter.event);
+          this.#letters.set(name, new Map(this.#letters.get(name)).set(letter.id, mayBeOf(letter)));
+        }
     }
   }
 

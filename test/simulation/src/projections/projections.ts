@@ -28,7 +28,7 @@ export const projections = new Simulation<Scenario>({
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(748001409))),
     },
     {
-      name: 'the same once only its mark was left',
+      name: 'a rebuild passed over such a row when it failed',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(752001777))),
     },
     {
