@@ -94,7 +94,7 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
     plan: repairOf(stream.offset.watermark)?.plan,
   };
   const hasMoved = await moveEarlierDeadLetters(claimed.store, change);
-  // An attempt that has failed after its claim has saved the lost offset again, so only an operator's offset is ruled out.
+  // `progress.behind` cannot tell whether the offset was lost, because an earlier start may have restored it and then failed.
   const hasMovedBack =
     progress.offset !== null &&
     decodeProgress(progress.offset).isCommitted &&
