@@ -117,6 +117,12 @@ describe.each(PLACES)('%s', (place, given, optionsOf) => {
   });
 });
 
+test('a batch inbox is flagged for an unawaited router that ends before the commit', async () => {
+  const quick = route({}, { unknown: () => new Promise((resolve) => process.nextTick(resolve)) });
+  const handle = batchInbox(pool, (_tx, events, ctx) => void quick(events, ctx));
+  expect((await run({ batch: BATCH, handle })).codes).toEqual(['HANDLER_NOT_AWAITED']);
+});
+
 describe.each(databaseKinds.filter((kind) => kind !== 'mariadb'))('%s: an effect', (kind) => {
   const router = routeEffect({ OrderPaid: (tx) => tx.query('SELECT 1') }, FAIL);
 

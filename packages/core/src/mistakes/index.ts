@@ -1,3 +1,3 @@
 export { checked, checkedEffect } from './checked.js';
-export { ownHandler } from './own-handler.js';
+export { ownHandler, unwrapped } from './own-handler.js';
 export { failureOf, isThenable, succeeded } from './results.js';

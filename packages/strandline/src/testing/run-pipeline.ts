@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { BatchContext, Offset, OutboxEvent } from '@strandline/core';
+import { unwrapped } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
 import { memoryOffsets } from '@strandline/stores/local';
 import {
@@ -106,13 +107,15 @@ export async function runPipeline(
 function withReportsIn(reported: Map<string, unknown>, options: RunOptions): RunOptions {
   if (options.batch === undefined || options.threads !== undefined) return options;
   const given = options.handle;
+  // An inbox must not take this function for a user's wrapper, under which it notices fewer mistakes.
+  const call = unwrapped(given) ?? given;
   const handle = (events: readonly OutboxEvent[], ctx: BatchContext): unknown => {
     const report = ctx.fail.bind(ctx);
     ctx.fail = (event, error): void => {
       report(event, error);
       reported.set(event.position, error);
     };
-    return given(events, ctx);
+    return call(events, ctx);
   };
   // A ready-made handler's parts are its properties.
   return { ...options, handle: Object.assign(handle, given) };
