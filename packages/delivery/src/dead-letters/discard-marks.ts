@@ -48,15 +48,10 @@ export async function discardedAmong<Event extends Candidate>(
   return marked.filter((event) => matching.has(event) || !described.has(event));
 }
 
-/** Returns a test that is false for another event with the letter's id. An undeliverable row passes, because it may be corrected. */
+/** Returns a test that is false for another event with the letter's id. */
 export function mayBeOf(letter: DeadLetter): (event: Candidate) => boolean {
-  const [{ id }, isPartial] = [letter.event, letter.reason === 'undeliverable'];
-  const traits = traitsOfLetter(letter);
-  return (event) =>
-    event.id === id &&
-    (isPartial ||
-      event.checksum === UNDELIVERABLE_CHECKSUM ||
-      traitsOf(event).some((one) => traits.includes(one)));
+  const [{ id }, traits] = [letter.event, traitsOfLetter(letter)];
+  return (event) => event.id === id && traitsOf(event).some((one) => traits.includes(one));
 }
 
 function traitsOfLetter({ event, reason }: DeadLetter): string[] {

@@ -11,11 +11,11 @@ import {
   isLogPosition,
   recordedPosition,
   repairOf,
+  storedAs,
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { entryOf, hasChecksum } from '../history/entries.js';
-import { nameOf } from './skipped-live.js';
+import { entryOf, hasChecksum, pairOf } from '../history/entries.js';
 
 /** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
 export class DiscardedEvents {
@@ -32,7 +32,7 @@ export class DiscardedEvents {
   }
 
   async without(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
-    const { history, name } = this.#config;
+    const [{ history }, name] = [this.#config, storedAs(this.#config)];
     // A row may have been corrected after it was discarded without a key.
     const asked = events.flatMap((event) =>
       [event.key, UNKNOWN_KEY].map((key) => ({ id: event.id, key, event })),
@@ -41,9 +41,17 @@ export class DiscardedEvents {
     if (marked.length === 0) return events;
     const ids = marked.map(({ id }) => id);
     const recorded = await history?.store.lookUp(name, ids, { entries: true });
+    const accepted = await history?.store.accepted?.(name, ids);
     const candidates = marked.flatMap(({ id, key, event }) => {
       const entry = { ...entryOf(event, false), key, event };
-      return [entry, ...recordsOf(event, recorded?.get(id)).map((record) => ({ ...entry, ...record, key }))];
+      return [
+        entry,
+        ...recordsOf(event, recorded?.get(id), accepted?.get(id)).map((record) => ({
+          ...entry,
+          ...record,
+          key,
+        })),
+      ];
     });
     const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
     const discarded = new Set(found.map(({ event }) => event));
@@ -65,7 +73,11 @@ export class DiscardedEvents {
  * How an event was recorded, which is how it was discarded. Its row may have been corrected or reformatted since. A row that the
  * replay has read from the table has no recorded position, and is the latest event with its id.
  */
-function recordsOf(event: OutboxEvent, recorded: RecordedId | undefined): { readonly checksum?: number }[] {
+function recordsOf(
+  event: OutboxEvent,
+  recorded: RecordedId | undefined,
+  accepted: number | null | undefined,
+): { readonly checksum?: number }[] {
   const position = recordedPosition(event.position);
   if (isLogPosition(position) || repairOf(position) !== null)
     return (recorded?.entries ?? []).filter(
@@ -75,5 +87,11 @@ function recordsOf(event: OutboxEvent, recorded: RecordedId | undefined): { read
   const latest = recorded?.entries?.toSorted((a, b) => a.span - b.span).at(-1) ?? {
     checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
   };
-  return hasChecksum(event, latest.checksum ?? UNDELIVERABLE_CHECKSUM) ? [latest] : [];
+  const { checksum = UNDELIVERABLE_CHECKSUM } = latest;
+  return hasChecksum(event, checksum) || accepted === pairOf(checksum, event) ? [latest] : [];
+}
+
+/** Positions cannot be matched, because a row that is replayed from the table has a different one. */
+export function nameOf({ key, id }: Pick<OutboxEvent, 'key' | 'id'>): string {
+  return JSON.stringify([key, id]);
 }

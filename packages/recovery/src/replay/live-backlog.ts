@@ -19,12 +19,11 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { openUpTo } from '../history/open-log.js';
-import { DiscardedEvents } from './discarded-events.js';
+import { DiscardedEvents, nameOf } from './discarded-events.js';
 import { readThrough } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { plannedIds } from './planned-rows.js';
 import { isReleased } from './released-log.js';
-import { nameOf } from './skipped-live.js';
 
 const PAGE = 1_000;
 const ATTEMPTS = 3;

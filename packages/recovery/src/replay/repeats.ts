@@ -3,7 +3,7 @@ import { isLogPosition, type PipelineConfig } from '@strandline/delivery';
 import { isLogSpan } from '../history/spans.js';
 import { MAX_READ_KEYS } from '../history/stretches.js';
 import { markOf } from '../history/rebuilt-events.js';
-import { nameOf } from './skipped-live.js';
+import { nameOf } from './discarded-events.js';
 
 /**
  * After a reset, a second snapshot or `startFrom` gives the handler its events again, and the history records them again. This

@@ -8,16 +8,14 @@ import {
 } from '@strandline/core';
 import {
   BatchCallContext,
-  discardedAmong,
   errorFields,
-  mayBeOf,
   pages,
   storedAs,
   UNKNOWN_KEY,
   type AnyHandler,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { entryOf } from '../history/entries.js';
+import { DiscardedEvents } from './discarded-events.js';
 
 const PAGE = 1_000;
 /** The most dead letters that are cached, so that a key with many is not listed once for each. */
@@ -28,8 +26,9 @@ export class SkippedLive {
   readonly #config: PipelineConfig;
   readonly #log: Logger;
   readonly #found = new WeakSet<OutboxEvent>();
-  /** By name, and then by the id of the dead letter. A new row can have the id and key of a lost commit. */
-  readonly #letters = new Map<string, Map<string, ReturnType<typeof mayBeOf>>>();
+  /** It is given the skipped dead letters too, because they are recognized by the same rule. */
+  #skipped: DiscardedEvents | undefined;
+  #cached = 0;
   #client: DeadLetterStoreClient | undefined;
 
   /** @param config the live pipeline's config */
@@ -55,37 +54,25 @@ export class SkippedLive {
   }
 
   async #lookUp(events: readonly OutboxEvent[]): Promise<void> {
-    if (this.#letters.size > CACHED) this.#letters.clear();
-    const listed = new Set<string>();
-    for (const event of events) {
-      if (!this.#hasLetter(event) && !listed.has(event.key)) {
-        listed.add(event.key);
-        await this.#list(event.key);
-      }
-      if (this.#hasLetter(event)) this.#found.add(event);
-    }
-    // Last, because a discarded dead letter is deleted after the history has marked it.
-    const store = this.#config.history?.store;
-    const entries = events.map((event) => ({ ...entryOf(event, false), event }));
-    const marked = store && (await discardedAmong(store, storedAs(this.#config), entries));
-    for (const { event } of marked ?? []) this.#found.add(event);
+    if (this.#skipped === undefined || this.#cached > CACHED)
+      [this.#skipped, this.#cached] = [new DiscardedEvents(this.#config), 0];
+    const skipped = this.#skipped;
+    const unknown = await skipped.without(events);
+    for (const key of new Set(unknown.map((event) => event.key))) await this.#list(key, skipped);
+    // The history is asked again, because a discarded dead letter is deleted after the history has marked it.
+    const others = new Set(await skipped.without(unknown));
+    for (const event of events) if (!others.has(event)) this.#found.add(event);
   }
 
-  #hasLetter(event: OutboxEvent): boolean {
-    return [...(this.#letters.get(nameOf(event))?.values() ?? [])].some((isOf) =>
-      isOf(entryOf(event, false)),
-    );
-  }
-
-  async #list(key: string): Promise<void> {
+  async #list(key: string, skipped: DiscardedEvents): Promise<void> {
     this.#client ??= this.#config.deadLetters?.desk();
     for (const state of ['skipped', 'discarded'] as const) {
       for await (const page of pages((after) =>
         this.#client?.list(storedAs(this.#config), { key, state }, { after, limit: PAGE }),
       ))
         for (const letter of page) {
-          const name = nameOf(letter.event);
-          this.#letters.set(name, new Map(this.#letters.get(name)).set(letter.id, mayBeOf(letter)));
+          skipped.add(letter);
+          this.#cached += 1;
         }
     }
   }
@@ -127,9 +114,4 @@ function failedIn(
   if (!threw) return [];
   const events = isBatch ? ctx.events : eventsIn(input);
   return events.every(({ key }) => key === events[0]?.key) ? events : [];
-}
-
-/** Positions cannot be matched, because a row that is replayed from the table has a different one. */
-export function nameOf({ key, id }: Pick<OutboxEvent, 'key' | 'id'>): string {
-  return JSON.stringify([key, id]);
 }

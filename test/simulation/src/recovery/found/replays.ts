@@ -3,6 +3,27 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a skipped event whose row was reformatted fails in a replay from the table',
+    scenario: scenario(
+      770002013,
+      { log: 'binlog', expires: true, slowest: 2, checks: false, offersServer: true },
+      {
+        commits: [
+          { at: 285, rows: [{ key: 'b', fate: 'poison' }] },
+          {
+            at: 2979,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [],
+        commands: [{ at: 1577, kind: 'reformat' }],
+      },
+    ),
+  },
+  {
     name: 'a failover lost a row without a key that a repair had read',
     scenario: scenario(
       768008714,
