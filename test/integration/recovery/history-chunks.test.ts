@@ -154,6 +154,28 @@ describe.each(databaseKinds)('history chunks on %s', (kind) => {
     expect(await one.number('sum(length(data)) from strandline_history')).toBeLessThan(20_000 * 15);
   });
 
+  test('an empty span is kept until the older ones are empty, so that it leaves no hole in the ids', async () => {
+    await using one = await Recording.on(kind, -1_000);
+    for (const count of [1, 1]) await one.append(one.entries(count));
+    const spans = [2, 3].map((id) => ({
+      id,
+      identity: {},
+      after: '0',
+      through: '0',
+      since: null,
+      obsolete: false,
+    }));
+    const revision = (await one.history.state('shop'))?.revision ?? 0;
+    await one.history.write(fence, { revision, spans, append: null, pending: [], settled: [] });
+    for (const kept of [
+      [1, 2, 3],
+      [1, 3],
+    ]) {
+      await one.expire(1);
+      expect((await one.history.state('shop'))?.spans.map(({ id }) => id)).toEqual(kept);
+    }
+  });
+
   test('the index finds every entry on three levels, keeps its nodes short, and expires with the entries', async () => {
     // With this retention, each write begins a segment and each segment is due.
     await using one = await Recording.on(kind, -1_000);
