@@ -11,6 +11,8 @@ const KNOWN_SETS = 64;
 export class PositionOrder {
   readonly #flavour: Flavour;
   readonly #sets = new Map<string, Executed>();
+  readonly #parseLeft = parsingOnce();
+  readonly #parseRight = parsingOnce();
 
   constructor(flavour: Flavour) {
     this.#flavour = flavour;
@@ -18,8 +20,8 @@ export class PositionOrder {
 
   /** @param inSnapshot orders two positions of the start snapshot, which comes before the log */
   compare(a: Position, b: Position, inSnapshot: (a: Position, b: Position) => number = () => 0): number {
-    const left = parsePosition(a);
-    const right = parsePosition(b);
+    const left = this.#parseLeft(a);
+    const right = this.#parseRight(b);
     if (left.kind === 'log' && right.kind === 'log') return this.inLog(left, right);
     if (left.kind !== right.kind) return left.kind === 'snapshot' ? -1 : 1;
     return inSnapshot(a, b);
@@ -60,6 +62,12 @@ export class PositionOrder {
     this.#sets.set(text, set);
     return set;
   }
+}
+
+/** Remembers the last result, because callers compare one position, such as a watermark, with many others. */
+function parsingOnce(): typeof parsePosition {
+  let last: readonly [Position, ReturnType<typeof parsePosition>] | undefined;
+  return (text) => (last = last?.[0] === text ? last : [text, parsePosition(text)])[1];
 }
 
 /** A position from before GTIDs were enabled can be compared with others of its server only by file and offset. */
