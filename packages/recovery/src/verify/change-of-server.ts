@@ -10,6 +10,7 @@ import {
 } from '@strandline/core';
 import {
   AlreadySettled,
+  checksumOf,
   errorFields,
   inLog,
   isLogPosition,
@@ -20,7 +21,7 @@ import {
   type SavedProgress,
 } from '@strandline/delivery';
 import { hasChecksum, wasUndeliverable } from '../history/entries.js';
-import { planOf } from '../history/spans.js';
+import { hasExpired, planOf } from '../history/spans.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -281,10 +282,17 @@ async function findShifted(
           (repairs.some(({ span }) => span.id === entry.span) ||
             steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0)),
       ) === true;
+  // An expired entry leaves no position. Its event precedes the offset if it committed before a part of the history that does.
+  const emptied = steps.filter(({ span }) => hasExpired(span) && compare(span.after, start) <= 0);
+  const isExpiredRepeat = (event: OutboxEvent): boolean =>
+    recorded.get(event.id)?.expiredChecksum === checksumOf(event) &&
+    emptied.some(({ span }) => event.transaction.commitTime < (span.since ?? ''));
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
   const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));
   const isPassedOver = (event: OutboxEvent): boolean =>
     !recorded.has(event.id) && !isUndeliverable(event) && ranges.every((one) => one.covers(event.position));
-  return others.find((event) => isRepeated(event) || isPassedOver(event))?.id ?? null;
+  return (
+    others.find((event) => isRepeated(event) || isExpiredRepeat(event) || isPassedOver(event))?.id ?? null
+  );
 }

@@ -3,6 +3,21 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'events whose entries have expired shift past the offset, and the log is lost while they repeat',
+    scenario: scenario(
+      771006053,
+      { log: 'slot', expires: true, slowest: 40, checks: true, offersServer: true },
+      {
+        commits: [],
+        faults: [
+          { at: 1035, down: 600, kind: 'shift positions', commits: 20 },
+          { at: 1890, kind: 'lose log', down: 600 },
+        ],
+        commands: [],
+      },
+    ),
+  },
+  {
     name: 'before the check of a new server, the dead letter of a lost commit accounted for an omitted row',
     scenario: scenario(
       763006519,
