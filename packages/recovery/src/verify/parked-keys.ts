@@ -73,16 +73,31 @@ export class ParkedKeys {
   readonly #repeated: WaitingLetter[] = [];
   #rows = 0;
 
-  /** @param start the log continues after this position */
-  static async read(context: VerifyContext, start: Position): Promise<ParkedKeys> {
+  /**
+   * @param start the log continues after this position
+   * @param missing the rows of the plan
+   */
+  static async read(
+    context: VerifyContext,
+    start: Position,
+    missing: AsyncIterable<readonly MissingRow[]>,
+  ): Promise<ParkedKeys> {
     const { source, history, pipeline, signal, log } = context;
     const state = await source.inspect({ pipeline, signal, log });
     const waiting = await waitingLetters(context);
     const ofIds = await firstOfEachRow(context, waiting);
     const parked = new ParkedKeys(context, ofIds, new Set(await history.pendingIds(pipeline)));
+    const isAhead = ({ event: { position } }: WaitingLetter): boolean =>
+      isLogPosition(position) && state.compare(position, start) > 0;
+    // A new server's log can omit the event of a dead letter. That then belongs to the repair, whatever its position.
+    const omitted = new Set<WaitingLetter>();
+    for await (const rows of waiting.some(isAhead) ? missing : []) {
+      const letters = rows.flatMap(({ id }) => ofIds.get(id) ?? []).filter(isAhead);
+      for (const letter of await inTable(context, letters)) omitted.add(letter);
+    }
     for (const letter of waiting) {
-      const { key, position } = letter.event;
-      if (isLogPosition(position) && state.compare(position, start) > 0) continue;
+      const { key } = letter.event;
+      if (isAhead(letter) && !omitted.has(letter)) continue;
       const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
         first: letter,
         mayBeMoved: letter.reason === 'overflow' && !(await isRecordedWithKey(context, letter)),
@@ -90,6 +105,7 @@ export class ParkedKeys {
         unsettled: new Map(),
       };
       parkedKey.letters.push(letter.id);
+      if (omitted.has(letter)) parkedKey.parkedAt = 0;
       parked.#keys.set(key, parkedKey);
     }
     return parked;

@@ -162,7 +162,7 @@ class Planner {
   async list(resume: OffsetChange): Promise<Listed> {
     const [context, expected] = [this.#context, this.#expected];
     const at = { plan: this.#plan.id, row: 0, log: resume.watermark };
-    const parked = await ParkedKeys.read(context, at.log);
+    const parked = await ParkedKeys.read(context, at.log, this.comparison.missing());
     // Even an empty plan runs: the session that it needs records the new start in the history.
     const rows = await this.#plan.write(plannedRows(context, this.comparison, expected, parked));
     // A row that has taken the id of a missing one since the comparison would have given the plan its own mark.

@@ -3,6 +3,41 @@ import { commit, scenario, type Found } from './notation.js';
 /** The order of parked keys. */
 export const parkedKeys: readonly Found[] = [
   {
+    name: 'a purged log also omits the commit of a dead letter that was never recorded',
+    scenario: scenario(
+      772000648,
+      { log: 'binlog', failingCalls: 0.02, slowest: 2, overflows: true, checks: true, offersServer: true },
+      {
+        commits: [
+          {
+            at: 1494,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'a', fate: 'keyless' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(2960, 'c'),
+          commit(3043, 'c'),
+          {
+            at: 3201,
+            rows: [
+              { key: 'b', fate: 'unreadable' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1772, kind: 'failover', down: 600, lag: 20 },
+          { at: 3115, kind: 'crash', down: 50 },
+          { at: 3188, kind: 'purge log', lag: 150, down: 0 },
+          { at: 3584, down: 0, kind: 'omit commits', lag: 600 },
+        ],
+        commands: [{ at: 1638, kind: 'hold', key: 'c', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'the offset was lost after a repair had moved the dead letters of an overflowed key',
     scenario: scenario(
       766006492,
