@@ -69,9 +69,16 @@ export async function leftBehind(
       !isSameLog(identity, here, 'same') && pruner.relationOf(movedTo(here, identity)) !== 'other',
   );
   const past = namesakes.length === 0 ? [] : await registry.pastServers(pipeline);
-  return namesakes
-    .filter(({ identity }) => past.some((earlier) => isSameLog(earlier, identity, 'same')))
-    .map((one) => one.pipeline);
+  const former = past.filter((server) => !isSameLog(server, here, 'same'));
+  const left: string[] = [];
+  for (const { pipeline: name, identity } of former.length === 0 ? [] : namesakes) {
+    // It may have followed a failover of that cluster which the pruning pipeline never saw.
+    const servers = [identity, ...(await registry.pastServers(name))].filter((one) =>
+      isSameLog(one, identity, 'any'),
+    );
+    if (servers.some((server) => former.some((one) => isSameLog(one, server, 'same')))) left.push(name);
+  }
+  return left;
 }
 
 /** Without the table's oid, which means nothing in another cluster. */

@@ -66,7 +66,7 @@ export class PipelineRegistry {
     return this.#known === null ? this.all() : this.#withOwners(await this.#load([...this.#known]));
   }
 
-  /** The servers that the pruning pipeline has read from, as far as they are known. */
+  /** The servers that a pipeline has read from, as far as they are known. */
   async pastServers(pipeline: string): Promise<readonly SourceIdentity[]> {
     const { history, lists } = this.#stores;
     // Before the first start with a history there are no tables.

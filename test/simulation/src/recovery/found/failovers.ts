@@ -3,6 +3,21 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'only the neighbour has followed a failover when the outbox moves',
+    scenario: scenario(
+      772001483,
+      { log: 'binlog', payloads: true, neighbour: true, slowest: 2, checks: true, offersServer: true },
+      {
+        commits: [commit(2524, 'a')],
+        faults: [
+          { at: 2621, down: 600, kind: 'omit commits', lag: 150 },
+          { at: 3173, kind: 'move', down: 0 },
+        ],
+        commands: [{ at: 3751, kind: 'prune' }],
+      },
+    ),
+  },
+  {
     name: 'events whose entries have expired shift past the offset, and the log is lost while they repeat',
     scenario: scenario(
       771006053,
