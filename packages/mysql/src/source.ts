@@ -226,10 +226,13 @@ export class MysqlSource implements Source {
     const connector = createConnector(this.#config.connection, this.#config, open.signal);
     try {
       const live = await this.#prepare(connector, open);
-      await startingPoint(
-        { ...live, serverId: randomServerId(live.serverId) },
-        identityOf(live.facts, live),
-        open,
+      await withSession(connector, (sql) =>
+        startingPoint(
+          { ...live, serverId: randomServerId(live.serverId) },
+          identityOf(live.facts, live),
+          this.#current(sql, live.facts, connector),
+          open,
+        ),
       );
     } catch (error) {
       throw error instanceof DryRunEnd ? error : explain(error, connector);
@@ -275,7 +278,7 @@ export class MysqlSource implements Source {
       if (standby.waited) await ownership.confirm();
       const { lost } = ownership;
       const server = askingOnce(this.#current(ownership.session, live.facts, connector));
-      const start = await startingPoint(live, identity, {
+      const start = await startingPoint(live, identity, server, {
         ...open,
         claim: (seed) => {
           // A claim now would raise the epoch above that of the lock's new holder.

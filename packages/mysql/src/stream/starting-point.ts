@@ -18,6 +18,7 @@ import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
 import { refuseOtherPipeline } from '../continuity/other-pipeline.js';
+import type { CurrentServer } from '../continuity/lineage.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
 import { markAt, markFields, readFields, type ReadMark } from '../continuity/read-mark.js';
 import { resumePoint, type ResumePoint } from '../continuity/resume-point.js';
@@ -59,10 +60,15 @@ interface StartingPoint {
 
 type LogOptions = Omit<LiveLogOptions, 'start'>;
 
-/** Checks the saved offset against the server, or makes the first offset, and claims it. */
+/**
+ * Checks the saved offset against the server, or makes the first offset, and claims it.
+ *
+ * @param server an open session. The last check before the dump does not rely on it, and connects anew as the dump does.
+ */
 export async function startingPoint(
   live: LogOptions,
   identity: MysqlIdentity,
+  server: CurrentServer,
   open: StartRequest,
 ): Promise<StartingPoint> {
   const saved = await open.load();
@@ -75,21 +81,20 @@ export async function startingPoint(
     return firstRun(live, identity, await onlyOnce(live, open), firstStart);
   }
   if (firstStart !== undefined && open.dryRun !== true) await recordLate(live, open.pipeline);
-  return saved === null ? firstRun(live, identity, open, start) : resume(live, identity, saved, open);
+  return saved === null ? firstRun(live, identity, open, start) : resume(live, identity, server, saved, open);
 }
 
 async function resume(
   live: LogOptions,
   identity: MysqlIdentity,
+  server: CurrentServer,
   saved: Offset,
   open: StartRequest,
 ): Promise<StartingPoint> {
   checkIdentity(saved, identity);
   await refuseOtherPipeline(live.connector, saved, identity);
   try {
-    const point = await withSession(live.connector, (sql) =>
-      resumePoint({ sql, facts: live.facts, creationTimeOf: (file) => creationTimeOf(live, file) }, saved),
-    );
+    const point = await resumePoint(server, saved);
     const started = await resumeAt(live, identity, saved, point, {
       ...open,
       claim: (seed) => claimSaved(saved, point, seed, open),
