@@ -30,7 +30,7 @@ Exit codes:
   1    refused, or failed
   2    invalid arguments or config, or not confirmed
   3    interrupted; run the same command again
-  5    completed, except for the listed keys
+  5    completed, except for the keys that are listed as incomplete
 `;
 
 const HELP = `
