@@ -7,11 +7,11 @@ import {
   type HistoryStore,
 } from '@strandline/core';
 import { checksumOf } from '../support/checksum.js';
-import { isLogPosition } from '../support/position.js';
+import { isLogPosition, recordedPosition, repairOf } from '../support/position.js';
 
 /*
  * The history marks a discarded event by its id and key. After a failover has lost that event, a new row can have both. So the
- * event gets three more marks, whose keys spell out its traits: that it has any, its commit time, and its checksum.
+ * event gets further marks, whose keys spell out its traits: that it has any, its commit time, and its checksum.
  *
  * An event is the discarded one if it has that commit time. A row that was read from the table has no true commit time, so if
  * either was, the checksum counts too. A mark without traits, as 0.4.0 wrote it, fits every event with its id and key.
@@ -57,13 +57,28 @@ export function mayBeOf(letter: DeadLetter): (event: Candidate) => boolean {
 function traitsOfLetter({ event, reason }: DeadLetter): string[] {
   const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
   const origin = isLogPosition(event.position) ? 'log' : 'table';
-  return [timeOf(event.transaction), `${origin} ${String(checksum)}`, HAS_TRAITS];
+  return [
+    timeOf(event.transaction),
+    `${origin} ${String(checksum)}`,
+    ...placeInRepair(event.position, event.transaction),
+    HAS_TRAITS,
+  ];
 }
 
 function traitsOf({ position, transaction, checksum }: Candidate): string[] {
   if (position === undefined || transaction === undefined || checksum === undefined) return [HAS_TRAITS];
   const origins = isLogPosition(position) ? ['table'] : ['table', 'log'];
-  return [timeOf(transaction), ...origins.map((origin) => `${origin} ${String(checksum)}`)];
+  return [
+    timeOf(transaction),
+    ...placeInRepair(position, transaction),
+    ...origins.map((origin) => `${origin} ${String(checksum)}`),
+  ];
+}
+
+/** Each session of a repair reads its rows anew, so time and content can differ. A dead letter that it has only moved has another ordinal. */
+function placeInRepair(position: string, { id, ordinal }: HistoryEntry['transaction']): string[] {
+  const repair = repairOf(recordedPosition(position));
+  return id === '0' && repair?.row === ordinal ? [`row ${String(ordinal)} of ${repair.plan}`] : [];
 }
 
 function timeOf({ commitTime }: HistoryEntry['transaction']): string {

@@ -2,6 +2,67 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
   {
+    name: 'a row is reformatted between two sessions of its repair, skipped, and reformatted again',
+    scenario: scenario(
+      777001307,
+      {
+        onGap: 'repair',
+        log: 'binlog',
+        stateTables: true,
+        oldRows: 2,
+        onFailure: 'skip',
+        slowest: 400,
+        checks: true,
+        offersServer: true,
+      },
+      {
+        commits: [
+          {
+            at: 63,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(392, 'c'),
+          {
+            at: 1233,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+          commit(1839, 'b'),
+          commit(1935, 'a'),
+          {
+            at: 1990,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'c', fate: 'flaky' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+          commit(2012, 'b'),
+          commit(2081, 'cb'),
+          { at: 2113, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          { at: 2240, rows: [{ key: 'a', fate: 'flaky' }] },
+          { at: 2259, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+        ],
+        faults: [
+          { at: 2064, kind: 'lose log', down: 100 },
+          { at: 2259, kind: 'lose log', down: 0 },
+          { at: 2713, down: 200, kind: 'shift positions', commits: 1 },
+          { at: 3340, kind: 'restore store', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 2478, kind: 'hold', key: 'c', lasts: 300 },
+          { at: 3440, kind: 'reformat' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'reformatted rows passed for accepted while a repair had them in memory',
     scenario: scenario(
       747006613,
