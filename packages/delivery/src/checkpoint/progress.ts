@@ -46,9 +46,9 @@ export function checkpointsOf(config: ProgressConfig): CheckpointStore | undefin
 }
 
 /**
- * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Four functions add
- * facts that those two records lack, and each changes one part: `withReserved` the checkpoint's position, `unlessForked` the identity,
- * and `resumingOn` and `unlessUndone` the settled ranges.
+ * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Five functions add
+ * facts that those two records lack, and each changes one part: `withReserved` and `withMoveBack` the checkpoint's position,
+ * `unlessForked` the identity, and `resumingOn` and `unlessUndone` the settled ranges.
  */
 export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const name = storedAs(config);
@@ -56,7 +56,11 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
   const saved = await config.offsets.load(name);
   const checkpoints = checkpointsOf(config);
   if (checkpoints === undefined) return { saved, owner: null, offset: saved, behind: null, server: null };
-  const owner = await withReserved(config, saved, await checkpoints.load(name));
+  const owner = await withMoveBack(
+    config,
+    saved,
+    await withReserved(config, saved, await checkpoints.load(name)),
+  );
   const wasReset = saved === null && owner !== null && (await config.offsets.replaced(name)) !== null;
   if (wasReset) return { saved, owner, offset: null, behind: null, server: null };
   const progress = await unlessForked(config, progressOf(saved, owner));
@@ -212,6 +216,30 @@ async function withReserved(
   )
     return owner;
   return { ...owner, checkpoint: { ...checkpoint, watermark, identity: { ...identity, ...fields } } };
+}
+
+/**
+ * The owner, with its checkpoint at the saved offset if the SQL store has gone back to before a move back of that offset. For example,
+ * an operator moves it from 20 to 10, and it reaches 15. Resuming at 20 would leave each key on the last event that was repeated.
+ */
+async function withMoveBack(
+  config: ProgressConfig,
+  saved: Offset | null,
+  owner: StoredOwner | null,
+): Promise<StoredOwner | null> {
+  if (saved === null || !owner?.checkpoint || progressOf(saved, owner).behind !== 'SQL store') return owner;
+  const [older, { identity, watermark }] = [owner.checkpoint, saved];
+  const isComparable =
+    // An offset is moved only between two owners.
+    parseCheckpointId(older.id).epoch < saved.epoch &&
+    [watermark, older.watermark].every(isLogPosition) &&
+    isSameLog(older.identity, identity, 'any') &&
+    older.identity['outboxes'] === identity['outboxes'];
+  const wasMoved = async (opening: Omit<LogReaderRequest, 'from'>): Promise<boolean> =>
+    (await config.source.inspect(opening)).compare(watermark, older.watermark) < 0 &&
+    !(await isDiscarded(config.source, opening, older));
+  if (!isComparable || (await askSource(config, wasMoved)) !== true) return owner;
+  return { ...owner, checkpoint: { ...older, watermark } };
 }
 
 /** Null after a permanent error, which is reported when the log is opened. */

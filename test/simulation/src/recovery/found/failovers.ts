@@ -3,6 +3,54 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'the store loses every checkpoint since the offset was moved back',
+    scenario: scenario(
+      779002178,
+      {
+        log: 'binlog',
+        sharedStore: true,
+        stateTables: true,
+        history: false,
+        onFailure: 'skip',
+        failingCalls: 0.02,
+        slowest: 400,
+        checks: true,
+        offersServer: false,
+      },
+      {
+        commits: [
+          commit(382, 'a'),
+          commit(878, 'ca'),
+          commit(1134, 'cb'),
+          {
+            at: 1369,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          { at: 1430, rows: [{ key: 'y', fate: 'ok' }], open: 4621 },
+          commit(1637, 'c'),
+          {
+            at: 2434,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 835, kind: 'failover', down: 0, lag: 600 },
+          { at: 1455, kind: 'prepared failover', down: 50, lag: 20 },
+          { at: 3371, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 2589, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
     name: 'only the neighbour has followed a failover when the outbox moves',
     scenario: scenario(
       772001483,
