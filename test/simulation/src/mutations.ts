@@ -829,7 +829,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a repair keeps settled events that the history lacks',
     file: 'recovery/verify/plan-repair.js',
-    line: 'rows === 0 ? resume.completed',
+    line: 'rows === 0 && !isNewServer ? resume.completed',
     becomes: 'true ? resume.completed',
   },
   {

@@ -78,7 +78,7 @@ export async function planRepair(context: LockedContext, request: PlanRequest): 
     }
     await planner.approve(first);
     const { compared, resume } = await planner.continueLog(first);
-    const listed = await planner.list(resume);
+    const listed = await planner.list(log.offset, resume);
     await planner.note(log.offset, compared, listed);
     await planner.commit(log.offset, listed);
     return { found, at: listed.at, rows: listed.rows, continued: false };
@@ -159,7 +159,7 @@ class Planner {
     return { compared, resume };
   }
 
-  async list(resume: OffsetChange): Promise<Listed> {
+  async list(before: CheckedOffset, resume: OffsetChange): Promise<Listed> {
     const [context, expected] = [this.#context, this.#expected];
     const at = { plan: this.#plan.id, row: 0, log: resume.watermark };
     const parked = await ParkedKeys.read(context, at.log, this.comparison.missing());
@@ -169,7 +169,11 @@ class Planner {
     if (rows > 0) await readAfter(context, resume, (ids) => expected.addKnown('delivered', ids));
     const { pending, delivered: reused } = await expected.join(context.signal);
     if (reused > 0) throw idsReused();
-    const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);
+    const isNewServer =
+      resume.completed.length > 0 && (await context.recovery.isUnproven?.(inLog(before))) === true;
+    const checked = isNewServer ? inLog(before.saved ?? before) : null;
+    const ofLog =
+      rows === 0 && !isNewServer ? resume.completed : await recordedRanges(context, resume, checked);
     const offset = { ...resume, watermark: repairPosition(at), completed: [...parked.settled(at), ...ofLog] };
     return { at, rows, offset, parked, lacksRows: pending < expected.rows };
   }

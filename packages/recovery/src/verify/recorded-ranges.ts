@@ -11,10 +11,15 @@ import type { VerifyContext } from './context.js';
  * stayed settled, the key would see 1, 2, 1.
  */
 
-/** The settled ranges that an offset may keep: those before the first event that it has as settled and the history does not. */
+/**
+ * The settled ranges that an offset may keep: those before the first event that it has as settled and the history does not.
+ *
+ * @param checked on a new server, the offset of the checkpoint. Only its ranges were checked for events that have shifted into them.
+ */
 export async function recordedRanges(
   context: VerifyContext,
   resume: OffsetChange,
+  checked: OffsetChange | null,
 ): Promise<readonly PositionRange[]> {
   const { config, source, history, outbox, pipeline, signal, log } = context;
   const { identity, watermark, completed } = resume;
@@ -25,10 +30,13 @@ export async function recordedRanges(
   const compare: Compare = (a, b) => reader.compare(a, b);
   const recordedTo = furthestSpan(spans, compare)?.through ?? watermark;
   const settled = new AlreadySettled(resume, compare);
+  const trusted = checked && new AlreadySettled(checked, compare);
   const isUnrecorded = (event: OutboxEvent): boolean =>
     // An event that an operator has skipped is never recorded, and no repair repeats it.
     !(isUndeliverable(event) && config.onUndeliverable === 'stop') &&
-    (pending.has(event.id) || compare(event.position, recordedTo) > 0);
+    (pending.has(event.id) ||
+      compare(event.position, recordedTo) > 0 ||
+      trusted?.covers(event.position) === false);
   let reached = watermark;
   for await (const events of eventsUntil(reader, await outbox.logEnd(), signal)) {
     for (const event of events) {

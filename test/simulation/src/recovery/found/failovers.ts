@@ -3,6 +3,27 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a held event shifts into a range that was settled after the checkpoint, and the repair is empty',
+    scenario: scenario(
+      781004766,
+      { log: 'binlog', failingCalls: 0.02, slowest: 2, checks: true, offersServer: false },
+      {
+        commits: [
+          commit(823, 'c'),
+          commit(1472, 'b'),
+          commit(1527, 'b'),
+          commit(1695, 'ccc'),
+          commit(2024, 'a'),
+        ],
+        faults: [
+          { at: 2314, kind: 'purge log', lag: 600, down: 50 },
+          { at: 2887, down: 0, kind: 'shift positions', commits: 3 },
+        ],
+        commands: [{ at: 314, kind: 'hold', key: 'b', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'the store loses every checkpoint since the offset was moved back',
     scenario: scenario(
       779002178,
