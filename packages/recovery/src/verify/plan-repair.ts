@@ -226,6 +226,8 @@ async function* plannedRows(
     const rows = events
       .map((event) => ({ ...missingRowOf(event, config), mark: markOf(event) }))
       .filter(({ undeliverable }) => undeliverable === null);
+    // The comparison has not reported an id that had no row at that moment. A new row may have taken it since.
+    await expected.addRows(deliverableIds(rows));
     await expected.addKnown('pending', deliverableIds(rows));
     await parked.add(rows);
     yield rows;

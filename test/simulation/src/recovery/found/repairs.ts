@@ -3,6 +3,42 @@ import { commit, scenario, type Found } from './notation.js';
 /** The planning and delivery of repairs. */
 export const repairs: readonly Found[] = [
   {
+    name: 'a scanned row is gone when the missing ones are listed, and a new row has its id when they are planned',
+    scenario: scenario(
+      782015382,
+      { log: 'binlog', stateTables: true, slowest: 2, checks: true, offersServer: false },
+      {
+        commits: [
+          commit(1279, 'c'),
+          commit(1287, 'b'),
+          commit(1370, 'a'),
+          { at: 1568, rows: [{ key: 'y', fate: 'ok' }], open: 6274 },
+          commit(1744, 'b'),
+          commit(1748, 'c'),
+          {
+            at: 1754,
+            rows: [
+              { key: 'b', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          {
+            at: 1772,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1593, kind: 'purge log', lag: 150, down: 50 },
+          { at: 1738, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 43, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'an operator moved the offset past a repair of rows that the log omits',
     scenario: scenario(
       761003549,
