@@ -1,5 +1,5 @@
 import type { HistoryEntry, HistorySpan, OutboxEvent, Position, RecordedEntry } from '@strandline/core';
-import { UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
@@ -82,6 +82,8 @@ export async function withoutRecorded(
     { entries: isRepair },
   );
   const entriesOfKey = readingOnce(history, recorded);
+  const own = isRepair ? history.spans.find(({ id }) => id === span) : undefined;
+  const lastRow = own !== undefined && reachesLog(own) ? Infinity : (repairOf(own?.through)?.row ?? 0);
   const fresh: HistoryEntry[] = [];
   for (const entry of entries) {
     const {
@@ -94,6 +96,9 @@ export async function withoutRecorded(
     const known = stored.map((one) =>
       pending && one.key === UNKNOWN_KEY ? { ...one, key: entry.key } : one,
     );
+    // An earlier session has passed this row, and found its entry. If it has been updated since, a new one would come too late.
+    const isPassed = (repairOf(entry.position)?.row ?? NaN) <= lastRow;
+    if (isPassed && known.some(({ key }) => key === entry.key)) continue;
     // A new entry for a row whose first one has expired would follow those of the later events of its key.
     if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
     if (

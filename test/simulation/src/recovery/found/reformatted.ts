@@ -2,6 +2,41 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
   {
+    name: 'a row with an entry in the lost log is reformatted between two sessions of its repair',
+    scenario: scenario(
+      782005894,
+      {
+        log: 'slot',
+        stateTables: true,
+        payloads: true,
+        failingCalls: 0.02,
+        slowest: 2,
+        checks: false,
+        offersServer: false,
+      },
+      {
+        commits: [
+          {
+            at: 1301,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+          commit(3043, 'bac'),
+        ],
+        faults: [
+          { at: 1937, kind: 'failover', down: 600, lag: 150 },
+          { at: 3422, kind: 'lose log', down: 600 },
+        ],
+        commands: [
+          { at: 1165, kind: 'hold', key: 'a', lasts: 300 },
+          { at: 4009, kind: 'reformat' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a row is reformatted between two sessions of its repair, skipped, and reformatted again',
     scenario: scenario(
       777001307,
