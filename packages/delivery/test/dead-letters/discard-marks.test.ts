@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { mayBeOf } from '../../src/dead-letters/discard-marks.js';
 
 const TABLE = 'snapshot:["outbox","7"]';
-const event = (position, second, checksum = UNDELIVERABLE_CHECKSUM) => ({
+const event = (position: string, second: number, checksum = UNDELIVERABLE_CHECKSUM) => ({
   id: '7',
   key: 'a',
   position,

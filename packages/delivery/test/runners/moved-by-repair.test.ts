@@ -22,10 +22,10 @@ test.each([0, 1, 2, 3])(
     }));
     const store = {
       desk: () => ({
-        list: (_, __, { after }) => Promise.resolve(after ? [] : letters),
+        list: (_: string, __: object, { after }: { after?: string }) => Promise.resolve(after ? [] : letters),
         close: () => undefined,
       }),
-      reposition(_, ids, position) {
+      reposition(_: string, ids: string[], position: string) {
         if (left-- === 0) throw new Error('crash');
         for (const { id, event } of letters) if (ids.includes(id)) event.position = position;
       },
@@ -37,7 +37,10 @@ test.each([0, 1, 2, 3])(
     const start = () =>
       undoMovesOfRepair(
         { store, fence: { pipeline: 'shop' }, keys: [letters[0]?.event] } as never,
-        { source, stream: { offset: { watermark: '0' }, compare: (a, b) => a - b } } as never,
+        {
+          source,
+          stream: { offset: { watermark: '0' }, compare: (a: string, b: string) => Number(a) - Number(b) },
+        } as never,
         { signal: new AbortController().signal } as never,
       );
     await start().catch(start);
