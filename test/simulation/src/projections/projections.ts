@@ -24,6 +24,10 @@ export const projections = new Simulation<Scenario>({
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {
+      name: 'a repair delivered a corrected row, and a rebuild its unsaved dead letter',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(784001649))),
+    },
+    {
       name: 'a rebuild left out a new row with the id and key of a discarded, lost one',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(748001409))),
     },
