@@ -101,7 +101,7 @@ export function inSnapshotError(): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
-    'Let it finish, and replay then. Start the pipeline if it is stopped. A start snapshot also waits for the holds in strandline keys list.',
+    'Let it finish, and replay then. Start the pipeline if it is stopped. It also waits for the holds in strandline keys list.',
   );
 }
 

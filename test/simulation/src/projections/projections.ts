@@ -24,6 +24,10 @@ export const projections = new Simulation<Scenario>({
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {
+      name: 'a rebuild waited for a repair, and that for the keys of a failed rebuild',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(785002137))),
+    },
+    {
       name: 'a repair delivered a corrected row, and a rebuild its unsaved dead letter',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(784001649))),
     },

@@ -82,11 +82,13 @@ export class Job {
 
   async run(): Promise<void> {
     const stage = this.#stage;
-    for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+    for (let [attempt, limit] = [0, ATTEMPTS]; attempt < limit; attempt += 1) {
       const interruption = attempt === 0 ? this.#command.interruption : null;
       this.#lossesBefore = stage.losses.count;
       this.#beganInRepair =
         stage.world.offsets.saved(PIPELINE)?.watermark.startsWith(SNAPSHOT_PREFIX) === true;
+      // The repair cannot finish while another operator leaves a failed rebuild's keys held.
+      if (this.#beganInRepair && stage.waitingOperators > 0) limit += 1;
       stage.attempts += 1;
       const { outcome, process } = await this.#attempt(interruption);
       stage.attempts -= 1;
@@ -285,7 +287,9 @@ export class Job {
     else if (next === 'leave' && by === 'kill' && handler === 'live') {
       for (let waited = 0; waited < OWNER_FINISHES; waited += RETRY_DELAY) {
         if (!(await stage.isHeldBy(name))) return false;
+        stage.waitingOperators += 1;
         await stage.world.sleep(RETRY_DELAY);
+        stage.waitingOperators -= 1;
       }
     }
     return true;

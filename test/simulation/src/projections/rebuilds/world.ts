@@ -49,6 +49,8 @@ export class RebuildWorld implements Facts {
   readonly lost = this.losses.rows;
   /** The attempts at rebuilds and replays that are under way. */
   attempts = 0;
+  /** The operators who wait, for a bounded time, to see whether the owner finishes their rebuild. */
+  waitingOperators = 0;
   readonly skipped = new Set<Row>();
   readonly discarded = new Set<Row>();
   readonly everHeld = new Set<string>();
