@@ -11,7 +11,7 @@ import { isLogPosition, recordedPosition, repairOf } from '../support/position.j
 
 /*
  * The history marks a discarded event by its id and key. After a failover has lost that event, a new row can have both. So the
- * event gets further marks, whose keys spell out its traits: that it has any, its commit time, and its checksum.
+ * event gets further marks, whose keys spell out its traits: that it has any, its commit time, its checksum, and its place in a repair.
  *
  * An event is the discarded one if it has that commit time. A row that was read from the table has no true commit time, so if
  * either was, the checksum counts too. A mark without traits, as 0.4.0 wrote it, fits every event with its id and key.
@@ -51,7 +51,12 @@ export async function discardedAmong<Event extends Candidate>(
 /** Returns a test that is false for another event with the letter's id. */
 export function mayBeOf(letter: DeadLetter): (event: Candidate) => boolean {
   const [{ id }, traits] = [letter.event, traitsOfLetter(letter)];
-  return (event) => event.id === id && traitsOf(event).some((one) => traits.includes(one));
+  // A repair makes no second entry for a corrected row, whose dead letter then shares no trait with the first.
+  const isRepaired = letter.event.transaction.id === '0';
+  return (event) =>
+    event.id === id &&
+    ((isRepaired && event.checksum === UNDELIVERABLE_CHECKSUM) ||
+      traitsOf(event).some((one) => traits.includes(one)));
 }
 
 function traitsOfLetter({ event, reason }: DeadLetter): string[] {

@@ -1,6 +1,7 @@
 import { UNDELIVERABLE_CHECKSUM } from '@strandline/core';
 import { expect, test } from 'vitest';
 import { mayBeOf } from '../../src/dead-letters/discard-marks.js';
+import { referenceOf } from '../../src/support/current-rows.js';
 
 const TABLE = 'snapshot:["outbox","7"]';
 const event = (position: string, second: number, checksum = UNDELIVERABLE_CHECKSUM) => ({
@@ -20,4 +21,10 @@ test.each([
   ['a new row in the table', false, event(TABLE, 9, 42)],
 ])('an undeliverable dead letter fits %s: %s', (_, fits, candidate) => {
   expect(mayBeOf({ event: event('5', 1), reason: 'undeliverable' } as never)(candidate)).toBe(fits);
+});
+
+test('the dead letter of a corrected row that failed in a repair fits only its undeliverable entry', () => {
+  const row = { ...referenceOf('7', TABLE, 1), type: null, payloadText: '{}' };
+  const fits = mayBeOf({ event: row, reason: 'failed' } as never);
+  expect([event('5', 1), event('8', 9, 42)].map(fits)).toEqual([true, false]);
 });
