@@ -83,8 +83,9 @@ export class HandlerWork implements ReplayWork {
       expectsFailure: (event) => this.#skippedLive.has(event) || handover?.isParked(event) === true,
       failWith: (strand, error) => {
         const { event } = strand.head;
-        if (this.#skippedLive.has(event) || (request.allowIncomplete && isUndeliverable(event))) {
-          if (this.#skippedLive.has(event)) handover?.passOver(event);
+        const isSkipped = this.#skippedLive.has(event) && handover?.mustLeave(event) !== true;
+        if (isSkipped || (request.allowIncomplete && isUndeliverable(event))) {
+          if (isSkipped) handover?.passOver(event);
           return this.#passOver(strand, error);
         }
         if (handover?.leave(event, run) === true) return 'skip';

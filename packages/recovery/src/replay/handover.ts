@@ -12,6 +12,7 @@ import {
   errorFields,
   handleOnly,
   NOT_CALLED,
+  UNKNOWN_KEY,
   type AnyHandler,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -163,6 +164,14 @@ export class Handover {
   /** Such an event has failed before, and gets no retries. */
   isParked(event: OutboxEvent): boolean {
     return this.#leavable.get(event) === 'parked';
+  }
+
+  /**
+   * Whether a skipped event ends its key all the same. A mark would not recognize an undeliverable row once it is corrected, so
+   * while the log or a repair has yet to bring it, the later events must stay behind it.
+   */
+  mustLeave(event: OutboxEvent): boolean {
+    return isUndeliverable(event) && event.key !== UNKNOWN_KEY && this.#leavable.get(event) === 'pending';
   }
 
   /** For a skipped event that has failed again. The log can still bring it, and it would then follow the later events of its key. */
