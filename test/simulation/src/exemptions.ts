@@ -181,6 +181,11 @@ export const EXEMPTIONS = {
     sentence:
       'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
   },
+  lostDeadLetter: {
+    page: 'docs/reference/rare-faults.md',
+    sentence:
+      "The dead letter of a lost commit has no place in a repair's order, so rows that the repair repeats can follow it.",
+  },
   restoredSetOffset: {
     page: 'docs/reference/rare-faults.md',
     sentence:

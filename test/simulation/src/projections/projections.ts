@@ -24,6 +24,14 @@ export const projections = new Simulation<Scenario>({
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {
+      name: 'a rebuild passed over a skipped, undeliverable row that a repair then parked again',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(785006457))),
+    },
+    {
+      name: 'a repair repeated a row behind the dead letter of a lost commit',
+      scenario: withSlowCommits(withLosses(rebuildScenarioOf(786000645))),
+    },
+    {
       name: 'a rebuild waited for a repair, and that for the keys of a failed rebuild',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(785002137))),
     },

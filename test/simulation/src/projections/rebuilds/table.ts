@@ -89,7 +89,11 @@ export class Table {
       const isUnsaved = entries
         .slice(first)
         .filter((entry) => entry.row === row || isOrdered(entry.row))
-        .every(({ by: one }) => one.replay === null && facts.hasCrashed(one));
+        .every(
+          ({ row: other, by: one }) =>
+            one.replay === null &&
+            (facts.hasCrashed(one) || exempt('lostDeadLetter', other !== row && facts.lost.has(other))),
+        );
       // A repair delivers the corrected row, and does not know the dead letter without a key for the same event. It stores
       // the key's later dead letters again behind that row, so that the key ends on its newest event.
       const isCorrected = entries.slice(first).some((entry) => !isOrdered(entry.row) && entry.row.n <= row.n);
