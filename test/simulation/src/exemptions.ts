@@ -151,7 +151,7 @@ export const EXEMPTIONS = {
   outdatedAnswer: {
     page: 'docs/reference/promises.md',
     sentence:
-      'A failover, restore or truncation while a command runs can make its answer out of date, or make it wait for commits that were lost.',
+      'A failover, restore, truncation or lost offset while a command runs can make its answer out of date, or make it wait for commits that were lost.',
   },
   pendingThenLost: {
     page: 'docs/reference/promises.md',

@@ -166,10 +166,11 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
   // The source must still learn which events were handled, to detect whether its log has lost any of them.
   const isComparable =
     isSameLog(identity, saved.identity, 'any') && identity['outboxes'] === saved.identity['outboxes'];
+  // The history has gone back with the checkpoint, perhaps to a time when it was off.
   const { historyMark } = recordsOf(identity);
   const newest = withRecords(
     { ...identity, ...(isComparable && saved.identity) },
-    { checkpoint: checkpoint.id, ...(historyMark !== undefined && { historyMark }) },
+    { checkpoint: checkpoint.id, historyMark },
   );
   return { ...found, offset: { ...offset, identity: newest, watermark, completed }, behind: 'SQL store' };
 }

@@ -6,6 +6,7 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import {
+  checkpointsOf,
   decodeProgress,
   fieldsOf,
   inLog,
@@ -175,9 +176,11 @@ function tableSpan(
 
 /** Whether an offset that no owner has committed is the pipeline's first, so that no event precedes its history. */
 async function isFirstStart(config: PipelineConfig, { spans, fence }: OwnedHistory): Promise<boolean> {
-  return (
-    spans.length === 0 && (fence.epoch === 1 || (await config.offsets.replaced(fence.pipeline)) === null)
-  );
+  if (spans.length > 0) return false;
+  if (fence.epoch === 1) return true;
+  // The record of `offsets set` can be lost with the offset store. An earlier owner's checkpoint is not.
+  const owner = await checkpointsOf(config)?.load(fence.pipeline);
+  return (owner?.checkpoint ?? null) === null && (await config.offsets.replaced(fence.pipeline)) === null;
 }
 
 export const historyMarker: HistoryMarker = async ({ name, history }, stream, offset) => {

@@ -150,6 +150,8 @@ export class Faults {
       }
       case 'lose offsets':
         return () => {
+          // Only the offset says that the rows of a repair are on their way.
+          if (this.#world.isInRepair) this.rewinds += 1;
           this.#loseOffsets(offsets.lose.bind(offsets));
         };
       case 'lose log':

@@ -3,6 +3,30 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'a store went back to a time without a history, and the offset kept its mark',
+    scenario: scenario(
+      788023697,
+      { log: 'binlog', sharedStore: true, slowest: 2, checks: true, offersServer: false },
+      {
+        commits: [
+          {
+            at: 1710,
+            rows: [
+              { key: 'a', fate: 'poison' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+          { at: 3095, rows: [{ key: 'a', fate: 'flaky' }] },
+        ],
+        faults: [{ at: 3695, kind: 'prepared failover', down: 50, lag: 600 }],
+        commands: [
+          { at: 182, kind: 'switch history' },
+          { at: 3309, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a held event shifts into a range that was settled after the checkpoint, and the repair is empty',
     scenario: scenario(
       781004766,

@@ -3,6 +3,22 @@ import { commit, scenario, type Found } from './notation.js';
 /** The planning and delivery of repairs. */
 export const repairs: readonly Found[] = [
   {
+    name: 'the offset of a repair was lost while verify ran',
+    scenario: scenario(
+      788012463,
+      { onGap: 'repair', log: 'slot', slowest: 2, checks: false, offersServer: false },
+      {
+        commits: [commit(117, 'bcb')],
+        faults: [
+          { at: 168, kind: 'lose log', down: 100 },
+          { at: 404, kind: 'crash', down: 0 },
+          { at: 417, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [{ at: 380, kind: 'verify' }],
+      },
+    ),
+  },
+  {
     name: 'a scanned row is gone when the missing ones are listed, and a new row has its id when they are planned',
     scenario: scenario(
       782015382,

@@ -3,6 +3,30 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a history took itself for the origin, because the record of offsets set was lost',
+    scenario: scenario(
+      788022809,
+      {
+        onGap: 'repair',
+        standby: true,
+        log: 'slot',
+        history: false,
+        slowest: 2,
+        checks: false,
+        offersServer: false,
+      },
+      {
+        commits: [commit(413, 'a')],
+        faults: [
+          { at: 1037, kind: 'failover', down: 600, lag: 150 },
+          { at: 1037, kind: 'lose log', down: 600 },
+          { at: 1244, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [{ at: 899, kind: 'switch history' }],
+      },
+    ),
+  },
+  {
     name: 'a skipped event whose row was reformatted fails in a replay from the table',
     scenario: scenario(
       770002013,
