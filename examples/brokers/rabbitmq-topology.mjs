@@ -9,7 +9,7 @@ for (const partition of ['0', '1', '2', '3']) {
     arguments: {
       'x-queue-type': 'quorum',
       'x-single-active-consumer': true,
-      // The default drops a message after 20 returns. With -1, a returned message goes to the back.
+      // The default drops a message after 20 returns. Before 4.3, -1 sends it to the back.
       'x-delivery-limit': 1_000_000,
     },
   });

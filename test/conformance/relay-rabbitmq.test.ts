@@ -135,6 +135,10 @@ test.each([
   ],
   [{ ...SAFE, 'x-max-length': 5 }, /^warn broker-durable queues that drop/],
   [{ ...SAFE, 'x-max-length': 5, 'x-overflow': 'reject-publish' }, /^$/],
+  [
+    { ...SAFE, 'x-max-length': 5, 'x-overflow': 'reject-publish-dlx' },
+    /^warn broker-durable queues that drop/,
+  ],
   [{ 'x-single-active-consumer': true }, /^$/],
 ])('doctor judges a queue with %j', async (given, expected) => {
   const options = await exchangeWith('direct', ['0'], given);

@@ -17,13 +17,29 @@ const RECIPE =
   'Set partitions, and bind one queue for each partition to a direct exchange (docs/guides/brokers.md).';
 
 /** Judges whether the exchange takes each key to one queue, and always to the same. */
-export function judgeBindings(options: ValidOptions, type: string, bindings: readonly Binding[]): Finding[] {
+export function judgeBindings(
+  options: ValidOptions,
+  type: string,
+  bindings: readonly Binding[],
+  isBefore43: boolean,
+): Finding[] {
   const { exchange, routingKey, partitions } = options;
   if (bindings.length === 0)
     return [
       fail('routing', `the exchange ${exchange} has no binding`, `Bind a durable queue to ${exchange}.`),
     ];
   const found = `bindings of the ${type} exchange ${exchange}: ${String(bindings.length)}`;
+  // From 4.3, it sorts its queues before it chooses one.
+  if (type === 'x-modulus-hash' && !isBefore43)
+    return [
+      typeof routingKey === 'string' && routingKey.includes('${type}')
+        ? warn(
+            'routing',
+            `${found}; the types of one key reach different queues`,
+            'Leave ${type} out of routingKey.',
+          )
+        : pass('routing', `${found}; each key keeps its queue until a binding changes`),
+    ];
   if (UNSTABLE.test(type))
     return [
       warn(

@@ -18,7 +18,7 @@ const SET_LIMIT =
   'Set delivery-limit to 1000000 in a policy, and declare the queues without a smaller x-delivery-limit.';
 
 /** Judges whether the queues keep their messages, and hand them to consumers in order. */
-export function judgeQueues(queues: readonly Queue[]): Finding[] {
+export function judgeQueues(queues: readonly Queue[], isBefore43: boolean): Finding[] {
   const those = (test: (queue: Queue) => boolean): string[] => queues.filter(test).map(({ name }) => name);
   const withLimit = (test: (limit: number | null) => boolean): string[] =>
     those((queue) => queue.type === 'quorum' && test(deliveryLimitOf(queue)));
@@ -32,7 +32,7 @@ export function judgeQueues(queues: readonly Queue[]): Finding[] {
       [
         those(dropsMessages),
         'queues that drop messages at a length limit or an age',
-        'Set overflow to reject-publish, and remove message-ttl.',
+        'Set overflow to reject-publish in both the arguments and the policy, if they name it, and remove message-ttl and expires.',
       ],
     ]),
     ...warnings('order', 'every queue has a single active consumer, and returns a message to its head', [
@@ -45,7 +45,7 @@ export function judgeQueues(queues: readonly Queue[]): Finding[] {
         'Declare the queues with x-single-active-consumer: true, or run one consumer for each.',
       ],
       [
-        withLimit((limit) => limit !== null && limit < 0),
+        withLimit((limit) => isBefore43 && limit !== null && limit < 0),
         'with the delivery limit -1, a returned message goes behind later ones in',
         SET_LIMIT,
       ],
@@ -56,8 +56,18 @@ export function judgeQueues(queues: readonly Queue[]): Finding[] {
       ],
       [
         withLimit((limit) => limit === null),
-        'the default delivery limit removes a message after 20 returns (before RabbitMQ 4, a returned message goes behind later ones) in',
+        'the default delivery limit removes a message after 20 failed deliveries (before RabbitMQ 4, a returned message goes behind later ones) in',
         SET_LIMIT,
+      ],
+      [
+        those(
+          (queue) =>
+            !isBefore43 &&
+            queue.type === 'quorum' &&
+            (choiceOf(queue, 'delayed-retry-type') ?? 'disabled') !== 'disabled',
+        ),
+        'later messages pass one that waits for a delayed retry in',
+        'Set delayed-retry-type to disabled in a policy, and retry in the consumer.',
       ],
     ]),
   ];
@@ -69,6 +79,11 @@ function valuesOf(queue: Queue, setting: string): unknown[] {
   return values.filter((value) => value !== undefined);
 }
 
+/** For a setting that is no number, a quorum queue follows its policy, and a classic queue its argument. */
+function choiceOf(queue: Queue, setting: string): unknown {
+  return valuesOf(queue, setting).at(queue.type === 'quorum' ? -1 : 0);
+}
+
 /** The smaller limit applies, and -1 only if there is no other. Null if none is set. */
 function deliveryLimitOf(queue: Queue): number | null {
   const limits = valuesOf(queue, 'delivery-limit').map(Number);
@@ -78,9 +93,12 @@ function deliveryLimitOf(queue: Queue): number | null {
 
 function dropsMessages(queue: Queue): boolean {
   const has = (setting: string): boolean => valuesOf(queue, setting).length > 0;
-  const rejects = valuesOf(queue, 'overflow').some((value) => String(value).startsWith('reject-publish'));
+  const overflow = choiceOf(queue, 'overflow');
+  // A quorum queue accepts reject-publish-dlx, and then drops its head.
+  const rejects =
+    overflow === 'reject-publish' || (overflow === 'reject-publish-dlx' && queue.type !== 'quorum');
   return (
     queue.type !== 'stream' &&
-    (has('message-ttl') || ((has('max-length') || has('max-length-bytes')) && !rejects))
+    (has('message-ttl') || has('expires') || ((has('max-length') || has('max-length-bytes')) && !rejects))
   );
 }

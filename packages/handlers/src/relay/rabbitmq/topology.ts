@@ -7,8 +7,8 @@ import { judgeBindings, type Binding } from './bindings.js';
 import type { ValidOptions } from './options.js';
 import { judgeQueues, type Queue } from './queues.js';
 
-/** Reads `/api/<kind>/<virtual host>/<path>`. */
-type Read = <T>(kind: 'exchanges' | 'queues', path: string) => Promise<T>;
+/** Reads `/api/<kind>/<virtual host>/<path>`, or without a path `/api/<kind>`. */
+type Read = <T>(kind: 'exchanges' | 'queues' | 'overview', path?: string) => Promise<T>;
 
 const REMEDY =
   'Enable the plugin rabbitmq_management, give the user the tag management, and set managementUrl, such as http://host:15672.';
@@ -24,14 +24,18 @@ export async function checkTopology(options: ValidOptions, signal: AbortSignal):
     AbortSignal.any([signal, AbortSignal.timeout(options.timeout)]),
   );
   try {
-    if (options.queue !== undefined) return await checkQueues([options.queue], read);
+    const isBefore43 = await predates43(read);
+    if (options.queue !== undefined) return await checkQueues([options.queue], read, isBefore43);
     const exchange = encodeURIComponent(options.exchange);
     const { type } = await read<{ type: string }>('exchanges', exchange);
     const bindings = await read<Binding[]>('exchanges', `${exchange}/bindings/source`);
     const queues = bindings.flatMap((binding) =>
       binding.destination_type === 'queue' ? binding.destination : [],
     );
-    return [...judgeBindings(options, type, bindings), ...(await checkQueues([...new Set(queues)], read))];
+    return [
+      ...judgeBindings(options, type, bindings, isBefore43),
+      ...(await checkQueues([...new Set(queues)], read, isBefore43)),
+    ];
   } catch (error) {
     return [unchecked(subject, `the management API at ${api.origin} failed (${reasonOf(error)})`, REMEDY)];
   }
@@ -51,19 +55,31 @@ function reader(api: URL, amqp: URL, signal: AbortSignal): Read {
   const headers = { authorization: `Basic ${Buffer.from(login).toString('base64')}` };
   const virtualHost = encodeURIComponent(unescape(amqp.pathname.slice(1)) || '/');
   const base = api.origin + api.pathname.replace(/(\/api)?\/?$/, '');
-  return async <T>(kind: string, path: string): Promise<T> => {
-    const response = await fetch(`${base}/api/${kind}/${virtualHost}/${path}`, {
-      headers,
-      signal,
-      redirect: 'error',
-    });
+  return async <T>(kind: string, path?: string): Promise<T> => {
+    const response = await fetch(
+      `${base}/api/${kind}${path === undefined ? '' : `/${virtualHost}/${path}`}`,
+      {
+        headers,
+        signal,
+        redirect: 'error',
+      },
+    );
     const text = await response.text();
     if (!response.ok) throw Object.assign(new Error(), { code: `HTTP ${String(response.status)}` });
     return JSON.parse(text) as T;
   };
 }
 
-async function checkQueues(names: readonly string[], read: Read): Promise<Finding[]> {
+/** Whether the broker is older than 4.3, or does not tell. */
+async function predates43(read: Read): Promise<boolean> {
+  const overview = await read<{ rabbitmq_version?: string }>('overview').catch(() => null);
+  return (overview?.rabbitmq_version ?? '').localeCompare('4.3', 'en', { numeric: true }) < 0;
+}
+
+async function checkQueues(names: readonly string[], read: Read, isBefore43: boolean): Promise<Finding[]> {
   if (names.length === 0) return [];
-  return judgeQueues(await Promise.all(names.map((name) => read<Queue>('queues', encodeURIComponent(name)))));
+  return judgeQueues(
+    await Promise.all(names.map((name) => read<Queue>('queues', encodeURIComponent(name)))),
+    isBefore43,
+  );
 }
