@@ -52,6 +52,40 @@ test("a stream's limits reject single events", async () => {
   ]);
 });
 
+test('a message that an empty stream could not hold is too large, and no outage', async () => {
+  const handle = await relayToStream({ max_bytes: 2_000, discard: 'new' });
+  const events = [1_900, 100].map((size) => ({ key: String(size), type: 'a', payload: 'x'.repeat(size) }));
+  const { failed, handled } = await runPipeline({ handle, retry: { attempts: 3 } }, events);
+  expect(failed).toMatchObject([{ event: { id: '1' }, error: { code: 'BROKER_TOO_LARGE' } }]);
+  expect(handled).toHaveLength(1);
+});
+
+test.each([
+  ['maximum messages exceeded', [1, 2], []],
+  ['message to large', [], ['BROKER_TOO_LARGE']],
+])('a cluster that answers "%s" and remembers the id, as 2.10 does', async (description, versions, codes) => {
+  const subject = uniqueName();
+  const [known, stored] = [new Set<unknown>(), [] as number[]];
+  await broker().withManager(async (_, connection) => {
+    connection.subscribe(subject, {
+      callback(_error, message) {
+        const answer = (fields: object): void => void message.respond(JSON.stringify({ seq: 0, ...fields }));
+        if (known.size === known.add(message.headers?.get('Nats-Msg-Id')).size) answer({ duplicate: true });
+        else if (known.size <= 2) answer({ error: { err_code: 10_077, description } });
+        else answer({ seq: stored.push(message.json()) });
+      },
+    });
+    await connection.flush();
+    const handle = relayNats({ url: broker().server.url, subject });
+    const { failed } = await runPipeline(
+      { handle, retry: { attempts: 5 } },
+      [1, 2].map((payload) => ({ key: 'a', payload })),
+    );
+    expect(failed).toMatchObject(codes.map((code) => ({ error: { code } })));
+  });
+  expect(stored).toEqual(versions);
+});
+
 test('one event reaches two subjects of a stream, once each', async () => {
   const name = uniqueName();
   await broker().withManager(({ streams }) => streams.add({ name, subjects: [`${name}.>`] }));

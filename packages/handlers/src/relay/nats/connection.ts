@@ -1,12 +1,22 @@
+import { randomUUID } from 'node:crypto';
 import type { ConsumerConfig, JetStreamClient, StreamConfig } from '@nats-io/jetstream';
 import type { MsgHdrs, NatsConnection as Client } from '@nats-io/transport-node';
 import { addressOf } from '../shared/address.js';
+import { tooLarge, unavailable } from '../shared/errors.js';
 import type { Message } from '../shared/message.js';
 import { loginOf } from '../shared/options.js';
 import type { Connection } from '../shared/reconnecting-publisher.js';
-import { hasNoResponders, natsError, noLeader, noLeaderOrStream, noStream } from './failures.js';
+import {
+  hasNoResponders,
+  isOutOfBytes,
+  natsError,
+  noLeader,
+  noLeaderOrStream,
+  noStream,
+} from './failures.js';
 import { SUBJECT, type NatsClient, type ValidOptions } from './options.js';
 import { Requests, type StreamPublisher } from './requests.js';
+import { covers } from './subjects.js';
 
 export type Stream = StreamConfig & { readonly consumers: number };
 
@@ -19,6 +29,8 @@ export class NatsConnection implements Connection {
   readonly #jetstream: JetStreamClient;
   readonly #publisher: StreamPublisher;
   #isClosed = false;
+  /** One request serves all the messages that a full stream rejects meanwhile. */
+  #listing: Promise<Stream[]> | null = null;
 
   /** @throws BrokerError */
   static async open(library: NatsClient, options: ValidOptions): Promise<NatsConnection> {
@@ -55,21 +67,33 @@ export class NatsConnection implements Connection {
     return isRequired || (isAvailable && this.#options.connection?.['tls'] !== null);
   }
 
-  send({ event, id, headers: fields, body }: Message): Promise<void> {
-    const { broker, subject, partitions, timeout } = this.#options;
-    const address = addressOf(event, subject, SUBJECT, partitions);
+  send(message: Message): Promise<void> {
+    const address = addressOf(message.event, this.#options.subject, SUBJECT, this.#options.partitions);
+    // A stream deduplicates across its subjects, and a handler may relay one event to several of them.
+    return this.#publish(message, address, `${message.id}:${address}`);
+  }
+
+  #publish(message: Message, address: string, msgID: string, isRenamed = false): Promise<void> {
+    const { broker, timeout } = this.#options;
+    const { headers: fields, body } = message;
     const headers = this.#library.headers() as MsgHdrs;
     for (const name in fields) headers.append(name, fields[name] ?? '');
-    // A stream deduplicates across its subjects, and a handler may relay one event to several of them.
-    const msgID = `${id}:${address}`;
     // The publisher's own timer comes first, because it also detects a dead connection.
     return this.#publisher.publish(address, body ?? '', { msgID, headers, timeout: 2 * timeout }).then(
-      ({ seq = 0 }) => {
-        // Any subscriber can reply. A cluster also reports a duplicate with 0 while the original is not yet stored.
-        if (!(seq > 0)) throw noStream(broker);
+      ({ seq = 0, duplicate = false }) => {
+        if (seq > 0) return undefined;
+        // Any subscriber can reply.
+        if (!duplicate) throw noStream(broker);
+        if (isRenamed) throw unavailable(broker, 'it reports a duplicate that it has not stored');
+        // A 2.10 cluster remembers the id of a message that it has rejected, for the whole duplicate window. It gives the same answer
+        // while the original is still being replicated. The copy then follows that, and precedes the key's next event.
+        return this.#publish(message, address, `${msgID}:${randomUUID()}`, true);
       },
       async (error: unknown) => {
-        throw hasNoResponders(error) ? await this.#whyUnheard(address) : natsError(broker, error);
+        if (hasNoResponders(error)) throw await this.#whyUnheard(address);
+        if (isOutOfBytes(error) && (await this.#neverFits(address, storedBytes(message, address, msgID))))
+          throw tooLarge("the whole stream's max_bytes", "Raise the stream's limit");
+        throw natsError(broker, error);
       },
     );
   }
@@ -103,6 +127,15 @@ export class NatsConnection implements Connection {
     this.#client.close().catch(() => undefined);
   }
 
+  /** An empty stream gives a message that is larger than its limit the same answer as a full one. False if that limit is unknown. */
+  async #neverFits(subject: string, bytes: number): Promise<boolean> {
+    this.#listing ??= this.streams('>').finally(() => (this.#listing = null));
+    return (await this.#listing.catch(() => [])).some(
+      ({ subjects, max_bytes: limit }) =>
+        limit > 0 && bytes >= limit && subjects.some((own) => covers(own, subject)),
+    );
+  }
+
   /** Only a stream's leader listens on its subjects, so a stream without one looks like no stream. */
   async #whyUnheard(subject: string): Promise<Error> {
     const { broker } = this.#options;
@@ -114,6 +147,16 @@ export class NatsConnection implements Connection {
       return noLeaderOrStream(broker);
     }
   }
+}
+
+/** The size that counts against the limit of a file stream, whose records have 34 bytes of their own. */
+function storedBytes({ headers, body }: Message, subject: string, id: string): number {
+  const lines = Object.entries({ ...headers, 'Nats-Msg-Id': id }).map((header) => header.join(': '));
+  return (
+    34 +
+    Buffer.byteLength(subject + ['NATS/1.0', ...lines, '', ''].join('\r\n')) +
+    Buffer.byteLength(body ?? '')
+  );
 }
 
 function connectOptions(

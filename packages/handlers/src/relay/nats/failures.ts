@@ -20,6 +20,9 @@ export function natsError(broker: string, thrown: unknown): Error {
   if (refusal === undefined) return unavailable(broker, reasonOf(thrown));
   if ('code' in refusal && TOO_LARGE.includes(refusal.code))
     return tooLarge("the stream's max_msg_size, or 64 KiB of headers", "Raise the stream's limit");
+  // The store's own limit has the code of a full stream. Some versions misspell its text.
+  if (/message too? large/i.test(refusal.message))
+    return tooLarge(`the size that ${broker} can store`, 'Have your handler deliver it in another way');
   // The relay sets no expectations, so no other refusal depends on the message.
   return refusalOf(broker, refusal.message);
 }
@@ -41,6 +44,10 @@ function refusalOf(broker: string, description: string): BrokerError {
     `${broker} ${state} (${description}).`,
     "Check the stream and the servers' logs. Delivery resumes by itself.",
   );
+}
+
+export function isOutOfBytes(thrown: unknown): boolean {
+  return chainOf(thrown).some(({ message }) => message.includes('maximum bytes exceeded'));
 }
 
 /** Whether nobody listens on the subject. The server then answers at once. */

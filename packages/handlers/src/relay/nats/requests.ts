@@ -7,7 +7,7 @@ export interface StreamPublisher {
     subject: string,
     body: string | Buffer,
     options: { readonly msgID: string; readonly headers: MsgHdrs; readonly timeout: number },
-  ): Promise<{ readonly seq?: number }>;
+  ): Promise<{ readonly seq?: number; readonly duplicate?: boolean }>;
 }
 
 interface Request {
@@ -19,6 +19,7 @@ interface Request {
 
 interface Reply {
   readonly seq?: number;
+  readonly duplicate?: boolean;
   readonly error?: { readonly err_code?: number; readonly description?: string };
 }
 
@@ -109,8 +110,8 @@ export class Requests implements StreamPublisher {
 /** A plain subscriber can reply with anything. */
 function replyIn(message: Msg): Reply {
   try {
-    const { seq = 0, error } = message.json<Reply>();
-    return typeof error?.description === 'string' ? { error } : { seq };
+    const { seq = 0, duplicate = false, error } = message.json<Reply>();
+    return typeof error?.description === 'string' ? { error } : { seq, duplicate };
   } catch {
     return {};
   }
