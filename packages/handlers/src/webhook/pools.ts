@@ -1,3 +1,4 @@
+import { Permits } from '@strandline/core';
 import { Renewal } from '@strandline/core/timing';
 import type * as Undici from 'undici';
 import { publicLookup, refusingPrivateAddresses, type TlsSettings } from './connector.js';
@@ -22,6 +23,8 @@ interface PoolOptions {
 interface PoolEntry {
   pool: Undici.Dispatcher;
   readonly renewal: Renewal;
+  /** A replaced pool finishes its requests beside the new one, so the limit on connections must span both. */
+  readonly permits: Permits | null;
   /** Requests that use the pool, including queued ones. */
   users: number;
 }
@@ -42,26 +45,36 @@ export class Pools {
     return (this.#undici ??= await import('undici'));
   }
 
-  /** Runs `work` with the origin's pool, which stays open meanwhile. */
-  async use<T>(origin: string, work: (pool: Undici.Dispatcher) => Promise<T>): Promise<T> {
+  /** Runs `work` with the origin's pool, which stays open meanwhile. `signal` ends the wait for a connection. */
+  async use<T>(
+    origin: string,
+    work: (pool: Undici.Dispatcher) => Promise<T>,
+    signal?: AbortSignal,
+  ): Promise<T> {
     const undici = this.#undici ?? (await this.load());
     const entry = this.#pools.get(origin) ?? {
       pool: this.#open(undici, origin),
       renewal: new Renewal(MAX_AGE),
+      permits: this.#options.connections === null ? null : new Permits(this.#options.connections),
       users: 0,
     };
-    // The old pool finishes its requests beside the new one, which would exceed a limit on connections.
-    if ((this.#options.connections === null || entry.users === 0) && entry.renewal.take()) {
-      entry.pool.close().catch(() => undefined);
-      entry.pool = this.#open(undici, origin);
-    }
     if (this.#pools.size > 1) this.#pools.delete(origin);
     this.#pools.set(origin, entry);
     entry.users += 1;
     this.#closeOldest();
+    let held: Permits | null = null;
     try {
+      held = entry.permits && (await acquire(entry.permits, signal));
+      // The pools were closed while it waited.
+      if (this.#pools.get(origin) !== entry) return await this.use(origin, work, signal);
+      if (entry.renewal.take()) {
+        entry.pool.close().catch(() => undefined);
+        entry.pool = this.#open(undici, origin);
+      }
       return await work(entry.pool);
     } finally {
+      held?.release();
+      held?.serve();
       entry.users -= 1;
       this.#closeOldest();
     }
@@ -118,4 +131,19 @@ export class Pools {
       connect: refusePrivateAddresses ? refusingPrivateAddresses(connect) : connect,
     });
   }
+}
+
+/** Waits for a permit, in order of arrival. */
+function acquire(permits: Permits, signal: AbortSignal | undefined): Promise<Permits> {
+  return new Promise((resolve, reject) => {
+    const wake = (): void => {
+      if (signal?.aborted === true) reject(signal.reason as Error);
+      else if (permits.acquire(waiter)) resolve(permits);
+      else return;
+      signal?.removeEventListener('abort', wake);
+    };
+    const waiter = { wake };
+    signal?.addEventListener('abort', wake);
+    wake();
+  });
 }

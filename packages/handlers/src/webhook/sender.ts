@@ -101,10 +101,14 @@ export class Sender {
     const isBatch = message.batchKeys !== undefined;
     this.#inFlight += 1;
     try {
-      return await this.#pools.use(url.origin, (pool) => {
-        const headers = this.#headersOf(message, ctx);
-        return exchange(pool, { url, headers, body, timeout, signal, isBatch });
-      });
+      return await this.#pools.use(
+        url.origin,
+        (pool) => {
+          const headers = this.#headersOf(message, ctx);
+          return exchange(pool, { url, headers, body, timeout, signal, isBatch });
+        },
+        signal,
+      );
     } catch (error) {
       if (signal.aborted) throw signal.reason;
       const proxy = isProxyLoginRefused(error) ? this.#options.proxy.proxyFor(url) : null;

@@ -52,3 +52,26 @@ it('closes pools above the limit only once they are idle', async () => {
   expect(used.filter(({ closed }) => closed)).toHaveLength(50);
   await pools.close(true);
 });
+
+it('replaces a pool that is never idle, and stays within the limit on connections', async () => {
+  const pools = new Pools({ ...options, connections: 2 });
+  const running: { pool: Pool; end: () => void }[] = [];
+  const request = (signal?: AbortSignal): Promise<void> =>
+    pools.use(
+      origin(0),
+      (pool) => new Promise<void>((end) => running.push({ pool: asPool(pool), end })),
+      signal,
+    );
+  await pools.load();
+  const stop = new AbortController();
+  const [slow, refused, aborted, next] = [request(), request(), request(stop.signal), request()];
+  await expect.poll(() => running.length).toBe(2);
+  pools.failed(origin(0));
+  stop.abort(new Error('stopped'));
+  await expect(aborted).rejects.toThrow('stopped');
+  expect(running).toHaveLength(2);
+  running[1]?.end();
+  await expect.poll(() => running.map(({ pool }) => pool.closed)).toEqual([true, true, false]);
+  for (const { end } of running) end();
+  await Promise.all([slow, refused, next, pools.close(true)]);
+});
