@@ -24,3 +24,12 @@ test('Galera nodes without a server_uid have names of their own, and other serve
   expect(nameOf('db1', 'ON')).not.toBe(nameOf('db2', 'ON'));
   expect(nameOf('db1', 'OFF')).toBe('server_id 1');
 });
+
+test.each([
+  ['MySQL', {}, false],
+  ['a node of Percona XtraDB Cluster', { wsrep_provider: '/usr/lib/galera4/libgalera_smm.so' }, true],
+  ['Percona without its cluster', { wsrep_provider: 'none' }, false],
+  ['MariaDB with an unused provider', { wsrep_provider: 'libgalera_smm.so', wsrep_on: 'OFF' }, false],
+])('the global variables of %s show whether it is in a cluster', (_, variables, inGalera) => {
+  expect(factsOf(new Map(Object.entries<string>(variables)))).toMatchObject({ inGalera });
+});

@@ -21,9 +21,17 @@ export const GALERA_VARIABLES = [
   'log_slave_updates',
 ];
 
+/** Percona XtraDB Cluster has `wsrep_on` only for a session, so among its global variables only the provider shows the cluster. */
+export function isInGalera(variables: Settings): boolean {
+  const isOn = variables.has('wsrep_on')
+    ? variables.get('wsrep_on') === 'ON'
+    : variables.has('wsrep_provider');
+  return isOn && !['none', ''].some((none) => variables.get('wsrep_provider') === none);
+}
+
 /** Null for a server outside a cluster. */
 export function galeraNodeOf(variables: Settings, cluster: string): GaleraNode | null {
-  if (variables.get('wsrep_on') !== 'ON' || variables.get('wsrep_provider') === 'none') return null;
+  if (!isInGalera(variables)) return null;
   const isShared = variables.get('wsrep_gtid_mode') === 'ON';
   return {
     cluster,
@@ -49,5 +57,11 @@ export async function isGaleraReady(sql: MysqlClient): Promise<boolean> {
  * has no replication channel, so nothing else tells it from one that has lost commits. A timeout is a transient error.
  */
 export async function catchUp(sql: MysqlClient): Promise<void> {
-  await sql.run('set statement wsrep_sync_wait = 1 for select 1');
+  // Percona has no SET STATEMENT.
+  await sql.run('set session wsrep_sync_wait = 1');
+  try {
+    await sql.run('select 1');
+  } finally {
+    await sql.run('set session wsrep_sync_wait = default');
+  }
 }

@@ -1,6 +1,6 @@
 import { errnoOf, messageOf, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import { queryRows, type Row } from '../connection/connection.js';
-import { galeraNodeOf, isGaleraReady } from './galera.js';
+import { isGaleraReady, isInGalera } from './galera.js';
 import { FILTERS } from './replication-filters.js';
 import {
   isWritable,
@@ -78,7 +78,7 @@ async function show(sql: MysqlClient, statement: string, older?: string): Promis
 /** Whether transactions can reach the server's binlog: from clients, from a source, or from the members of a cluster. */
 export async function receivesWrites(sql: MysqlClient, server: ServerVersion): Promise<boolean> {
   const cluster = await readVariables(sql, ['wsrep_on', 'wsrep_provider', 'group_replication_group_name']);
-  if (galeraNodeOf(cluster, '') !== null) return isGaleraReady(sql);
+  if (isInGalera(cluster)) return isGaleraReady(sql);
   if ((cluster.get('group_replication_group_name') ?? '') !== '') {
     if (await isGroupMember(sql)) return true;
     // A primary that has lost the majority stays writable, but its commits hang.

@@ -4,7 +4,7 @@ import { adviceFor, changeSetting, type Platform } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { queryRows, withSession, type Connector } from '../connection/connection.js';
 import type { Flavour } from '../position/gtids.js';
-import { GALERA_VARIABLES, galeraNodeOf, readCluster, type GaleraNode } from './galera.js';
+import { GALERA_VARIABLES, galeraNodeOf, isInGalera, readCluster, type GaleraNode } from './galera.js';
 import { readService } from './service.js';
 import { readVariables, type Settings } from './variables.js';
 
@@ -20,6 +20,8 @@ export interface ServerFacts {
   /** Transactions have GTIDs, and the dump can start from a set of them. */
   readonly gtids: boolean;
   readonly galera: GaleraNode | null;
+  /** Also true for Percona XtraDB Cluster, whose nodes share their GTIDs and so need no `galera`. */
+  readonly inGalera: boolean;
 }
 
 /** The settings without which the binlog lacks rows, columns or column names. */
@@ -73,6 +75,7 @@ export function factsOf(variables: Settings, cluster = ''): ServerFacts {
     serverId,
     gtids: flavour === 'mariadb' || variables.get('gtid_mode') === 'ON',
     galera,
+    inGalera: isInGalera(variables),
   };
 }
 

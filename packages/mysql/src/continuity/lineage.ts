@@ -1,6 +1,7 @@
 import type { LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { mariadbPosition } from '../catalog/binlog.js';
+import { catchUp } from '../catalog/galera.js';
 import { LogFiles } from '../catalog/log-files.js';
 import { channelSource, hasRunningChannel, isRunning, readChannels } from '../catalog/replication.js';
 import { readWritable, type ServerFacts } from '../catalog/server.js';
@@ -67,7 +68,7 @@ export async function lineageOf(
     if (refusal !== null) return { kind: 'unrelated', refusal };
   } else if (isOwnLog(facts, position, identity)) {
     return { kind: (await isIntact(server, position)) ? 'same' : 'unrelated' };
-  }
+  } else if (facts.inGalera) await catchUp(sql);
   if (!facts.gtids) return { kind: 'unrelated' };
   const earlier = mark?.readTo.server === position.server ? [executedThrough(mark.lastEvent)] : [];
   const shared = await sharedGtids(sql, facts, executedThrough(position), [position.executed, ...earlier]);

@@ -60,6 +60,11 @@ export interface ConnectedServer {
 /** pg_current_snapshot, logical messages and publish_via_partition_root are all available from version 14. */
 export const OLDEST_VERSION = 140_000;
 
+/** From version 19, a server with wal_level = replica raises the level by itself while it has a logical slot. */
+export function canDecode({ version, walLevel }: Pick<ServerState, 'version' | 'walLevel'>): boolean {
+  return walLevel === 'logical' || (walLevel === 'replica' && version >= 190_000);
+}
+
 /** An SQL expression for the time at which the server started, in ISO 8601. */
 export const SERVER_START = `to_char(pg_postmaster_start_time() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')`;
 
@@ -102,7 +107,7 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
       { transient: true },
     );
   }
-  if (server.walLevel !== 'logical') {
+  if (!canDecode(server)) {
     throw new PostgresSourceError(
       'PG_WAL_LEVEL',
       `Postgres at ${target} has wal_level = ${server.walLevel}.`,

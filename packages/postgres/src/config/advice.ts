@@ -124,9 +124,9 @@ const SERVICES: Readonly<Record<Service, Advice>> = {
       'Enable logical replication in the settings of the Neon project. This restarts the computes and cannot be undone.',
     directAddress: 'Use the direct connection: the same host without `-pooler`.',
     dropsSlots: {
-      when: 'Neon drops a slot that is inactive for about 40 hours while another slot is active',
+      when: 'Neon drops a slot that falls about 40 hours behind, even a connected one, while another slot is active',
       remedy:
-        'Do not leave a pipeline stopped for longer, and drop the slots ' +
+        'Do not leave a pipeline stopped, paused or with a halted key for that long, and drop the slots ' +
         'of retired pipelines: select pg_drop_replication_slot(…);',
     },
   },

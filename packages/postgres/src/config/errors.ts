@@ -17,7 +17,7 @@ export type PostgresErrorCode =
   | 'PG_VERSION'
   /** The URL leads to a connection pooler that does not pass replication on. Connect directly to Postgres. */
   | 'PG_POOLER'
-  /** `wal_level` is not `logical`. Set it, and restart the server. */
+  /** `wal_level` is too low. Set it to `logical`, and restart the server. */
   | 'PG_WAL_LEVEL'
   /** The server is a standby. Connect to the primary. */
   | 'PG_READ_ONLY'

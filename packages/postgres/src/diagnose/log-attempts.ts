@@ -10,6 +10,7 @@ import {
 } from '@strandline/core';
 import type { DiagnosticQueries } from '@strandline/source-kit';
 import { codeOf, endClient, postgresErrorKind, quoteName } from '@strandline/sql';
+import { canDecode } from '../catalog/server.js';
 import type pg from 'pg';
 import { temporarySlotName } from '../catalog/create-slot.js';
 import { changeSetting } from '../config/advice.js';
@@ -33,8 +34,7 @@ export async function attemptLog(
 ): Promise<readonly Finding[]> {
   const { server, replication, slots, config, offset } = facts;
   // Other checks report each of these.
-  if ('code' in replication || !('answer' in slots) || server.inRecovery || server.walLevel !== 'logical')
-    return [];
+  if ('code' in replication || !('answer' in slots) || server.inRecovery || !canDecode(server)) return [];
   const { used, ours } = slots.answer;
   const spare = server.maxSlots - used - (ours === null ? 1 : 0);
   return queries.attempt([

@@ -11,7 +11,7 @@ import {
 import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
 import { ADVISED_CONNECTIONS, balanceCheck, quoteName } from '@strandline/sql';
 import { asOwner } from '../catalog/owners.js';
-import { OLDEST_VERSION } from '../catalog/server.js';
+import { canDecode, OLDEST_VERSION } from '../catalog/server.js';
 import { poolerHazard } from '../connection/pooler.js';
 import type { PostgresFacts } from './facts.js';
 import {
@@ -67,13 +67,13 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   ADDRESS_CHECK,
   {
-    /** `wal_level` is `logical`. */
+    /** `wal_level` is `logical`, or `replica` from Postgres 19. */
     check: 'postgres-wal-level',
-    why: 'Inserted rows can be decoded from the WAL only with wal_level = logical.',
+    why: 'Inserted rows can be decoded from the WAL only with wal_level = logical, or replica from Postgres 19.',
     judge: ({ server, service }: PostgresFacts): Verdict | null => {
       const level = server.walLevel;
-      return level === 'logical'
-        ? pass('wal_level logical')
+      return canDecode(server)
+        ? pass(`wal_level ${level}`)
         : fail(`wal_level ${level}`, enableLogicalWal(service));
     },
   },

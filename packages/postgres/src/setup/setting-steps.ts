@@ -1,4 +1,5 @@
 import { instruction, statement, type Step } from '@strandline/source-kit/setup';
+import { canDecode } from '../catalog/server.js';
 import { adviceFor, changeSetting, enableLogicalWal } from '../config/advice.js';
 import type { Needs } from './needs.js';
 import type { Capacity, SetupServer } from './server.js';
@@ -9,7 +10,7 @@ export function settingSteps(server: SetupServer, needs: Needs): Step[] {
 
 function walLevelSteps(server: SetupServer): Step[] {
   const { walLevel, walLevelPending, service } = server;
-  if (walLevel === 'logical') return [];
+  if (canDecode(server)) return [];
   const why = `Logical replication needs wal_level = logical; it is ${walLevel}.`;
   if (service !== null) return [instruction(enableLogicalWal(service), why, adviceFor(service).operator)];
   const set = settingStep(server, 'wal_level', "'logical'", why);

@@ -43,6 +43,7 @@ const KINDS: Readonly<Record<number, SqlErrorKind>> = {
   1203: 'resource-limit', // ER_TOO_MANY_USER_CONNECTIONS
   1226: 'resource-limit', // ER_USER_LIMIT_REACHED
 
+  1020: 'conflict', // ER_CHECKREAD: with MariaDB's innodb_snapshot_isolation, the row is newer than the snapshot
   1213: 'conflict', // ER_LOCK_DEADLOCK
   1412: 'conflict', // ER_TABLE_DEF_CHANGED: the table or index is newer than the transaction's snapshot
   3101: 'conflict', // ER_TRANSACTION_ROLLBACK_DURING_COMMIT

@@ -31,6 +31,7 @@ describe('driver errors map to error codes', () => {
     ['no column', postgres, { code: '42703' }, 'LETTERS_SCHEMA', false],
     ['too large', postgres, { code: '54000' }, 'LETTERS_REFUSED', false],
     ['deadlock', mysql, { errno: 1213, code: 'ER_LOCK_DEADLOCK' }, 'LETTERS_UNAVAILABLE', true],
+    ['stale snapshot', mysql, { errno: 1020, code: 'ER_CHECKREAD' }, 'LETTERS_UNAVAILABLE', true],
     ['lock timeout', mysql, { errno: 1205, code: 'ER_LOCK_WAIT_TIMEOUT' }, 'LETTERS_UNAVAILABLE', true],
     ['killed', mysql, { errno: 1317, code: 'ER_QUERY_INTERRUPTED' }, 'LETTERS_UNAVAILABLE', true],
     ['demoted', mysql, { errno: 1290, code: 'ER_OPTION_PREVENTS_STATEMENT' }, 'LETTERS_UNAVAILABLE', true],

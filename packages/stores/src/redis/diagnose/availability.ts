@@ -1,5 +1,5 @@
 import { CLOCK_WHY, clockVerdict, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
-import type { RedisFacts } from './facts.js';
+import { isClusterNode, type RedisFacts } from './facts.js';
 import { ofInfo } from './durability.js';
 
 /** The oldest major version that the scripts support. */
@@ -15,7 +15,8 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
     check: 'redis-version',
     why: 'The scripts that fence a former owner require Redis 7.0 or newer.',
     judge: ofInfo((info) => {
-      const found = info.get('redis_version') ?? '?';
+      // Valkey reports the Redis version from which it forked.
+      const found = info.get('valkey_version') ?? info.get('redis_version') ?? '?';
       return Number.parseInt(found, 10) >= OLDEST_VERSION
         ? pass(`version ${found}`)
         : fail(`version ${found}`, 'Upgrade the server to Redis 7.0 or newer, or to Valkey.');
@@ -39,7 +40,7 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
     check: 'redis-cluster',
     why: 'A cluster with unassigned slots rejects writes, and only a cluster client can reach keys on all nodes.',
     judge: ofInfo((info, { cluster, options }) => {
-      if (info.get('redis_mode') !== 'cluster') return null;
+      if (!isClusterNode(info)) return null;
       if (options.cluster === undefined) {
         return fail(
           'the server is a cluster node, but the options specify a single server',

@@ -62,12 +62,17 @@ export async function factsOf(calls: Calls, options: ValidOptions): Promise<Redi
     options: { ...options, sentinels: options.connection.sentinels !== undefined },
     info: fields,
     settings: settings.slice(0, 2).some((answer) => answer instanceof Error) ? null : settingsOf(settings),
-    cluster: fields?.get('redis_mode') === 'cluster' ? await clusterInfo(calls) : null,
+    cluster: fields !== null && isClusterNode(fields) ? await clusterInfo(calls) : null,
     clock: Array.isArray(time) ? { askedAt, answeredAt, there: millisecondsOf(time) } : null,
     roundTrip: await fastestRoundTrip(calls),
     user,
     forbidden: user === null ? null : await forbidden(calls, user, options.replicas !== undefined),
   };
+}
+
+/** Valkey has its own name for the field. */
+export function isClusterNode(info: ReadonlyMap<string, string>): boolean {
+  return (info.get('redis_mode') ?? info.get('server_mode')) === 'cluster';
 }
 
 /** TIME returns seconds and microseconds. */

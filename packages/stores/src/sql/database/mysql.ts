@@ -27,9 +27,11 @@ export class Mysql implements Dialect {
   readonly name: string;
   readonly begin = 'start transaction read write';
   readonly server = 'coalesce(@strandline_server, @@server_id)';
+  /** Percona XtraDB Cluster has no global `wsrep_on`. */
   readonly selectInstance = `select ${MYSQL_INSTANCE} as instance from dual where not exists (
     select 1 from /*!50700 performance_schema.global_variables */ /*M! information_schema.global_variables */
-    where (variable_name, variable_value) in (('wsrep_on', 'ON'), ('group_replication_single_primary_mode', 'OFF')))`;
+    where (variable_name, variable_value) in (('wsrep_on', 'ON'), ('group_replication_single_primary_mode', 'OFF'))
+      /*!50700 or variable_name = 'wsrep_provider' and variable_value not in ('none', '') */)`;
   /** Newer versions of MariaDB report `read_only` as a name instead of a number. An Aurora reader has only the second set. */
   readonly isPrimary = "(concat(@@read_only) in ('0', 'OFF') and not @@innodb_read_only)";
   /** ProxySQL and RDS Proxy stop sharing a connection that has a lock. */
