@@ -24,7 +24,10 @@ const pipelines = z
 
 const prometheusSchema = z.strictObject({
   pipelines,
-  registry: having<Registry>(['registerMetric', 'metrics'], 'must be a prom-client Registry').optional(),
+  registry: having<Registry>(
+    ['registerMetric', 'metrics'],
+    'must be a prom-client Registry, or one of @prometheus-io/client',
+  ).optional(),
 });
 
 const openTelemetrySchema = z.strictObject({

@@ -13,10 +13,18 @@ import { INSTRUMENTS } from './instruments.js';
 import { Snapshots } from './snapshots.js';
 import { parsePrometheusOptions } from './options.js';
 
+/** What the registries of prom-client and of its successor have in common. The successor needs Node 22, so it is no dependency. */
+interface AnyRegistry {
+  registerMetric(metric: never): void;
+  metrics(): Promise<string>;
+}
+
+type WithRegistry<T, R> = Omit<T, 'registry'> & { readonly registry: R };
+
 export interface PrometheusMetricsOptions {
   /** The pipelines to measure. Each name becomes the label `pipeline`. */
   readonly pipelines: readonly Pipeline[];
-  /** The registry to add the metrics to. Default: a new registry. */
+  /** The registry to add the metrics to, of `prom-client` or `@prometheus-io/client`. Default: a new one of `prom-client`. */
   readonly registry?: Registry;
 }
 
@@ -32,7 +40,12 @@ export interface PrometheusMetrics {
  * Exposes pipeline metrics through prom-client. Most values are read at scrape time. Call it before starting the
  * pipelines, so that the histograms record every duration. Throws `METRICS_CONFIG` for invalid options.
  */
-export function prometheusMetrics(options: PrometheusMetricsOptions): PrometheusMetrics {
+export function prometheusMetrics<R extends AnyRegistry>(
+  options: WithRegistry<PrometheusMetricsOptions, R>,
+): WithRegistry<PrometheusMetrics, R>;
+/** The same, with a new registry if none is given. */
+export function prometheusMetrics(options: PrometheusMetricsOptions): PrometheusMetrics;
+export function prometheusMetrics(options: object): PrometheusMetrics {
   const { pipelines, registry = new Registry() } = parsePrometheusOptions(options);
   const snapshots = new Snapshots(pipelines);
   for (const instrument of INSTRUMENTS) register(instrument, snapshots, registry);
