@@ -19,10 +19,18 @@ jobs:
   long-suite:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        # The last is the oldest supported Node, with the default servers.
+        include:
+          - { node: 26, postgres: '19', redis: 'redis:8' }
+          - { node: 26, postgres: '', redis: 'valkey:9' }
+          - { node: '20.19', postgres: '', redis: '' }
     # The version matrix takes MariaDB from Debian's packages. `--init` reaps the processes that tests kill, and
     # Chromium needs more shared memory than Docker's default.
     container:
-      image: node:20-bookworm
+      image: node:${{ matrix.node }}-bookworm
       options: --init --shm-size=2g
     steps:
       - uses: actions/checkout@v4
@@ -35,11 +43,16 @@ jobs:
           apt-get update
           apt-get install --yes --no-install-recommends debian-archive-keyring openjdk-17-jdk-headless maven
           npm install --global "$(node --print 'require("./package.json").packageManager')"
+      - uses: google-github-actions/setup-gcloud@v2
+        with:
+          install_components: pubsub-emulator
       - name: Run the long suite
         shell: bash
         env:
           PARTS: ${{ inputs.parts }}
           STRANDLINE_TEST_SEED: ${{ inputs.seed }}
+          STRANDLINE_TEST_POSTGRES_VERSION: ${{ matrix.postgres }}
+          STRANDLINE_TEST_REDIS_VERSION: ${{ matrix.redis }}
           STRANDLINE_TEST_REQUIRE: all
         run: |
           read -ra parts <<< "$PARTS"

@@ -6,7 +6,7 @@
 # Secrets come by variables, or by files: DATABASE_URL_FILE=/run/secrets/database-url with env('DATABASE_URL').
 # With --read-only, add --volume /tmp: verify and automatic repair write temporary files there.
 
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /build
 COPY . .
 RUN npm ci --no-audit --no-fund && npx turbo run build --filter=strandline --output-logs=errors-only
@@ -15,7 +15,7 @@ RUN rm -rf node_modules \
  && npm ci --no-audit --no-fund --omit=dev --workspace strandline --include-workspace-root=false \
  && node infra/container/stage.mjs /image
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 ENV NODE_ENV=production STRANDLINE_CONFIG=/config/strandline.config.ts STRANDLINE_ADMIN=0.0.0.0:9464
 COPY --from=build /image /opt/strandline
 USER node

@@ -46,7 +46,9 @@ for (const name of Object.keys(
     rmSync(link, { force: true });
 }
 
-/** Neither maps nor declarations are read at run time. */
+/** Declarations are not read at run time. The bundle's maps are, with --enable-source-maps. */
 function isNeeded(file) {
-  return !/\.(?:map|d\.ts|d\.mts|d\.cts|tsbuildinfo)$/.test(file);
+  return (
+    /strandline\/dist\/[^/]+\.js\.map$/.test(file) || !/\.(?:map|d\.ts|d\.mts|d\.cts|tsbuildinfo)$/.test(file)
+  );
 }

@@ -3,7 +3,7 @@
  * modules than running them, and every restart of a pipeline waits for that. All entry points share their chunks, so a
  * process has one copy of each module, and each `import()` still loads its code on first use.
  */
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { defineConfig, type Plugin } from 'rolldown';
 
@@ -21,12 +21,21 @@ const LOCATIONS: Readonly<Record<string, readonly [string, string]>> = {
 
 const relocate: Plugin = {
   name: 'relocate',
-  transform(code: string, id: string): string | null {
+  transform(code: string, id: string): { code: string; map: null } | null {
     const location = LOCATIONS[path.relative(path.join(DIST, '..', '..'), id).replaceAll(path.sep, '/')];
     if (location === undefined) return null;
     if (!code.includes(location[0])) throw new Error(`${id} no longer has ${location[0]}. Update LOCATIONS.`);
-    return code.replace(...location);
+    return { code: code.replace(...location), map: null };
   },
+};
+
+/** The input is the output of tsc. With its maps, those of the bundle lead to the TypeScript files. */
+const inputMaps: Plugin = {
+  name: 'input-maps',
+  load: (id) =>
+    id.endsWith('.js') && existsSync(`${id}.map`)
+      ? { code: readFileSync(id, 'utf8'), map: readFileSync(`${id}.map`, 'utf8') }
+      : null,
 };
 
 /** Packaging would ship the chunks of an earlier build. The folder also has the declarations, which must stay. */
@@ -52,10 +61,12 @@ export default defineConfig({
   external: (id) => !id.startsWith('.') && !id.startsWith('@strandline/') && !path.isAbsolute(id),
   // Otherwise a library would be loaded even where the code that imports it has been left out.
   treeshake: { moduleSideEffects: 'no-external' },
-  plugins: [relocate, removeOldChunks],
+  plugins: [inputMaps, relocate, removeOldChunks],
   output: {
     dir: DIST,
     chunkFileNames: 'chunk-[name].js',
+    sourcemap: true,
+    sourcemapExcludeSources: true,
     minifyInternalExports: false,
     // It would import `createRequire` by name, which the banner of many users' bundles declares.
     polyfillRequire: false,

@@ -29,17 +29,9 @@ test('dependency ranges merge to the narrowest, and conflicting ones are refused
   expect(() => merged('^8.4.0', '8.3.0')).toThrow('different versions of pg');
 });
 
-test.each([
-  ["import { a } from '@strandline/core';", "import { a } from '../../core/dist/index.js';"],
-  ['type A = import("@strandline/core").A;', "type A = import('../../core/dist/index.js').A;"],
-  ["getTracer('@strandline/core')", "getTracer('@strandline/core')"],
-])('linking %s', (text, linked) => {
-  expect(link(strandline, 'packages/cli/dist/a.js', text)).toBe(linked);
-});
-
 test('imports of an embedded library lead to its copy, which gets the names that they use', () => {
   const text = "import ZongJi, { a as b, c, } from '@vlasky/zongji';\nimport { d } from 'mysql2';";
-  const linked = link(strandline, 'packages/mysql/dist/protocol/a.js', text);
+  const linked = link('packages/mysql/dist/protocol/a.js', text);
   expect(linked).toBe(text.replace('@vlasky/zongji', '../embedded/vlasky-zongji.js'));
   expect(importedNames([linked], 'packages/mysql/dist/embedded/vlasky-zongji.js')).toEqual([
     'a',
@@ -48,6 +40,6 @@ test('imports of an embedded library lead to its copy, which gets the names that
   ]);
 });
 
-test('an import of a workspace that is not packaged is refused', () => {
-  expect(() => link(strandline, 'a.js', "import '@strandline/servers';")).toThrow('no packaged workspace');
+test('an import of a workspace that is not bundled is refused', () => {
+  expect(() => link('a.js', "import { a } from '@strandline/core';")).toThrow('no package has');
 });

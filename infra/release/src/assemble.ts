@@ -1,11 +1,22 @@
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 import { buildCommonJs, COMMONJS } from './commonjs.js';
+import { bundleDeclarations } from './declarations.js';
 import { embed, EMBEDDED, embeddedFile } from './embed.js';
 import { importedNames, link } from './link.js';
+import { linesOnly } from './source-maps.js';
 import { entryPoints, type Distribution } from './workspaces.js';
 
-const COMPILED = /\.(?:js|d\.ts)$/;
+const COMPILED = /\.js(?:\.map)?$/;
 
 /** Writes a distribution's code under `target`. That may be `root` itself: only build output changes, and it still works there. */
 export async function assemble(root: string, distribution: Distribution, target: string): Promise<void> {
@@ -15,16 +26,18 @@ export async function assemble(root: string, distribution: Distribution, target:
   };
   const { main, workspaces } = distribution;
   const modules: string[] = [];
-  for (const { folder } of workspaces) {
-    for (const file of builtFiles(root, folder)) {
-      // The build of the main workspace contains the code of the others.
-      if (folder !== main.folder && !file.endsWith('.d.ts')) continue;
-      const content = readFileSync(path.join(root, file));
-      const linked = COMPILED.test(file) ? link(distribution, file, content.toString()) : content;
-      if (file.endsWith('.js')) modules.push(linked.toString());
-      write(file, linked);
-    }
+  // The build of the main workspace contains the code of the others.
+  for (const file of builtFiles(root, main.folder)) {
+    const content = readFileSync(path.join(root, file));
+    const linked = file.endsWith('.js') ? link(file, content.toString()) : content;
+    if (file.endsWith('.js')) modules.push(linked.toString());
+    write(file, file.endsWith('.map') ? linesOnly(content.toString()) : linked);
   }
+  const declarations = await bundleDeclarations(root, main);
+  // Those of modules that are no entry point would name workspaces.
+  if (target === root)
+    for (const file of filesIn(root, main.folder)) if (file.endsWith('.d.ts')) rmSync(path.join(root, file));
+  for (const [file, text] of declarations) write(`${main.folder}/dist/${file}`, text);
   for (const { folder, manifest } of workspaces) {
     for (const library of Object.keys(manifest.dependencies ?? {}).filter((name) => name in EMBEDDED)) {
       const file = embeddedFile(main.folder, library);
@@ -46,15 +59,18 @@ export async function assemble(root: string, distribution: Distribution, target:
 }
 
 function builtFiles(root: string, folder: string): string[] {
-  const dist = path.join(root, folder, 'dist');
-  // tsc leaves the output of a deleted source behind. Its output differs from other assets by having a map.
+  // tsc leaves the output of a deleted source behind. Unlike a chunk of a bundle, that has a map of its declarations.
   const isStale = (file: string): boolean =>
-    existsSync(path.join(dist, `${file}.map`)) &&
-    !existsSync(path.join(root, folder, 'src', file.replace(COMPILED, '.ts')));
-  return readdirSync(dist, { recursive: true, encoding: 'utf8' })
-    .filter(
-      (file) =>
-        !/\.(?:map|tsbuildinfo)$/.test(file) && statSync(path.join(dist, file)).isFile() && !isStale(file),
-    )
-    .map((file) => `${folder}/dist/${file.replaceAll(path.sep, '/')}`);
+    existsSync(path.join(root, file.replace(COMPILED, '.d.ts.map'))) &&
+    !existsSync(path.join(root, file.replace('/dist/', '/src/').replace(COMPILED, '.ts')));
+  return filesIn(root, folder).filter((file) =>
+    COMPILED.test(file) ? !isStale(file) : !/\.(?:d\.ts|map|tsbuildinfo)$/.test(file),
+  );
+}
+
+/** The files of a workspace's `dist`, by their paths from the root. */
+function filesIn(root: string, folder: string): string[] {
+  return readdirSync(path.join(root, folder, 'dist'), { recursive: true, encoding: 'utf8' })
+    .map((file) => `${folder}/dist/${file.replaceAll(path.sep, '/')}`)
+    .filter((file) => statSync(path.join(root, file)).isFile());
 }

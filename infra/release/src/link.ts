@@ -1,32 +1,19 @@
 import path from 'node:path';
 import { EMBEDDED, embeddedFile } from './embed.js';
-import { entryPoints, type Distribution } from './workspaces.js';
+import { isOurs } from './workspaces.js';
 
-/** tsc prints each import and export on one line. */
-const WORKSPACE_SPECIFIER =
-  /(^(?:import|export)\b[^'"\n]*\bfrom |^import |\bimport\()['"](@strandline\/[^'"]+)['"]/gm;
-const IMPORT_LINE = /^import\b(.*) from ['"]([^'"]+)['"];/gm;
+/** tsc and Rolldown print each import on one line. */
+export const IMPORT_LINE = /^import\b(.*) from ['"]([^'"]+)['"];/gm;
 
-/** Rewrites a built module or declaration file, given by its path from the root, to work without workspaces. */
-export function link(distribution: Distribution, file: string, text: string): string {
-  const linked = text
-    .replaceAll(
-      WORKSPACE_SPECIFIER,
-      (_, before: string, specifier: string) => `${before}'${relativePath(distribution, file, specifier)}'`,
-    )
-    .replace(/^\/\/# sourceMappingURL=.*/m, '');
-  if (!file.endsWith('.d.ts'))
-    return linked.replaceAll(IMPORT_LINE, (line, clause: string, name: string) => {
-      if (!(name in EMBEDDED)) return line;
-      const folder = file.slice(0, file.indexOf('/dist/'));
-      return `import${clause} from '${relativeTo(file, embeddedFile(folder, name))}';`;
-    });
-  const { peerDependenciesMeta = {} } = distribution.main.manifest;
-  return linked.replaceAll(IMPORT_LINE, (line, _clause, name: string) =>
-    peerDependenciesMeta[name]?.optional
-      ? `// @ts-ignore -- an optional peer dependency may be absent\n${line}`
-      : line,
-  );
+/** Points a built module, given by its path from the root, at the embedded libraries. Its lines stay where its source map expects them. */
+export function link(file: string, text: string): string {
+  return text.replaceAll(IMPORT_LINE, (line, clause: string, name: string) => {
+    if (isOurs(name))
+      throw new Error(`${file} imports the workspace ${name}, which no package has. Bundle it.`);
+    if (!(name in EMBEDDED)) return line;
+    const folder = file.slice(0, file.indexOf('/dist/'));
+    return `import${clause} from '${relativeTo(file, embeddedFile(folder, name))}';`;
+  });
 }
 
 /** The exports of an embedded library's `file` that linked modules import. */
@@ -44,14 +31,4 @@ export function importedNames(modules: readonly string[], file: string): string[
 function relativeTo(file: string, imported: string): string {
   const relative = path.posix.relative(path.posix.dirname(file), imported);
   return relative.startsWith('../') ? relative : `./${relative}`;
-}
-
-function relativePath({ workspaces }: Distribution, file: string, specifier: string): string {
-  for (const workspace of workspaces) {
-    for (const { subpath, stem } of entryPoints(workspace)) {
-      if (path.posix.join(workspace.manifest.name, subpath) === specifier)
-        return relativeTo(file, `${stem}.js`);
-    }
-  }
-  throw new Error(`${file} imports ${specifier}, which no packaged workspace exports. Add the dependency.`);
 }

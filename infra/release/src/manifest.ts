@@ -5,12 +5,13 @@ import { entryPoints, isOurs, type Distribution, type Ranges, type Workspace } f
 
 /** The package.json of a distribution. It names none of our workspaces, so no registry is asked for one. */
 export function manifestOf({ main, workspaces }: Distribution): Record<string, unknown> {
-  const { name, version, description, license, engines, sideEffects, bin, peerDependenciesMeta } =
+  const { name, version, description, keywords, license, engines, sideEffects, bin, peerDependenciesMeta } =
     main.manifest;
   return {
     name,
     version,
     description,
+    keywords,
     license,
     type: 'module',
     sideEffects: sideEffects && sideEffects.map((files) => `./${path.posix.join(main.folder, files)}`),
@@ -24,8 +25,7 @@ export function manifestOf({ main, workspaces }: Distribution): Record<string, u
     files: [
       ...(bin ? [`${main.folder}/bin`] : []),
       `${main.folder}/dist/**`,
-      'packages/*/dist/**/*.d.ts',
-      '!**/*.map',
+      '!**/*.d.ts.map',
       '!**/.tsbuildinfo',
     ],
     dependencies: merge(workspaces, 'dependencies'),

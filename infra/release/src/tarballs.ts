@@ -8,6 +8,12 @@ import { distributionOf } from './workspaces.js';
 
 const READMES = { strandline: 'README.md', '@strandline/outbox': 'packages/outbox/README.md' };
 
+/** npm accepts provenance only for a manifest that names the repository whose workflow built it. */
+function repository(): object | undefined {
+  const url = process.env['STRANDLINE_REPOSITORY'];
+  return url === undefined ? undefined : { type: 'git', url: `git+${url}.git` };
+}
+
 /** Packs a built checkout into `destination`, and returns the paths of the tarballs. */
 export function packTarballs(root: string, destination: string): Promise<string[]> {
   return Promise.all(
@@ -18,7 +24,7 @@ export function packTarballs(root: string, destination: string): Promise<string[
         await assemble(root, distribution, stage);
         writeFileSync(
           path.join(stage, 'package.json'),
-          `${JSON.stringify(manifestOf(distribution), null, 2)}\n`,
+          `${JSON.stringify({ ...manifestOf(distribution), repository: repository() }, null, 2)}\n`,
         );
         cpSync(path.join(root, readme), path.join(stage, 'README.md'));
         cpSync(path.join(root, 'LICENSE'), path.join(stage, 'LICENSE'));

@@ -1,4 +1,4 @@
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { nodeProgram, nodeVersions } from '@strandline/servers';
 import { testDatabase } from '@strandline/test-kit';
@@ -93,6 +93,47 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
     expect((await project.run(process.execPath, ['--eval', script])).stdout).toBe('true\n');
   });
 
+  test('have source maps, with which a stack trace names the line of a source file', async () => {
+    const script = "try { require('strandline').relayNats({}) } catch (error) { console.log(error.stack) }";
+    const { stdout } = await project.run(process.execPath, ['--enable-source-maps', '--eval', script]);
+    const [, file = '', line] =
+      /(packages\/handlers\/src\/relay\/nats\/relay\.ts):(\d+)/.exec(stdout) ?? expect.fail(stdout);
+    expect(readFileSync(path.join(root, file), 'utf8').split('\n')[Number(line) - 1]).toContain('validate(');
+  });
+
+  test('take a registry of @prometheus-io/client, and keep its type', async () => {
+    const client = path.join(await tools.directory(), 'node_modules', '@prometheus-io', 'client', 'index.js');
+    project.write(
+      'registry.mts',
+      `import { Registry } from '${client}';
+       import { definePipeline, memoryOffsets } from 'strandline';
+       import { prometheusMetrics } from 'strandline/metrics';
+       import { memorySource } from 'strandline/testing';
+       const pipeline = definePipeline({ name: 'orders', source: memorySource([{}]), offsets: memoryOffsets(), handle() {} });
+       const metrics = prometheusMetrics({ pipelines: [pipeline], registry: new Registry() });
+       const registry: Registry = metrics.registry;
+       registry.setDefaultLabels({ app: 'shop' });
+       await pipeline.start();
+       while (pipeline.totals().succeeded === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+       console.log(await registry.metrics());
+       await pipeline.stop();
+       metrics.close();
+       console.log('left:', registry.getMetricsAsArray().length);`,
+    );
+    await project.run(await tool('tsc'), [
+      'registry.mts',
+      '--strict',
+      '--skipLibCheck',
+      '--module',
+      'node16',
+    ]);
+    const { stdout } = await project.run(await nodeProgram('26'), ['registry.mjs']);
+    expect(stdout).toMatch(
+      /^strandline_handler_duration_seconds_bucket\{le="\+Inf",(?=.*app="shop").*pipeline="orders".*\} 1$/m,
+    );
+    expect(stdout).toContain('left: 0');
+  });
+
   test('recognize the errors of a second copy', async () => {
     project.write('copies.mjs', TWO_COPIES);
     const { stdout } = await project.run(process.execPath, ['copies.mjs']);
@@ -180,7 +221,7 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
 
     test('load in version 30 on the newest Node, and work with real servers', async () => {
       await expectApplicationWorks(project, async (env) => {
-        expect(await jest(await nodeProgram('24'), 'jest', env)).toContain('4 passed, 4 total');
+        expect(await jest(await nodeProgram('26'), 'jest', env)).toContain('4 passed, 4 total');
         return project.read('result.json');
       });
     });

@@ -2,7 +2,7 @@ import { reasonOf, ServerError } from '../errors.js';
 import { installCondaPackages } from '../origins/conda-packages.js';
 
 /** The major versions of Node on which the installed package is tested. */
-export const nodeVersions = ['20', '22', '24'] as const;
+export const nodeVersions = ['20', '22', '24', '26'] as const;
 
 /**
  * The path of a Node of this major version: the running one, or conda-forge's in the project's cache.

@@ -1,0 +1,95 @@
+# Publishes the packages and the image of a tag. infra/release/README.md has the set-up.
+name: Release
+
+on:
+  push:
+    tags: ['v[0-9]*']
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  # It runs the scripts of dependencies, and so has no right to publish.
+  pack:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - run: npm run package
+        env:
+          STRANDLINE_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
+      - name: Check that the tag has the version of both packages
+        run: ls release/strandline{,-outbox}-"${GITHUB_REF_NAME#v}".tgz && git diff --exit-code
+      - uses: actions/upload-artifact@v4
+        with:
+          name: tarballs
+          path: release/*.tgz
+
+  # Before npm, which never accepts a version again.
+  image:
+    needs: [ci, pack]
+    runs-on: ubuntu-24.04
+    environment: release
+    permissions:
+      contents: read
+      packages: write
+      id-token: write
+      attestations: write
+    steps:
+      - uses: actions/checkout@v4
+      - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >> "$GITHUB_ENV"
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/login-action@v3
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - id: names
+        uses: docker/metadata-action@v5
+        with:
+          images: ${{ env.IMAGE }}
+          tags: type=semver,pattern={{version}}
+      - id: push
+        uses: docker/build-push-action@v6
+        with:
+          context: .
+          file: infra/container/Dockerfile
+          push: true
+          provenance: mode=max
+          tags: ${{ steps.names.outputs.tags }}
+          labels: ${{ steps.names.outputs.labels }}
+      - uses: actions/attest-build-provenance@v2
+        with:
+          subject-name: ${{ env.IMAGE }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+          push-to-registry: true
+
+  npm:
+    needs: image
+    runs-on: ubuntu-24.04
+    environment: release
+    permissions:
+      id-token: write
+    # A job for each package, so that a failed one can be run again alone.
+    strategy:
+      fail-fast: false
+      matrix:
+        package: [strandline, strandline-outbox]
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: tarballs
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+          registry-url: https://registry.npmjs.org
+      - run: npm publish "./$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance --access public --tag "$CHANNEL"
+        env:
+          PACKAGE: ${{ matrix.package }}
+          CHANNEL: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

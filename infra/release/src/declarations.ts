@@ -1,0 +1,32 @@
+import path from 'node:path';
+import { rolldown } from 'rolldown';
+import { dts } from 'rolldown-plugin-dts';
+import { IMPORT_LINE } from './link.js';
+import { entryPoints, isOurs, type Workspace } from './workspaces.js';
+
+/** The declarations that a workspace's entry points reach, by file name. They share chunks, so that each class has one declaration. */
+export async function bundleDeclarations(root: string, main: Workspace): Promise<Map<string, string>> {
+  const { peerDependenciesMeta: peers = {} } = main.manifest;
+  const build = await rolldown({
+    cwd: root,
+    input: Object.fromEntries(
+      entryPoints(main).map(({ stem }) => [`${path.basename(stem)}.d`, path.join(root, `${stem}.d.ts`)]),
+    ),
+    tsconfig: false,
+    external: (id) => !id.startsWith('.') && !isOurs(id) && !path.isAbsolute(id),
+    treeshake: { moduleSideEffects: false },
+    plugins: [dts({ cwd: root, dtsInput: true, tsconfig: false })],
+  });
+  const tolerant = (code: string): string =>
+    code.replaceAll(IMPORT_LINE, (line, _clause, name: string) =>
+      peers[name]?.optional ? `// @ts-ignore -- an optional peer dependency may be absent\n${line}` : line,
+    );
+  try {
+    const { output } = await build.generate({ minifyInternalExports: false });
+    return new Map(
+      output.flatMap((file) => (file.type === 'chunk' ? [[file.fileName, tolerant(file.code)]] : [])),
+    );
+  } finally {
+    await build.close();
+  }
+}
