@@ -25,7 +25,7 @@ const LAYERS: Readonly<Record<string, string>> = {
     '* commands runners status partitions session checkpoint dead-letters threads engine state telemetry config support',
 
   'packages/handlers/src': 'inbox webhook relay *',
-  'packages/handlers/src/relay': 'aws nats rabbitmq shared *',
+  'packages/handlers/src/relay': 'aws nats pubsub rabbitmq shared *',
 
   'packages/kafka/src': 'source relay client *',
   'packages/kafka/src/relay': '* producer wire errors.ts',

@@ -5,6 +5,7 @@ import { parseEnv } from 'node:util';
 import { readerOf, TcpProxy, testDatabase, waitUntil, type TestDatabase } from '@strandline/test-kit';
 import {
   NatsBroker,
+  PubsubBroker,
   RabbitmqBroker,
   SnsBroker,
   SqsBroker,
@@ -27,7 +28,7 @@ interface Recipe {
 
 const EXAMPLES = path.resolve(import.meta.dirname, '../../examples/brokers');
 const KEYS = ['k1', 'k2', 'k3', 'k4', '["t1","42"]', 'ключ 100% \\'];
-const HEADERS = { tenant: 'a "b" \\ 100%' };
+const HEADERS = { tenant: 'a "b" \\ 100%', long: 'x'.repeat(2_500) };
 const ROUND = 3;
 /** Advisory locks with which the test holds a consumer inside an effect, or inside its commit. */
 const [IN_EFFECT, IN_COMMIT] = [1, 2];
@@ -87,6 +88,16 @@ const RECIPES: Readonly<Record<string, () => Promise<Recipe>>> = {
           for (const { name } of await consumers.list('orders').next())
             await consumers.update('orders', name, { ack_wait: 3e9 });
         }),
+    };
+  },
+  async pubsub() {
+    const broker = await PubsubBroker.start();
+    return {
+      broker,
+      consumer: 'pubsub',
+      variables: (url) => broker.variables(url),
+      flags: ({ PUBSUB_TOPIC: topic = '' }) => ['--pubsub', topic],
+      hurry: () => Promise.resolve(),
     };
   },
   sqs: async () => aws(await SqsBroker.start({ persistent: true }), '--sqs', 'SQS_QUEUE_URL'),
@@ -164,6 +175,7 @@ test.each(Object.entries(RECIPES))(
   { timeout: 480_000 },
   async (name, start) => {
     vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+    vi.stubEnv('METADATA_SERVER_DETECTION', 'none');
     using _ = { [Symbol.dispose]: () => void vi.unstubAllEnvs() };
     const recipe = await start();
     await using broker = recipe.broker;
@@ -189,7 +201,7 @@ test.each(Object.entries(RECIPES))(
     const written = parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8')) as Variables;
     await folder.start(['run'], { env: { ...direct, ...written } }).says('ready: running');
 
-    const env = { ...recipe.variables(proxy.url), CONSUMER_DATABASE_URL: db.url };
+    const env = { ...printed, ...recipe.variables(proxy.url), CONSUMER_DATABASE_URL: db.url };
     // The SDK sends its requests to the origin of the queue's URL.
     const queue = printed['SQS_QUEUE_URL']?.replace(/^http:\/\/[^/]+/, new URL(proxy.url).origin) ?? '';
     // moto gives a locked message group to a second consumer that is polling.

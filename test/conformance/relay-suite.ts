@@ -144,6 +144,7 @@ export function relaySuite<Broker extends TestBroker>(start: () => Promise<Broke
 
   beforeAll(async () => {
     vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+    vi.stubEnv('METADATA_SERVER_DETECTION', 'none');
     broker = await start();
     // Created early: a quorum queue does not come back if RabbitMQ is killed just after its declaration.
     restarted = await broker.destination();

@@ -10,6 +10,7 @@ export { createDatabase, dropDatabase } from './postgres/postgres-databases.js';
 export { dumpPostgres, runPostgresTool, upgradePostgres } from './postgres/postgres-tools.js';
 export type { PostgresOptions } from './postgres/postgres-options.js';
 export { startRedis, redisUrlVariable, type RedisServer } from './redis/redis.js';
+export { prepareRedis } from './redis/redis-local.js';
 export type { RedisOptions } from './redis/redis-options.js';
 export { startSentinelGroup, type SentinelGroup } from './redis/sentinel.js';
 export { prepareMysql, startMysql, mysqlUrlVariable } from './mysql/mysql.js';
@@ -60,6 +61,7 @@ export { prepareElasticmq, startElasticmq } from './brokers/elasticmq.js';
 export type { LocalBroker } from './brokers/local-broker.js';
 export { prepareMoto, startMoto } from './brokers/moto.js';
 export { prepareNats, startNats } from './brokers/nats.js';
+export { startPubsub } from './brokers/pubsub.js';
 export {
   prepareRabbitmq,
   startRabbitmq,

@@ -1,4 +1,4 @@
-import { relayNats, relayRabbitmq, relaySns, relaySqs, type BrokerRelay } from 'strandline';
+import { relayNats, relayPubsub, relayRabbitmq, relaySns, relaySqs, type BrokerRelay } from 'strandline';
 import { testContext, testEvent } from 'strandline/testing';
 import { expect, test } from 'vitest';
 import type { Message } from '../src/relay/shared/message.js';
@@ -29,6 +29,9 @@ test.each([
   [relaySqs, { queueUrl: 'orders.fifo' }, 'relaySqs.queueUrl'],
   [relaySqs, { queueUrl, credentials: 'hunter2' }, 'relaySqs.credentials'],
   [relaySns, { topicArn: 'orders.fifo' }, 'relaySns.topicArn'],
+  [relayPubsub, { topic: 'orders' }, 'must be projects/<project>/topics/<name>'],
+  [relayPubsub, { topic: 'projects/p/topics/orders', connection: 'hunter2' }, 'relayPubsub.connection'],
+  [relayPubsub, { topic: 'projects/p/topics/orders', client: { key: 'hunter2' } }, 'not an instance'],
   [relayRabbitmq, { url: 'amqp://u:hunter2@h' }, 'relayRabbitmq.exchange'],
   [relayRabbitmq, { url: 'amqp://u:1/hunter2@h', queue: 'q' }, 'relayRabbitmq.url'],
   [relayRabbitmq, { url: 'amqp://h', queue: 'q', copyHeaders: ['BCC'] }, 'relayRabbitmq.copyHeaders'],

@@ -69,6 +69,7 @@ const SECTIONS: readonly Section[] = [
   section('Broker relays', 'BrokerRelayOptions'),
   section('relaySqs', 'RelaySqsOptions'),
   section('relaySns', 'RelaySnsOptions'),
+  section('relayPubsub', 'RelayPubsubOptions'),
   section('relayRabbitmq', 'RelayRabbitmqOptions'),
   section('relayNats', 'RelayNatsOptions'),
   section('startAdmin', 'AdminSettings'),

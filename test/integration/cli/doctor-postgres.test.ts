@@ -226,6 +226,7 @@ describe('with the defaults of', () => {
     // As they come: no logical log.
     server = await startPostgres({
       exclusive: true,
+      version: '17',
       settings: { wal_level: 'replica', max_replication_slots: '0', max_wal_senders: '1' },
     });
     patient = await PostgresPatient.create(server.url);

@@ -568,7 +568,11 @@ describe('servers that are set up wrongly', () => {
   }
 
   test('wal_level is not logical', async () => {
-    await using small = await startPostgres({ exclusive: true, settings: { wal_level: 'replica' } });
+    await using small = await startPostgres({
+      exclusive: true,
+      version: '17',
+      settings: { wal_level: 'replica' },
+    });
     await using app = await App.create(small.url);
     const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_WAL_LEVEL' });

@@ -14,6 +14,7 @@ import {
   preparePatroni,
   preparePostgres,
   prepareRabbitmq,
+  prepareRedis,
   promtool,
 } from '@strandline/servers';
 import path from 'node:path';
@@ -30,12 +31,16 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/mysql-(versions|values)|(source|log-reader)-mysql/, () => mysqlServersOfRun().map(prepareMysqlServer)],
   [/postgres-versions-continuity/, () => ['13', '14', '17'].map(preparePostgres)],
   [/postgres-versions-exceptions/, () => [preparePostgres('19')]],
+  [
+    /^newest/,
+    () => [preparePostgres('19'), prepareRedis('redis:8'), prepareRedis('valkey:9'), nodeProgram('26')],
+  ],
   [/postgres-lost-commits|managed-services/, () => [preparePostgres('14')]],
   [/after-failover/, () => [preparePostgres('16')]],
   [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],
   [/patroni/, () => ['16', '18'].map(preparePatroni)],
   [/clusters-(patroni|galera)/, () => [prepareHaproxy()]],
-  [/postgres-standbys/, () => [preparePostgres('17')]],
+  [/postgres-standbys|doctor-postgres|postgres-bad-input/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [
     /failover-postgres/,

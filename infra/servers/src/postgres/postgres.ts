@@ -52,7 +52,11 @@ export async function startPostgres(options: PostgresOptions = {}): Promise<Post
     await tryGiven(postgresUrlVariable, given, decodesLogically);
     return new RunningPostgres(given, undefined);
   }
-  return startServer(() => launchPostgres(options), options.port !== undefined);
+  const version = options.version ?? process.env['STRANDLINE_TEST_POSTGRES_VERSION'] ?? '';
+  return startServer(
+    () => launchPostgres(version === '' ? options : { ...options, version }),
+    options.port !== undefined,
+  );
 }
 
 /** Downloads what `startPostgres({ version })` needs. */

@@ -14,7 +14,7 @@ const oldestMajor = 7;
 
 /** Redis from the PATH, the distribution's packages or conda-forge. */
 export async function launchLocalRedis(options: RedisOptions, password: string): Promise<LocalProcess> {
-  const redis = await locateRedis();
+  const redis = await (options.version === undefined ? locateRedis() : prepareRedis(options.version));
   const directory = await createRunDirectory('redis');
   try {
     const data = path.join(directory, 'data');
@@ -53,11 +53,14 @@ const sources: Readonly<Record<string, () => Promise<Redis>>> = {
     const packages = await unpackDebianPackages(['redis-server']);
     return (args) => packages.program('usr/bin/redis-server', args);
   },
-  async 'conda-forge'() {
-    const packages = await installCondaPackages([`redis-server=${String(oldestMajor)}`]);
-    return (args) => packages.program('bin/redis-server', args);
-  },
+  'conda-forge': () => prepareRedis(`redis:${String(oldestMajor)}`),
 };
+
+/** Downloads conda-forge's build of a `RedisOptions.version`. */
+export async function prepareRedis(version: string): Promise<Redis> {
+  const packages = await installCondaPackages([version.replace(':', '-server=')]);
+  return (args) => packages.program(`bin/${version.replace(/:.*/, '-server')}`, args);
+}
 
 async function locateRedis(): Promise<Redis> {
   const reasons: string[] = [];

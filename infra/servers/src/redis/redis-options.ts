@@ -2,6 +2,8 @@ import type { ServerProcess } from '../origins/server-process.js';
 
 /** How a Redis is wanted. Any of these asks for a server of its own; `{}` takes the environment's too. */
 export interface RedisOptions {
+  /** A product and its major version, as in `redis:8` or `valkey:9`: an image, or conda-forge's build. */
+  readonly version?: string;
   /** Arguments of redis-server after the defaults, as in `['--appendfsync', 'always']`. */
   readonly args?: readonly string[];
   /** A generated one by default. */

@@ -43,7 +43,12 @@ export interface RedisServer extends AsyncDisposable {
  */
 export async function startRedis(options: RedisOptions = {}): Promise<RedisServer> {
   const given = connectionStringIn(redisUrlVariable, options);
-  if (given === undefined) return startServer(() => launchRedis(options), options.port !== undefined);
+  const version = options.version ?? process.env['STRANDLINE_TEST_REDIS_VERSION'] ?? '';
+  if (given === undefined)
+    return startServer(
+      () => launchRedis(version === '' ? options : { ...options, version }),
+      options.port !== undefined,
+    );
   await tryGiven(redisUrlVariable, given, pingRedis);
   return new RunningRedis(given, undefined);
 }
@@ -65,7 +70,7 @@ async function launchRedis(options: RedisOptions): Promise<RunningRedis> {
 function launchDockerRedis(options: RedisOptions, password: string): Promise<DockerContainer> {
   const login = ['--requirepass', password];
   return DockerContainer.launch({
-    image: 'redis:7',
+    image: options.version?.replace('valkey', 'valkey/valkey') ?? 'redis:7',
     containerPort: 6379,
     port: options.port,
     upMessage: /Ready to accept connections/,

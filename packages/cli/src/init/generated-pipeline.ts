@@ -14,6 +14,7 @@ const FACTORIES: Readonly<Record<string, () => Promise<unknown>>> = {
   postgres: async () => (await import('@strandline/postgres')).postgres,
   redisOffsets: async () => (await import('@strandline/stores/redis')).redisOffsets,
   relayNats: async () => (await import('@strandline/handlers/relay')).relayNats,
+  relayPubsub: async () => (await import('@strandline/handlers/relay')).relayPubsub,
   relayRabbitmq: async () => (await import('@strandline/handlers/relay')).relayRabbitmq,
   relaySns: async () => (await import('@strandline/handlers/relay')).relaySns,
   relaySqs: async () => (await import('@strandline/handlers/relay')).relaySqs,

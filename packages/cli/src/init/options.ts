@@ -16,6 +16,7 @@ export interface InitOptions {
   readonly webhook?: string;
   readonly sqs?: string;
   readonly sns?: string;
+  readonly pubsub?: string;
   readonly rabbitmq?: string;
   readonly exchange?: string;
   readonly queue?: string;
@@ -44,7 +45,7 @@ export const DEFAULT_ROLE = 'strandline';
 export const DEFAULT_KEEP = '7d';
 export const DEFAULT_OFFSETS = './offsets';
 
-const HANDLER_FLAGS = ['webhook', 'sqs', 'sns', 'rabbitmq', 'nats'];
+const HANDLER_FLAGS = ['webhook', 'sqs', 'sns', 'rabbitmq', 'nats', 'pubsub'];
 
 /** A flag that chooses the handler, and so excludes the others. */
 function handler(flags: string, description: string): Option {
@@ -88,6 +89,9 @@ export function withInitOptions(command: Command): Command {
     .addOption(new Option('--queue <name>', 'RabbitMQ queue, instead of an exchange').conflicts('exchange'))
     .addOption(handler('--nats <url>', 'relay to NATS JetStream at this nats:// URL'))
     .option('--subject <template>', "NATS subject (default: '<pipeline>.${partition}')")
+    .addOption(
+      handler('--pubsub <topic>', 'relay to this Google Pub/Sub topic, projects/<project>/topics/<name>'),
+    )
     .option('--no-dead-letters', 'configure no dead-letter or history tables')
     .option(
       '--prune [age]',

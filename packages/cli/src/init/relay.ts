@@ -40,6 +40,15 @@ export const BROKERS = {
     example: 'nats://host:4222',
     comment: 'An event settles when a stream has it. The relay does not create the stream.',
   },
+  pubsub: {
+    label: 'a Google Pub/Sub topic',
+    factory: 'relayPubsub',
+    option: 'topic',
+    variable: 'PUBSUB_TOPIC',
+    example: 'projects/shop/topics/orders',
+    comment:
+      "Pub/Sub keeps a key's order within one region. Add yours, as in endpoint: 'europe-west1-pubsub.googleapis.com:443'.",
+  },
 } as const;
 
 export type BrokerName = keyof typeof BROKERS;
@@ -55,7 +64,7 @@ type Names = Readonly<Record<string, string>>;
 /** The relay of a generated config. */
 export interface RelayChoice {
   readonly broker: BrokerName;
-  /** The URL or ARN, which the config reads from the broker's variable. */
+  /** The URL, ARN or topic, which the config reads from the broker's variable. */
   readonly address: string;
   /** The options that the config has as literals. */
   readonly options: Readonly<Record<string, string | number | boolean>>;
@@ -144,6 +153,6 @@ export function expectedTopology({ options }: RelayChoice): string | null {
 
 /** The address with placeholders for its secrets. The user of a NATS URL can be a token. */
 export function shownAddress({ broker, address }: RelayChoice): string {
-  if (broker === 'sns') return address;
+  if (broker === 'sns' || broker === 'pubsub') return address;
   return broker === 'nats' ? address.replaceAll(/\/\/[^/]*@/g, '//<login>@') : shownUrl(address);
 }

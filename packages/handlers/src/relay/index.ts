@@ -3,6 +3,8 @@ export { relaySns, type RelaySnsOptions } from './aws/sns.js';
 export { relaySqs, type RelaySqsOptions } from './aws/sqs.js';
 export type { NatsClient, RelayNatsOptions } from './nats/options.js';
 export { relayNats } from './nats/relay.js';
+export type { PubsubClient, RelayPubsubOptions } from './pubsub/options.js';
+export { relayPubsub } from './pubsub/relay.js';
 export type { RabbitmqClient, RelayRabbitmqOptions } from './rabbitmq/options.js';
 export { relayRabbitmq } from './rabbitmq/relay.js';
 export type { AddressRule } from './shared/address.js';

@@ -61,6 +61,12 @@ const PARTS = {
     rounds: 2,
     run: relayPart('SqsBroker', 0.015),
   },
+  'relay-pubsub': {
+    about: 'the Pub/Sub relay with the generated config, beside its bare client',
+    commits: 'durable',
+    rounds: 2,
+    run: relayPart('PubsubBroker', 0.05),
+  },
   inbox: {
     about: 'one transaction for each event, beside a bare loop',
     commits: 'durable',

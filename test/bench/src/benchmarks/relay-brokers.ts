@@ -22,11 +22,12 @@ type Lane = 'relay' | 'bare';
  * @param timed the share of `--rows` that is timed
  */
 export function relayPart(
-  kind: 'NatsBroker' | 'RabbitmqBroker' | 'SqsBroker',
+  kind: 'NatsBroker' | 'PubsubBroker' | 'RabbitmqBroker' | 'SqsBroker',
   timed: number,
 ): Benchmark['run'] {
   return async (stage) => {
     process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+    process.env['METADATA_SERVER_DETECTION'] = 'none';
     await using broker: TestBroker = await (await import('@strandline/test-kit/brokers'))[kind].start();
     return await rates(stage, broker, Math.ceil(stage.rows * timed));
   };

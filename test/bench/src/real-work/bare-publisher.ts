@@ -25,7 +25,7 @@ interface Client {
   send(messages: Request): Promise<unknown>;
 }
 
-type Options = Readonly<Record<'url' | 'exchange' | 'subject' | 'queueUrl' | 'topicArn', string>>;
+type Options = Readonly<Record<'url' | 'exchange' | 'subject' | 'queueUrl' | 'topic' | 'endpoint', string>>;
 
 /** Publishes the relay's messages with the broker's client alone. They are built before the clock starts, and no log is read. */
 export async function publishBare(settings: BarePublisherSettings): Promise<Reading> {
@@ -112,6 +112,23 @@ const CLIENTS: Readonly<Record<BrokerLane['factory'], (options: Options) => Prom
             else reject(error);
           });
         }),
+    };
+  },
+  async relayPubsub({ topic: name, endpoint }) {
+    const pubsub = new (await import('@google-cloud/pubsub')).PubSub({
+      projectId: 'test',
+      apiEndpoint: endpoint,
+    });
+    // With one message of a key in flight, waiting for a batch would only slow it down.
+    const topic = pubsub.topic(name, {
+      messageOrdering: true,
+      batching: { maxMessages: 1, maxMilliseconds: 0 },
+    });
+    await topic.exists();
+    return {
+      shape: [100, 1],
+      send: ([{ key, body, headers }]) =>
+        topic.publishMessage({ orderingKey: key, data: Buffer.from(body), attributes: headers }),
     };
   },
   async relayNats({ url, subject }) {

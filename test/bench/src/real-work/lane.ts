@@ -15,10 +15,10 @@ export type PipelineLane = { readonly config?: Config } & (
   | BrokerLane
 );
 
-/** A relay to SQS, RabbitMQ or NATS. */
+/** A relay to SQS, RabbitMQ, NATS or Pub/Sub. */
 export interface BrokerLane {
   readonly kind: 'broker';
-  readonly factory: 'relaySqs' | 'relayRabbitmq' | 'relayNats';
+  readonly factory: 'relaySqs' | 'relayRabbitmq' | 'relayNats' | 'relayPubsub';
   readonly options: Readonly<Record<string, unknown>>;
 }
 

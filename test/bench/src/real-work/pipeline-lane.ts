@@ -3,6 +3,7 @@ import {
   definePipeline,
   relayKafka,
   relayNats,
+  relayPubsub,
   relayRabbitmq,
   relaySqs,
   webhook,
@@ -91,7 +92,7 @@ function pipelineFor(
     case 'relay':
       return batched(relayKafka({ brokers: lane.brokers, topic: lane.topic }));
     case 'broker':
-      return single({ relayNats, relayRabbitmq, relaySqs }[lane.factory](lane.options as never));
+      return single({ relayNats, relayPubsub, relayRabbitmq, relaySqs }[lane.factory](lane.options as never));
     case 'inbox':
       return single(effects.inbox());
     case 'webhook':

@@ -1,7 +1,7 @@
 // Broker clients that store each message that they accept, without deduplication.
 import { EventEmitter } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AwsClient, NatsClient, RabbitmqClient } from 'strandline';
+import type { AwsClient, NatsClient, PubsubClient, RabbitmqClient } from 'strandline';
 import type { Journal, Step } from './journal.js';
 
 interface Script {
@@ -67,6 +67,25 @@ export function rabbitmqClient(script: Script): RabbitmqClient {
       close: () => Promise.resolve(),
     });
   return { connect: () => Promise.resolve(connection()) };
+}
+
+export function pubsubClient(script: Script): PubsubClient {
+  class PublisherClient {
+    initialize = (): Promise<void> => Promise.resolve();
+    close = this.initialize;
+    async publish({ messages }: { messages: { data: Buffer }[] }): Promise<object[]> {
+      if (await accepts(script, messages[0]?.data)) return [{ messageIds: ['1'] }];
+      const [code, message] =
+        script.way === 'too large' ? [3, 'Request payload size exceeds the limit'] : [8, 'Quota'];
+      throw Object.assign(new Error(message), { code });
+    }
+  }
+  return {
+    PubSub: class {
+      options = {};
+    },
+    v1: { PublisherClient },
+  };
 }
 
 export function natsClient(script: Script): NatsClient {

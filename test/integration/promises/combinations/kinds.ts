@@ -9,6 +9,7 @@ import {
   PermanentError,
   relayKafka,
   relayNats,
+  relayPubsub,
   relayRabbitmq,
   relaySns,
   relaySqs,
@@ -19,7 +20,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from 'strandline';
-import { natsClient, rabbitmqClient, snsClient, sqsClient } from './clients.js';
+import { natsClient, pubsubClient, rabbitmqClient, snsClient, sqsClient } from './clients.js';
 import type { Journal, Step } from './journal.js';
 
 export type Input = OutboxEvent | readonly OutboxEvent[];
@@ -230,6 +231,12 @@ export const KINDS: Readonly<Record<string, Kind>> = {
     ways: ['full stream', 'too large', 'timeout'],
     create: (setting) =>
       relayNats({ url: 'nats://localhost', subject: 'orders.${key}', client: natsClient(setting) }),
+  },
+  relayPubsub: {
+    uses: ['relayPubsub'],
+    destination: 'memory',
+    ways: ['throttled', 'too large', 'timeout'],
+    create: (setting) => relayPubsub({ topic: 'projects/shop/topics/orders', client: pubsubClient(setting) }),
   },
   relayKafka: {
     uses: ['relayKafka'],

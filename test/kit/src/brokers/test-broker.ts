@@ -5,7 +5,7 @@ import type { BrokerRelay } from 'strandline';
 export interface Received {
   readonly body: Buffer;
   readonly headers: Readonly<Record<string, string>>;
-  /** What keeps it in order: the message group, the routing key or the subject. */
+  /** What keeps it in order: the message group, the routing or ordering key, or the subject. */
   readonly group: string;
 }
 
@@ -30,7 +30,7 @@ export interface SelectiveDestination extends Pick<Destination, 'receive'> {
 }
 
 export interface TestBroker extends AsyncDisposable {
-  readonly factory: 'relaySqs' | 'relaySns' | 'relayRabbitmq' | 'relayNats';
+  readonly factory: 'relaySqs' | 'relaySns' | 'relayRabbitmq' | 'relayNats' | 'relayPubsub';
   readonly server: LocalBroker;
   readonly deduplicates: boolean;
   /** An emulator keeps nothing across a restart. */

@@ -126,7 +126,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     concerns: ['packages/kafka/', 'packages/source-kit/', 'packages/conformance/', 'packages/handlers/'],
   },
   brokers: {
-    about: 'RabbitMQ, NATS, SQS, SNS and webhooks',
+    about: 'RabbitMQ, NATS, SQS, SNS, Pub/Sub and webhooks',
     files: ['integration/brokers/*', 'conformance/relay-*'],
     concerns: ['packages/handlers/', 'examples/'],
   },

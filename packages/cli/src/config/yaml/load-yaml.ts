@@ -1,5 +1,5 @@
 import { nearestName } from '@strandline/core/schemas';
-import { relayNats, relayRabbitmq, relaySns, relaySqs } from '@strandline/handlers/relay';
+import { relayNats, relayPubsub, relayRabbitmq, relaySns, relaySqs } from '@strandline/handlers/relay';
 import { webhook, webhookBatch } from '@strandline/handlers/webhook';
 import { relayKafka } from '@strandline/kafka/relay';
 import { kafka } from '@strandline/kafka/source';
@@ -31,6 +31,7 @@ const HANDLERS: Choices = {
   webhook: ['webhook', webhook],
   relayKafka: ['relayKafka', relayKafka],
   relayNats: ['relayNats', relayNats],
+  relayPubsub: ['relayPubsub', relayPubsub],
   relayRabbitmq: ['relayRabbitmq', relayRabbitmq],
   relaySns: ['relaySns', relaySns],
   relaySqs: ['relaySqs', relaySqs],

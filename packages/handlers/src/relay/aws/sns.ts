@@ -47,6 +47,7 @@ export function relaySns(options: RelaySnsOptions): BrokerRelay {
   const [, , , region, , name = ''] = TopicArn.split(':');
   const topic: Destination = { service: 'SNS', name, label: `The SNS topic ${name}`, defaults: { region } };
   return orderedRelay(valid, {
+    name: 'relaySns',
     concurrency: AWS_CONCURRENCY,
     unsafe: escapeQuotes ? UNSAFE_QUOTED : UNSAFE_TEXT,
     createPublisher: () =>

@@ -26,6 +26,7 @@ export function relaySqs(options: RelaySqsOptions): BrokerRelay {
   const { queueUrl: QueueUrl, maxBytes = 1024 * 1024 } = valid;
   const queue = queueAt(new URL(QueueUrl));
   return orderedRelay(valid, {
+    name: 'relaySqs',
     concurrency: AWS_CONCURRENCY,
     unsafe: UNSAFE_TEXT,
     createPublisher: () =>

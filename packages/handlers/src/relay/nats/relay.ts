@@ -16,6 +16,7 @@ export function relayNats(options: RelayNatsOptions): BrokerRelay {
   const valid = validate(options);
   const { broker, timeout } = valid;
   return orderedRelay(valid, {
+    name: 'relayNats',
     concurrency: 1_000,
     unsafe: UNSAFE_ASCII,
     createPublisher: () => new ReconnectingPublisher(broker, timeout, connector(valid)),

@@ -18,6 +18,7 @@ export function relayRabbitmq(options: RelayRabbitmqOptions): BrokerRelay {
   const valid = validate(options);
   const { broker, timeout } = valid;
   return orderedRelay(valid, {
+    name: 'relayRabbitmq',
     concurrency: 1_000,
     unsafe: UNSAFE_TEXT,
     createPublisher: () => new ReconnectingPublisher(broker, timeout, connector(valid)),

@@ -3,17 +3,17 @@ import type { BrokerError } from './errors.js';
 
 const CHECKS = {
   client: {
-    /** The client library is installed. Only a failure is reported. */
+    /** The client library is installed, in a tested version. A pass is not reported. */
     check: 'broker-client',
     why: "The relay publishes through the broker's own client library.",
   },
   reachable: {
-    /** The broker answers and accepts the login. For SQS and SNS, only a failure is reported. */
+    /** The broker answers and accepts the login. For SQS, SNS and Pub/Sub, only a failure is reported. */
     check: 'broker-reachable',
     why: 'While the broker is unreachable or refuses this user, events wait in the log.',
   },
   encrypted: {
-    /** Traffic to RabbitMQ or NATS is encrypted, or stays on this host. */
+    /** Traffic to RabbitMQ, NATS or Pub/Sub is encrypted, or stays on this host. */
     check: 'broker-encrypted',
     why: 'Without TLS, anyone on the network path can read events and passwords.',
   },
@@ -30,13 +30,14 @@ const CHECKS = {
   routing: {
     /**
      * Each key reaches one queue: every partition is bound once, the exchange does not hash, the stream has no interest retention,
-     * or the topic has subscriptions with raw delivery whose filter policies fit `escapeQuotes`. RabbitMQ needs its management API.
+     * or the topic has subscriptions: on SNS with raw delivery and filter policies that fit `escapeQuotes`, on Pub/Sub without filters.
+     * RabbitMQ needs its management API.
      */
     check: 'broker-routing',
     why: 'A message that the broker passes to nobody fails, or is dropped.',
   },
   durable: {
-    /** RabbitMQ's queues are durable, or the stream has file storage and three replicas, and no limit drops messages. */
+    /** RabbitMQ's queues are durable, or the stream has file storage and three replicas, and no limit or expiry drops messages. */
     check: 'broker-durable',
     why: 'An acknowledged event is settled. If the broker loses it, only a replay delivers it again.',
   },
@@ -44,6 +45,7 @@ const CHECKS = {
     /**
      * No message can pass another: RabbitMQ's queues have a single active consumer and a large finite delivery limit, each NATS
      * partition has one consumer with one pending message and unlimited deliveries, or AWS's queues are FIFO without a redrive policy.
+     * Pub/Sub has the endpoint of one region, and subscriptions with message ordering and no dead-letter topic.
      */
     check: 'broker-consumer-order',
     why: "The broker's settings decide whether consumers keep the order of a key.",

@@ -23,9 +23,11 @@ export interface CommonOptions {
   readonly copyHeaders: readonly string[];
   readonly headers?: BrokerRelayOptions['headers'] | undefined;
   readonly timeout: number;
+  /** The user's own, in place of the installed package. */
+  readonly client?: unknown;
 }
 
-/** The names that all four brokers accept and none of them interprets. */
+/** The names that all brokers accept and none of them interprets. */
 export const HEADER_NAME = /^(?!aws\.|amazon\.|nats-|b?cc$)(?=.{1,128}$)[\w-]+(\.[\w-]+)*$/i;
 export const HEADER_NAME_RULE =
   'must be 1 to 128 letters, digits, -, _ and inner dots, and none of CC, BCC, Nats-*, AWS.* and Amazon.*';

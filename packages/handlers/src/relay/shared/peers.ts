@@ -1,13 +1,17 @@
+import { existsSync } from 'node:fs';
 import nodeModule from 'node:module';
 import path from 'node:path';
+import type { Finding } from '@strandline/core';
 import { BrokerError, reasonOf } from './errors.js';
+import { warn } from './findings.js';
 
-/** The arguments of `npm install` for each relay. Version 3.5 of the NATS clients needs Node 22. */
+/** The arguments of `npm install` for each relay: the tested versions. The NATS clients 3.5 and the Pub/Sub client 6 need Node 22. */
 export const CLIENT_PACKAGES = {
   relaySqs: '@aws-sdk/client-sqs@3',
   relaySns: '@aws-sdk/client-sns@3',
   relayRabbitmq: 'amqplib@2',
   relayNats: '@nats-io/transport-node@3.4 @nats-io/jetstream@3.4',
+  relayPubsub: '@google-cloud/pubsub@5',
 } as const;
 
 export type RelayName = keyof typeof CLIENT_PACKAGES;
@@ -20,26 +24,49 @@ export type RelayName = keyof typeof CLIENT_PACKAGES;
  */
 export function loadPeer(relay: RelayName, name: string): unknown {
   const remedy = `Run npm install ${CLIENT_PACKAGES[relay]}, or pass the client as the option client.`;
-  for (const from of [import.meta.url, path.resolve('package.json')]) {
-    const file = resolved(from, name);
-    if (file === null) continue;
-    try {
-      return nodeModule.createRequire(from)(file);
-    } catch (error) {
-      throw new BrokerError('BROKER_CLIENT', `${relay} cannot load ${name} (${reasonOf(error)}).`, remedy);
-    }
+  const file = resolved(name);
+  if (file === null)
+    throw new BrokerError(
+      'BROKER_CLIENT',
+      `${relay} needs the package ${name}, which is not installed.`,
+      remedy,
+    );
+  try {
+    return nodeModule.createRequire(file)(file);
+  } catch (error) {
+    throw new BrokerError('BROKER_CLIENT', `${relay} cannot load ${name} (${reasonOf(error)}).`, remedy);
   }
-  throw new BrokerError(
-    'BROKER_CLIENT',
-    `${relay} needs the package ${name}, which is not installed.`,
-    remedy,
-  );
 }
 
-function resolved(from: string, name: string): string | null {
-  try {
-    return nodeModule.createRequire(from).resolve(name);
-  } catch {
-    return null;
+/** Warns of each installed client whose version is not a tested one. */
+export function judgePeers(relay: RelayName, packages: string = CLIENT_PACKAGES[relay]): Finding[] {
+  return packages.split(' ').flatMap((spec) => {
+    const [name = '', tested = ''] = spec.split(/(?<=.)@/);
+    const version = versionOf(name);
+    if (version === null || version.startsWith(`${tested}.`)) return [];
+    const found = `${name} is version ${version}, and ${relay} is tested with ${tested}.x`;
+    return warn('client', found, `Run npm install ${packages}, or test an outage with your version.`);
+  });
+}
+
+/** A package's `exports` may hide its manifest, so this looks upwards from its entry point. */
+function versionOf(name: string): string | null {
+  for (let at = resolved(name); at !== null && at !== path.dirname(at); at = path.dirname(at)) {
+    const file = path.join(path.dirname(at), 'package.json');
+    if (!existsSync(file)) continue;
+    const manifest = nodeModule.createRequire(file)(file) as { name?: string; version?: string };
+    if (manifest.name === name) return manifest.version ?? null;
   }
+  return null;
+}
+
+function resolved(name: string): string | null {
+  for (const from of [import.meta.url, path.resolve('package.json')]) {
+    try {
+      return nodeModule.createRequire(from).resolve(name);
+    } catch {
+      // It is not installed there.
+    }
+  }
+  return null;
 }

@@ -12,6 +12,7 @@ import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
 import { messageOf, type Message } from './message.js';
 import type { CommonOptions } from './options.js';
+import { judgePeers, type RelayName } from './peers.js';
 
 /** A handler for single events and for batches. */
 export type BrokerRelay = ((
@@ -30,6 +31,7 @@ export interface Publisher {
 
 /** The part of a relay that differs between brokers. */
 export interface Broker {
+  readonly name: RelayName;
   /** The default number of keys in flight. */
   readonly concurrency: number;
   /** The characters to percent-encode in header values. */
@@ -104,11 +106,13 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
         publisher ??= broker.createPublisher();
         resolve();
       }),
-    diagnose: ({ signal }) =>
-      broker.diagnose(signal).catch((error: unknown) => {
+    diagnose: async ({ signal }) => [
+      ...(options.client === undefined ? judgePeers(broker.name) : []),
+      ...(await broker.diagnose(signal).catch((error: unknown) => {
         if (error instanceof BrokerError) return [failed(error)];
         throw error;
-      }),
+      })),
+    ],
     close: () => {
       isClosing = true;
       closeIfIdle();
