@@ -181,6 +181,10 @@ export const EXEMPTIONS = {
     sentence:
       'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
   },
+  expiredLoss: {
+    page: 'docs/reference/rare-faults.md',
+    sentence: 'A lost commit whose entry had expired counts as deleted, which prevents rebuilds.',
+  },
   lostDeadLetter: {
     page: 'docs/reference/rare-faults.md',
     sentence:

@@ -14,6 +14,8 @@ import type { Backpressure } from './backpressure.js';
 const POLL_INTERVAL = 1_000;
 /** A replay of many keys waits for each of its holds to be noticed, so these polls follow a change of them. */
 const QUICK_POLLS = { count: 40, interval: 75 };
+/** Polls compare only the revision. After this many that find no change, the entries are compared too. */
+const QUIET_POLLS = 10;
 /** With this many released keys, the marks of rebuilds stay until a later poll. */
 const MAX_RELEASED = 1_000;
 
@@ -45,6 +47,7 @@ export class ControlSync {
   #timer: NodeJS.Timeout | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #quickPolls = 0;
+  #quietPolls = 0;
   #unreachable = false;
   #closed = false;
 
@@ -109,6 +112,8 @@ export class ControlSync {
       if (found === null) await this.#removeSettledMarks();
       else if (found.revision >= revision) await this.#update(found);
       else await this.#restore(found);
+      this.#quietPolls = found === null && this.#quickPolls < 0 ? this.#quietPolls + 1 : 0;
+      if (this.#quietPolls >= QUIET_POLLS) await this.#compareEntries();
     } catch (error) {
       if (!isRetryable(error)) signals.failed(error);
       else if (!this.#unreachable) {
@@ -116,6 +121,16 @@ export class ControlSync {
         log.warn({ err: errorFields(error) }, 'cannot read pause and hold state; using the last known state');
       }
     }
+  }
+
+  /** If the store loses a change and gets a command between two polls, it has our revision again, with other entries. */
+  async #compareEntries(): Promise<void> {
+    this.#quietPolls = 0;
+    const found = await this.#store.newer(this.#context.config.name, -1);
+    const { revision, paused, held } = this.current;
+    if (found?.revision !== revision || this.#closed) return;
+    const hasSameKeys = held.length === found.held.length && without(held, found.held).length === 0;
+    if (!hasSameKeys || (paused === null) !== (found.paused === null)) await this.#restore(found);
   }
 
   /** Revisions only grow, so a lower one means that the store lost data. Merges our state with the commands given since. */

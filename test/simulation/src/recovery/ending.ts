@@ -73,6 +73,15 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   else if (outcome.kind === 'failed' && !exempt('unreplayableRange', wouldClearTooMuch(outcome.message)))
     oracle.broken('a history that expires cannot be replayed', outcome.message);
   if (!hasExpired || exempt('unreplayableRange', deleted.length > 0)) return;
+  // `repaired` lacks a parked row whose entry is gone.
+  const lost = [...world.faults.lostFromRepair];
+  if (
+    exempt(
+      'expiredLoss',
+      lost.some((row) => world.mayHaveExpired(row)),
+    )
+  )
+    return;
   if (
     !exempt(
       'undeletedRow',

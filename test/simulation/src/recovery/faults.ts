@@ -26,6 +26,8 @@ export class Faults {
   readonly undeleted = new Set<Row>();
   /** Discarded rows of a cluster that was left before the pipeline had claimed its offset on the promoted server. */
   readonly lostBeforeMove = new Set<Row>();
+  /** Discarded rows that a repair had parked. */
+  readonly lostFromRepair = new Set<Row>();
   /** For rows whose positions have shifted: the one that a user can have saved, if the row was settled by then. */
   readonly savedPoints = new Map<Row, number | null>();
   /** Rows that the log has omitted since after they were handled or parked. */
@@ -242,6 +244,7 @@ export class Faults {
       const wereHandedOver =
         oracle.discarded(discarded) || discarded.some((row) => world.letterOf(row) === 'repaired');
       for (const row of discarded) world.discarded.add(row);
+      for (const row of discarded) if (world.letterOf(row) === 'repaired') this.lostFromRepair.add(row);
       restoreStore?.();
       this.#damaged();
       this.rewinds += 1;

@@ -3,6 +3,24 @@ import { commit, scenario, type Found } from './notation.js';
 /** The order of parked keys. */
 export const parkedKeys: readonly Found[] = [
   {
+    name: 'a restore and a release gave the holds the revision that the owner had',
+    scenario: scenario(
+      789001207,
+      { log: 'slot', slowest: 2, checks: false, offersServer: true },
+      {
+        commits: [commit(3461, 'b')],
+        faults: [
+          { at: 684, kind: 'lose log', down: 600 },
+          { at: 3604, kind: 'restore offsets', down: 0, lag: 2000 },
+        ],
+        commands: [
+          { at: 880, kind: 'hold', key: 'b', lasts: 2500 },
+          { at: 3176, kind: 'hold', key: 'c', lasts: 2500 },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a purged log also omits the commit of a dead letter that was never recorded',
     scenario: scenario(
       772000648,

@@ -3,6 +3,31 @@ import { commit, scenario, type Found } from './notation.js';
 /** Replays, and what they report as complete. */
 export const replays: readonly Found[] = [
   {
+    name: 'a repair parked a row, its entry expired, and a failover lost it',
+    scenario: scenario(
+      789012647,
+      { onGap: 'repair', log: 'slot', expires: true, slowest: 2, checks: true, offersServer: true },
+      {
+        commits: [
+          { at: 1879, rows: [{ key: 'y', fate: 'ok' }], open: 5719 },
+          {
+            at: 2149,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'flaky' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1979, down: 200, kind: 'omit commits', lag: 600 },
+          { at: 3997, kind: 'prepared failover', down: 50, lag: 2000 },
+        ],
+        commands: [{ at: 1150, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
     name: 'a history took itself for the origin, because the record of offsets set was lost',
     scenario: scenario(
       788022809,
