@@ -1,6 +1,6 @@
 import { relayNats, relayPubsub, relayRabbitmq, relaySns, relaySqs, type BrokerRelay } from 'strandline';
 import { testContext, testEvent } from 'strandline/testing';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Message } from '../src/relay/shared/message.js';
 import { loadPeer } from '../src/relay/shared/peers.js';
 import { ReconnectingPublisher, type Connection } from '../src/relay/shared/reconnecting-publisher.js';
@@ -73,6 +73,17 @@ test.each([
   [{ Successful: [] }, 'BrokerError', 'BROKER_UNAVAILABLE'],
 ])('the response %j does not settle the event', async (response, name, code) => {
   await expect(relayWith(() => response)(testEvent(), testContext())).rejects.toMatchObject({ name, code });
+});
+
+test('a rebuild warns once that consumers may drop it', async () => {
+  const relay = relayWith(({ Entries }) => ({ Successful: Entries }));
+  const warn = vi.fn();
+  const log = { ...testContext().log, warn };
+  await relay(testEvent(), testContext({ log }));
+  expect(warn).not.toHaveBeenCalled();
+  const replayRun = { id: 'run', rebuilds: 'orders', isRebuild: true } as const;
+  await relay([testEvent(), testEvent()], testContext({ log, replay: true, replayRun }));
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.anything(), expect.stringContaining('drops it'));
 });
 
 test('throttling slows the pipeline down', async () => {

@@ -59,7 +59,7 @@ export type MysqlErrorCode =
   | 'MYSQL_PURGED'
   /**
    * The binlog does not reach back to the start of a replay or tail. Start later. For the future, configure `history` or keep
-   * the binlog longer.
+   * the binlog longer. If `verify` reports it, run `verify --repair`.
    */
   | 'MYSQL_HISTORY_GONE'
   /**

@@ -66,7 +66,10 @@ export type PostgresErrorCode =
   | 'PG_SLOT_IN_USE'
   /** No replication slot is free. Drop an unused slot, or raise `max_replication_slots`. */
   | 'PG_SLOT_LIMIT'
-  /** The slot does not retain the WAL that a replay or tail needs. Start later. For the future, configure `history` or `retention`. */
+  /**
+   * The slot does not retain the WAL that a replay or tail needs. Start later. For the future, configure `history` or `retention`.
+   * If `verify` reports it, run `verify --repair`.
+   */
   | 'PG_HISTORY_GONE'
   /**
    * The slot exists without an offset, so the start snapshot may be unfinished, or it is a copy that omits commits. If it

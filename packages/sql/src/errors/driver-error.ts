@@ -30,6 +30,7 @@ const TLS_DEMANDS = [
   /SSL (connection is )?required/, // PgBouncer, Azure
   /connection is insecure/, // Neon
   /requires TLS connections/, // RDS Proxy
+  /needs the server's RSA public key/, // A mysql2 that is newer than ours, if the server has not cached the login
 ];
 
 /** Classifies by message as well, because mysql2 overwrites Node's code. A connection lost during the handshake is null. */

@@ -1,7 +1,7 @@
 import { BrokerError, OutageError, reasonOf, tooLarge, unavailable } from '../shared/errors.js';
 
 /** JetStream's error codes for a message above the stream's `max_msg_size`, and for headers above 64 KiB. */
-const TOO_LARGE: readonly unknown[] = [10_054, 10_097];
+const [LARGE_MESSAGE, LARGE_HEADERS] = [10_054, 10_097];
 
 /** Classifies an error of the client. It goes by names, because the classes belong to the user's copy of the library. */
 export function natsError(broker: string, thrown: unknown): Error {
@@ -18,8 +18,10 @@ export function natsError(broker: string, thrown: unknown): Error {
   if (hasNoResponders(thrown)) return noLeaderOrStream(broker);
   const refusal = named(/^JetStreamApiError$/);
   if (refusal === undefined) return unavailable(broker, reasonOf(thrown));
-  if ('code' in refusal && TOO_LARGE.includes(refusal.code))
-    return tooLarge("the stream's max_msg_size, or 64 KiB of headers", "Raise the stream's limit");
+  if ('code' in refusal && refusal.code === LARGE_HEADERS)
+    return tooLarge('the 64 KiB that NATS allows for headers', 'Leave some out with the option headers');
+  if ('code' in refusal && refusal.code === LARGE_MESSAGE)
+    return tooLarge("the stream's max_msg_size", "Raise the stream's limit");
   // The store's own limit has the code of a full stream. Some versions misspell its text.
   if (/message too? large/i.test(refusal.message))
     return tooLarge(`the size that ${broker} can store`, 'Have your handler deliver it in another way');

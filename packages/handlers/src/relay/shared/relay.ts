@@ -50,6 +50,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   let publisher: Publisher | null = null;
   let unacknowledged = 0;
   let isClosing = false;
+  let hasWarned = false;
 
   /** Pipelines can share a handler, and one that stops must not fail the messages of another. */
   const closeIfIdle = (): void => {
@@ -61,6 +62,13 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
 
   const publish = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     publisher ??= broker.createPublisher();
+    if (ctx.replayRun?.isRebuild === true && !hasWarned) {
+      hasWarned = true;
+      ctx.log.warn(
+        { remedy: 'Have it record the header replay with the idempotency key, and rebuild again.' },
+        'This rebuild only reaches the broker. A consumer that deduplicates by idempotencyKey alone drops it, and its cleared keys stay empty.',
+      );
+    }
     unacknowledged += 1;
     try {
       await publisher.publish(messageOf(event, ctx, options, broker.unsafe), ctx);
