@@ -65,7 +65,7 @@ const PARTS = {
     about: 'the Pub/Sub relay with the generated config, beside its bare client',
     commits: 'durable',
     rounds: 2,
-    run: relayPart('PubsubBroker', 0.05),
+    run: relayPart('PubsubBroker', 0.015),
   },
   inbox: {
     about: 'one transaction for each event, beside a bare loop',
