@@ -3,7 +3,7 @@ import { invariant } from '@strandline/core';
 import { endClient, type PostgresEndpoint, type SessionSettings } from '@strandline/sql';
 import pg from 'pg';
 import { connectError } from './connect-errors.js';
-import { connectToApplication } from './session-settings.js';
+import { connectToApplication, withSettings } from './session-settings.js';
 
 /**
  * The SQL and replication connections must print values identically, whatever the server, database or role has set, so
@@ -156,31 +156,36 @@ export async function textRows(sql: pg.Client, query: pg.QueryConfig): Promise<(
  */
 export function pickRows<T>(
   sql: pg.Client,
-  config: pg.QueryConfig,
+  statement: pg.QueryConfig,
   pick: (cells: (string | null)[]) => T | null,
 ): Promise<{ rows: T[]; count: number }> {
-  return new Promise((resolve, reject) => {
-    const rows: T[] = [];
-    let count = 0;
-    const options = { ...config, rowMode: 'array', types: RAW_TEXT };
-    const query = new pg.Query<(string | null)[]>(options, (error) => {
-      if (error) reject(error);
-      else resolve({ rows, count });
-    });
-    query.on('row', (cells, result) => {
-      // With a callback or a timeout, pg also collects the rows.
-      result?.rows.pop();
-      count += 1;
-      try {
-        const row = pick(cells);
-        if (row !== null) rows.push(row);
-      } catch (error) {
-        reject(error instanceof Error ? error : new Error(String(error)));
-      }
-    });
-    // The constructor drops `query_timeout`.
-    sql.query(Object.assign(query, config));
-  });
+  return withSettings(
+    sql,
+    statement,
+    (config, send) =>
+      new Promise((resolve, reject) => {
+        const rows: T[] = [];
+        let count = 0;
+        const options = { ...config, rowMode: 'array', types: RAW_TEXT };
+        const query = new pg.Query<(string | null)[]>(options, (error) => {
+          if (error) reject(error);
+          else resolve({ rows, count });
+        });
+        query.on('row', (cells, result) => {
+          // With a callback or a timeout, pg also collects the rows.
+          result?.rows.pop();
+          count += 1;
+          try {
+            const row = pick(cells);
+            if (row !== null) rows.push(row);
+          } catch (error) {
+            reject(error instanceof Error ? error : new Error(String(error)));
+          }
+        });
+        // The constructor drops `query_timeout`.
+        send(Object.assign(query, config));
+      }),
+  );
 }
 
 /**

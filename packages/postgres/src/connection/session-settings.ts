@@ -35,8 +35,16 @@ interface Description {
   readonly timeouts: readonly string[];
 }
 
-/** The `set local` statements of each session that may be pooled. */
-const pooled = new WeakMap<pg.Client, string[]>();
+/** Sends one statement with the driver's own `query`, and resolves when it has ended. */
+type Send<T> = (config: pg.QueryConfig, query: pg.Client['query']) => Promise<T>;
+
+interface PooledSession {
+  /** Its `set local` statements. */
+  readonly statements: string[];
+  enqueue<T>(config: pg.QueryConfig, send: Send<T>): Promise<T>;
+}
+
+const pooled = new WeakMap<pg.Client, PooledSession>();
 
 /**
  * Opens a session for reading the application's tables: the schemas that the URL names come first in its `search_path`.
@@ -77,13 +85,18 @@ export function isPooled(client: pg.Client): boolean {
 
 /** The only way to change a setting beyond one transaction. Call it outside a transaction. */
 export async function setForSession(client: pg.Client, settings: Settings): Promise<void> {
-  const local = pooled.get(client);
+  const local = pooled.get(client)?.statements;
   const statements = Object.entries(settings).map(
     ([name, value]) =>
       `set ${local === undefined ? '' : 'local '}${name} = ${[value].flat().map(postgresLiteral).join(', ')};`,
   );
   if (local !== undefined) local.push(...statements);
   else if (statements.length > 0) await client.query(statements.join(' '));
+}
+
+/** The only way to send a `pg.Query` object, which the `query` of a pooled session would copy and never finish. */
+export function withSettings<T>(client: pg.Client, config: pg.QueryConfig, send: Send<T>): Promise<T> {
+  return pooled.get(client)?.enqueue(config, send) ?? send(config, client.query.bind(client));
 }
 
 /** The names in the text of a search_path. */
@@ -94,37 +107,40 @@ function namesIn(path: string): string[] {
 }
 
 /**
- * Replaces the client's `query`. The statements in the returned list then precede each `begin`, and any other statement outside
+ * Replaces the client's `query`. The session's statements then precede each `begin`, and any other statement outside
  * a transaction gets one of its own. SET takes no snapshot, so the caller can still choose an isolation level or import one.
  */
-function setInEachTransaction(client: pg.Client): string[] {
+function setInEachTransaction(client: pg.Client): PooledSession {
   const statements: string[] = [];
-  const send = client.query.bind(client);
+  const query = client.query.bind(client);
   let isInTransaction = false;
   let last: Promise<unknown> = Promise.resolve();
 
-  const run = async (query: pg.QueryConfig): Promise<pg.QueryResult> => {
+  const run = async <T>(config: pg.QueryConfig, send: Send<T>): Promise<T> => {
     const settings = statements.join(' ');
     if (isInTransaction) {
-      isInTransaction = !/^(commit|rollback)$/.test(query.text);
-      return send(query);
+      isInTransaction = !/^(commit|rollback)$/.test(config.text);
+      return send(config, query);
     }
-    isInTransaction = query.text.startsWith('begin');
-    if (isInTransaction) return send({ ...query, text: `${settings} ${query.text}` });
-    await send(`begin; ${settings}`);
-    const result = await send(query);
-    await send('commit');
+    isInTransaction = config.text.startsWith('begin');
+    if (isInTransaction) return send({ ...config, text: `${settings} ${config.text}` }, query);
+    await query(`begin; ${settings}`);
+    const result = await send(config, query);
+    await query('commit');
     return result;
   };
 
-  const query = (given: string | pg.QueryConfig, values?: unknown[]): Promise<pg.QueryResult> => {
+  const enqueue = <T>(config: pg.QueryConfig, send: Send<T>): Promise<T> => {
     // Without a name, the statement is not prepared beyond this call.
-    const config = typeof given === 'string' ? { text: given } : { ...given, name: '' };
-    const result = last.then(() => run({ ...config, ...(values && { values }) }));
+    const result = last.then(() => run({ ...config, name: '' }, send));
     // The caller does not wait for the rollback: after a timeout it would take as long again.
-    last = result.catch(() => (isInTransaction ? undefined : send('rollback').catch(() => undefined)));
+    last = result.catch(() => (isInTransaction ? undefined : query('rollback').catch(() => undefined)));
     return result;
   };
-  client.query = query as pg.Client['query'];
-  return statements;
+
+  client.query = ((given: string | pg.QueryConfig, values?: unknown[]) => {
+    const config = typeof given === 'string' ? { text: given } : given;
+    return enqueue({ ...config, ...(values && { values }) }, (whole) => query(whole));
+  }) as pg.Client['query'];
+  return { statements, enqueue };
 }
