@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import type { Finding } from '@strandline/core';
 
 /** Like `assert.deepEqual`, but an object may have fields that the expected one lacks, at any depth. */
-export function assertFields(actual: unknown, expected: object, message?: string): void {
-  assert.deepEqual(withFieldsOf(actual, expected), expected, message);
+export function assertFields(actual: unknown, expected: object, ...message: [message?: string]): void {
+  // Node 26 refuses a message that is passed as undefined.
+  assert.deepEqual(withFieldsOf(actual, expected), expected, ...message);
 }
 
 function withFieldsOf(actual: unknown, expected: unknown): unknown {

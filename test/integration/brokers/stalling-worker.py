@@ -7,7 +7,7 @@ import time
 from contextlib import closing
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[2] / "examples" / "receivers" / "python"))
+sys.path.insert(0, str(Path(__file__).parents[3] / "examples" / "receivers" / "python"))
 from worker import Worker, main
 
 

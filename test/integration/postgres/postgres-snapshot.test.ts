@@ -524,7 +524,12 @@ describe('column values are the same in the snapshot and in the stream', () => {
       CREATE DOMAIN email AS text CHECK (VALUE LIKE '%@%');
       CREATE TYPE pair AS (at timestamptz, raw bytea);
       CREATE TABLE public.outbox (id bigint GENERATED ALWAYS AS IDENTITY, ${types.join(', ')})`);
-    for (const setting of settings) await app.sql(`ALTER DATABASE ${app.db.name} SET ${setting}`);
+    // Postgres 19 has only standard strings.
+    const { rowCount: from19 } = await app.db.pool.query(
+      "SELECT WHERE current_setting('server_version_num')::int >= 190000",
+    );
+    for (const setting of settings.filter((one) => from19 === 0 || !one.startsWith('standard_conforming')))
+      await app.sql(`ALTER DATABASE ${app.db.name} SET ${setting}`);
     const insert = `INSERT INTO public.outbox (${columns.join(', ')}) VALUES (${Object.values(values).join(', ')})`;
     // This session is older than the settings.
     await app.sql(insert);

@@ -54,6 +54,8 @@ export async function changeDefaults(sql: pg.ClientBase, database: string): Prom
   const { rows } = await sql.query<{ locale: string }>(
     "SELECT coalesce(max(collcollate), 'C') AS locale FROM pg_collation WHERE collprovider = 'c' AND collname ~ '^[a-z]{2}_'",
   );
+  // Postgres 19 has only standard strings.
+  const from19 = await sql.query("SELECT WHERE current_setting('server_version_num')::int >= 190000");
   const settings = {
     datestyle: 'German, DMY',
     intervalstyle: 'sql_standard',
@@ -64,7 +66,7 @@ export async function changeDefaults(sql: pg.ClientBase, database: string): Prom
     xmlbinary: 'hex',
     xmloption: 'document',
     client_encoding: 'LATIN1',
-    standard_conforming_strings: 'off',
+    standard_conforming_strings: from19.rowCount === 0 ? 'off' : 'on',
     array_nulls: 'off',
   };
   for (const [name, value] of Object.entries(settings))
