@@ -246,7 +246,8 @@ test('a restore is reported with or without the slot, and only the slot gives it
   expect(await relate(withoutSlot, withoutSlot.offset)).toEqual({ kind: 'unrelated' });
 
   const [slot] = await withSlot.sql('select confirmed_flush_lsn as lsn from pg_replication_slots');
-  const forked = { kind: 'forked', at: `${slot?.['lsn'] ?? ''}:0` };
+  // Postgres 19 pads its text with zeros.
+  const forked = { kind: 'forked', at: `${slot?.['lsn']?.replace(/\/0+/, '/') ?? ''}:0` };
   expect(await relate(withSlot, withSlot.offset)).toEqual(forked);
   await withSlot.sql(filler(3_000));
   expect(await relate(withSlot, withSlot.offset)).toEqual(forked);
