@@ -259,6 +259,8 @@ test('postgres: every connection follows an address or a list of hosts while the
   const reports = (): Promise<string> =>
     run(on(primary, 'fenced'), 'select * from strandline_instances').then((rows) => JSON.stringify(rows));
   const before = await reports();
+  // Without a change to report, this wait could take half of the time that the test has.
+  await fenced.processes[0]?.control.pause();
   await fenced.until('the report is renewed', async () => (await reports()) !== before);
   expect(await reports()).toContain(String.raw`\"readOnly\":true`);
   expect(

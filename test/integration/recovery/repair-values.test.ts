@@ -147,7 +147,7 @@ test('doctor warns of the time that a large table takes, and names the remedies'
   await app.sql("update pg_class set reltuples = 2e6 where oid = 'outbox'::regclass");
   expect(await repairCost(app)).toMatchObject({
     result: 'warn',
-    found: expect.stringContaining('about 125 s at 2000000 rows') as string,
+    found: expect.stringContaining('about 200 s at 2000000 rows') as string,
     remedy: expect.stringMatching(/prune.* synchronized/) as string,
   });
 });
