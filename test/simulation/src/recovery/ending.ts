@@ -73,6 +73,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   else if (outcome.kind === 'failed' && !exempt('unreplayableRange', wouldClearTooMuch(outcome.message)))
     oracle.broken('a history that expires cannot be replayed', outcome.message);
   if (!hasExpired || exempt('unreplayableRange', deleted.length > 0)) return;
+  if (exempt('unacceptedReformat', world.wereTakenForNew)) return;
   // `repaired` lacks a parked row whose entry is gone.
   const lost = [...world.faults.lostFromRepair];
   if (

@@ -85,6 +85,8 @@ async function repairOnce(
   const judgement = new Judgement(world);
   const review = (found: VerifyReport): void => {
     world.reviewedBelow = Infinity;
+    world.wereTakenForNew ||=
+      world.wereTextsRestored && found.risks.some((risk) => risk.includes('with other content'));
     if (found.risks.some((risk) => risk.includes('after newer events')))
       for (const row of world.oracle.owed)
         if (world.isInTable(row) && found.missingRows.some(({ id }) => id === row.id))

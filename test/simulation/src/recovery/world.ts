@@ -77,6 +77,8 @@ export class World implements Facts {
   reformattedBelow = 0;
   /** A reformatting was undone. A repair may have recorded the texts that the rows had meanwhile. */
   wereTextsRestored = false;
+  /** The operator has then confirmed a repair that took such rows for new ones. */
+  wereTakenForNew = false;
   /** The table has had reformatted rows that were not accepted, and the pipeline has not stopped since. */
   hasUnaccepted = false;
   /** When a prune command last failed, or the store went back to a time at which one was running. */

@@ -2,6 +2,41 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
   {
+    name: 'a confirmed repair took restored texts for new rows, and their entries expired',
+    scenario: scenario(
+      790012697,
+      {
+        onGap: 'repair',
+        log: 'slot',
+        expires: true,
+        neighbour: true,
+        slowest: 2,
+        checks: true,
+        offersServer: false,
+      },
+      {
+        commits: [
+          commit(610, 'b'),
+          commit(745, 'ab'),
+          commit(962, 'b'),
+          commit(1105, 'a'),
+          { at: 1124, rows: [{ key: 'y', fate: 'ok' }], open: 854 },
+          commit(2755, 'b'),
+        ],
+        faults: [
+          { at: 1351, kind: 'restore store', down: 600, lag: 1351 },
+          { at: 1424, down: 600, kind: 'omit commits', lag: 600 },
+          { at: 2945, kind: 'end neighbour', down: 600 },
+          { at: 3477, kind: 'lose log', down: 100 },
+        ],
+        commands: [
+          { at: 2265, kind: 'replay', from: 'middle', key: null, option: 'allowIncomplete', killAfter: null },
+          { at: 3062, kind: 'reformat' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a row with an entry in the lost log is reformatted between two sessions of its repair',
     scenario: scenario(
       782005894,
