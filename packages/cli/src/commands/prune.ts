@@ -122,12 +122,14 @@ const PAUSES: Readonly<Record<string, string>> = {
 };
 
 function doneText(
-  { rowsDeleted, partitionsDropped }: PruneReport['figures'],
+  { rowsDeleted, partitionsDropped, heldBack }: PruneReport['figures'],
   survey: PruneReport['survey'],
 ): string {
   if (survey === null)
     return `${amount(rowsDeleted, 'row')} deleted, ${amount(partitionsDropped, 'partition')} dropped`;
   const partitions =
     survey.partitions.length === 0 ? '' : `, including the partitions ${survey.partitions.join(', ')}`;
-  return `${amount(survey.rows, 'row')} would be deleted${partitions}`;
+  // The survey counts old rows, whether or not every pipeline has settled them.
+  const bound = heldBack.length > 0 && survey.rows > 0 ? 'at most ' : '';
+  return `${bound}${amount(survey.rows, 'row')} would be deleted${partitions}`;
 }
