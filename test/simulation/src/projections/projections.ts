@@ -21,6 +21,7 @@ export const projections = new Simulation<Scenario>({
       { name: 'the owner released the log while the changed keys were listed', seed: 502 },
       { name: 'a resumed start from a history moved the first dead letter of a key', seed: 66000584 },
       { name: 'a replay that was given up refused the next one, which had other options', seed: 651003570 },
+      { name: 'a replay was killed after its end, and its events expired before the next', seed: 792004146 },
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {

@@ -194,7 +194,12 @@ export class ProjectionWorld {
         this.#judgeReplay(outcome.value, wanted, projection.cleared.slice(clearedBefore), fromTable);
         return;
       }
-      if (outcome.kind === 'killed') continue;
+      if (outcome.kind === 'killed') {
+        // It had finished, and removed its offset. The next attempt is then a new replay, which answers only for its own hooks.
+        if (world.offsets.saved(`${PIPELINE}-replay`) === undefined)
+          clearedBefore = projection.cleared.length;
+        continue;
+      }
       if (outcome.code === 'REPLAY_INCOMPLETE' && this.#scenario.setup.expires) {
         this.#givenUp.add(request);
         return;
