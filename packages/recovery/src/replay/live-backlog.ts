@@ -18,6 +18,7 @@ import {
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
+import { recordedEnd } from '../history/generations.js';
 import { openUpTo } from '../history/open-log.js';
 import { DiscardedEvents, nameOf } from './discarded-events.js';
 import { readThrough } from './log-slice.js';
@@ -94,7 +95,21 @@ export class LiveBacklog {
     this.#planned = await plannedIds(this.#config, offset);
     const fork = await this.#forkOf(offset);
     this.#isUnread = this.#unsettledIn(offset, fork);
-    this.#isAfterCheckpoint = this.#unsettledIn({ ...offset, completed: saved?.completed ?? [] }, fork);
+    const completed = await this.#recordedPartOf(saved?.completed ?? []);
+    this.#isAfterCheckpoint = this.#unsettledIn({ ...offset, completed }, fork);
+  }
+
+  /** A new owner saves the ranges of a crashed one before it has read their events again, and so before the history has them. */
+  async #recordedPartOf(ranges: Offset['completed']): Promise<Offset['completed']> {
+    const { history, name } = this.#config;
+    const end = ranges.length === 0 ? null : recordedEnd((await history?.store.state(name))?.spans ?? []);
+    if (end === null || !isLogPosition(end.watermark) || !isSameServer(end.identity, this.#reader.identity))
+      return [];
+    const isRecorded = (at: Position): boolean =>
+      isLogPosition(at) && this.#reader.compare(at, end.watermark) <= 0;
+    return ranges
+      .filter(({ first }) => isRecorded(first))
+      .map(({ first, last }) => ({ first, last: isRecorded(last) ? last : end.watermark }));
   }
 
   /** Whether the event was settled after the last checkpoint. A repair repeats those, and so does a start on another SQL server. */

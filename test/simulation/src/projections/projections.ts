@@ -25,6 +25,10 @@ export const projections = new Simulation<Scenario>({
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
     {
+      name: 'a repair repeated a rebuilt event that two crashed owners had left unrecorded',
+      scenario: withLosses(rebuildScenarioOf(793003981)),
+    },
+    {
       name: 'a rebuild passed over a skipped, undeliverable row that a repair then parked again',
       scenario: withSlowCommits(withLosses(rebuildScenarioOf(785006457))),
     },
