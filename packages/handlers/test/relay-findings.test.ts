@@ -2,6 +2,7 @@
 import type { Finding } from '@strandline/core';
 import { expect, test } from 'vitest';
 import { pubsubError } from '../src/relay/pubsub/failures.js';
+import { checkTopic, judgeEndpoint } from '../src/relay/pubsub/topology.js';
 import { checkTopology } from '../src/relay/rabbitmq/topology.js';
 import { validate } from '../src/relay/rabbitmq/options.js';
 import { CLIENT_PACKAGES, judgePeers, type RelayName } from '../src/relay/shared/peers.js';
@@ -69,4 +70,25 @@ test.each([
   const error = pubsubError('The topic', Object.assign(new Error(`${text} hunter2`), { code }));
   expect(error).toMatchObject(expected);
   expect(error.message).not.toContain('hunter2');
+});
+
+test('Pub/Sub passes no check of what the account may not read', async () => {
+  const results = async (describeTopic: () => Promise<object>): Promise<string[]> => {
+    const connection = { describeTopic, subscriptions: () => Promise.resolve([null]) };
+    return (await checkTopic(connection as never, 'orders')).map(({ result }) => result);
+  };
+  expect(await results(() => Promise.reject(pubsubError('The topic', { code: 7 })))).toEqual(['warn']);
+  expect(await results(() => Promise.resolve({ names: ['foreign'] }))).toEqual([
+    'pass',
+    'warn',
+    'warn',
+    'warn',
+  ]);
+});
+
+test.each([
+  ['pubsub.googleapis.com', /several regions/],
+  ['europe-west1-pubsub.googleapis.com', /^$/],
+])('the endpoint %s', (host, expected) => {
+  expect(complaints(judgeEndpoint({ host } as never))).toMatch(expected);
 });

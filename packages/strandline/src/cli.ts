@@ -1,2 +1,2 @@
-/** Imported by bin/strandline.js, which cannot name a workspace: packaging rewrites only built files. */
+/** Imported by bin/strandline.js, which cannot name a workspace: a package has only the bundle. */
 export { main } from '@strandline/cli/main';

@@ -35,6 +35,7 @@ function judgeSubscriptions(names: readonly string[], found: readonly (Subscript
   const unordered = those((one) => one.enableMessageOrdering !== true);
   return [
     ...warnings('routing', `subscriptions: ${String(names.length)}`, [
+      unread,
       [
         those((one) => one.filter),
         'subscriptions that drop what their filter does not match',
