@@ -81,3 +81,15 @@ test.each([
   expect(own.length).toBeGreaterThan(0);
   expect(own.length).toBeLessThanOrEqual(MAX_OWN_FILES);
 });
+
+test('the methods of strings stay optimized after ioredis has loaded', async () => {
+  const program = `
+    import { redisOffsets } from './packages/strandline/dist/index.js';
+    import { createServer } from 'node:net';
+    const server = createServer(() => {
+      console.log(%HasFastProperties(String.prototype));
+      process.exit(0);
+    }).listen(0, '127.0.0.1', () => redisOffsets({ url: 'redis://127.0.0.1:' + server.address().port }).load('orders'));`;
+  const args = ['--allow-natives-syntax', '--input-type=module', '--eval', program];
+  expect((await promisify(execFile)(process.execPath, args, { cwd: root })).stdout).toContain('true');
+});

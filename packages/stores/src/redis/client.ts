@@ -1,5 +1,6 @@
 import { Cluster, Redis, type ClusterOptions, type RedisOptions } from 'ioredis';
 import type { Endpoint } from './endpoint.js';
+import { restoreFastStrings } from './fast-strings.js';
 import { replyTimeout, disconnectTimeout, type ValidOptions } from './options.js';
 import { QuietSentinelConnector } from './sentinel-connector.js';
 import { withClusterName, withServerName } from './server-name.js';
@@ -30,6 +31,7 @@ export interface RedisClient extends RedisNode {
 
 /** Creates an ioredis client without connecting it. */
 export function createClient(endpoint: Endpoint, options: ValidOptions): RedisClient {
+  restoreFastStrings();
   const shared = {
     // Subscribes to the sentinels' failover events. A replaced primary accepts writes, and later loses them, until the
     // sentinels reconfigure it, which can take 20 s.
