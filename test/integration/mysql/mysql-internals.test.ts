@@ -191,3 +191,28 @@ test('a dump is ended by closing its socket and interrupting it, never by KILL C
     [dumps.map(({ threadId }) => threadId)],
   );
 });
+
+test('a dump that ends during a query of its second connection is still interrupted, and prints nothing', async () => {
+  const printed = vi.spyOn(console, 'error');
+  const sockets: Socket[] = [];
+  let sent = '';
+  changeZongji((zongji) => {
+    const control = zongji['ctrlConnection'] as {
+      stream: Socket;
+      query(sql: string, done: () => void): void;
+    };
+    const write = control.stream.write.bind(control.stream);
+    control.stream.write = (bytes: Buffer) => {
+      if (!control.stream.writableEnded) sent += bytes.toString('latin1');
+      return write(bytes);
+    };
+    sockets.push(control.stream);
+    control.query('do sleep(0.3)', () => undefined);
+  });
+  await using pipeline = pipelineOf([], new TestLog());
+  await pipeline.start();
+  await pipeline.stop();
+  await waitUntil('those connections are closed', () => sockets.every(({ destroyed }) => destroyed));
+  expect(printed).not.toHaveBeenCalled();
+  expect(sent).toContain('kill query');
+});

@@ -147,14 +147,22 @@ export function stopGtidTracking(zongji: RawZongji): void {
   zongji._seedGtidsFromStream = false;
 }
 
-/** Closes zongji's second connection once its queries have ended, and gives it another. */
+/** Gives zongji another connection for its queries. */
 export function replaceControl(zongji: RawZongji, connection: Connection): void {
+  endControl(zongji);
+  zongji.ctrlConnection = connection;
+}
+
+/**
+ * Closes zongji's second connection once its queries have ended. zongji would close it at once: a queued query would never be sent, and
+ * mysql2 would take the server's complaint for its answer, and print a warning about packets out of order.
+ */
+function endControl(zongji: RawZongji): void {
   const own = zongji.ctrlConnection as Connection & { readonly stream: Socket };
   own.removeAllListeners('error').on('error', () => undefined);
   own.end();
   // On a dead network the socket would stay open, and keep the process alive.
   own.stream.unref();
-  zongji.ctrlConnection = connection;
   zongji.ctrlConnectionOwner = false;
 }
 
@@ -167,14 +175,17 @@ interface ZongjiConnections {
  * Stops zongji, at any stage, without its KILL of the dump's connection. MySQL would close the descriptor while the dump's
  * thread may be about to write to it, and binlog data would reach whichever client connects next. After KILL QUERY the
  * thread closes the descriptor itself. The closed socket ends a dump that is blocked in a write.
+ *
+ * @param connected null until zongji has logged in on both connections
  */
-export function stopDump(zongji: ZongJi): void {
+export function stopDump(zongji: ZongJi, connected: RawZongji | null): void {
   const { connection, ctrlConnection } = zongji as unknown as ZongjiConnections;
   if (connection?.threadId) {
     ctrlConnection?.query(`kill query ${String(connection.threadId)}`, () => undefined);
     // zongji kills only a connection that has an id.
     connection.threadId = 0;
   }
+  if (connected?.ctrlConnectionOwner === true) endControl(connected);
   zongji.stop();
   // mysql2 only half-closes the socket, which a dump does not notice.
   connection?.stream.destroy();
