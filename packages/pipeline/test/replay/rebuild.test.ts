@@ -1,4 +1,10 @@
-import { PermanentError, type HistoryRead, type Offset, type OffsetStore } from '@strandline/core';
+import {
+  PermanentError,
+  StrandlineError,
+  type HistoryRead,
+  type Offset,
+  type OffsetStore,
+} from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
@@ -173,4 +179,22 @@ test('a rebuild of many keys stays within the limits that the ports have promise
   expect(Math.max(...reads.map((one) => one.keys?.length ?? 0))).toBe(1_000);
   const sizes = reports.mock.calls.map(([, { details }]) => JSON.stringify(details).length);
   expect(Math.max(...sizes)).toBeLessThan(64 * 1_024);
+});
+
+test('a group of keys reads the history once, although the owner releases the log meanwhile', async () => {
+  await recordOneEvent();
+  await cluster.insert(['other']);
+  const [store, history] = [cluster.sql.store({ state: false }), cluster.sql.history.store()];
+  let searches = 0;
+  const read: typeof history.read = (pipeline, request) => {
+    if (request.keys !== undefined && (searches += 1) === 1)
+      vi.spyOn(cluster.log, 'reader').mockRejectedValueOnce(
+        new StrandlineError('PG_HISTORY_GONE', 'Gone.', 'None.'),
+      );
+    return history.read(pipeline, request);
+  };
+  const deadLetters = overlay(store, { history: () => overlay(history, { read }) });
+  const state = cluster.rebuild(['other'], { deadLetters });
+  await pass(5_000);
+  expect([state(), cluster.mails, searches]).toEqual(['completed', ['2'], 1]);
 });

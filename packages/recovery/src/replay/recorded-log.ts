@@ -18,7 +18,7 @@ import { stretchesOf } from '../coverage/divide.js';
 import { inSnapshotError, isMissing, omissionError, Omissions, unrestorableError } from './incomplete.js';
 import { isStrict, type ReplayMode } from './mode.js';
 import type { ReplayRequest } from './options.js';
-import { isReleased, keepLog, skippingTo } from './released-log.js';
+import { isReleased, keepLog, RangeLog, skippingTo } from './released-log.js';
 import { earliestOf, positionAt, timelinePosition, type FirstPosition } from './replay-start.js';
 import { openStart, type RangeStart } from './range-start.js';
 import { RouteReader } from './route-reader.js';
@@ -160,15 +160,20 @@ async function openRange(
       : { ...NOTHING_OLDER, position: first.position, rows: group.rows };
   const recordedBy = { store: history.store, pipeline: name };
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
-  const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
+  const rangeLog = new RangeLog((position) => timeline.openLog(position, until));
+  const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.(), rangeLog.close()]);
   try {
-    const openLog = (position: Position): Promise<LogReader> => timeline.openLog(position, until);
+    const openLog = rangeLog.open;
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
     const route = { timeline, restorer, openLog, keys, omissions };
     const covered = await coverage(timeline, { after, until, since, before }, row !== null);
     // `KeyRanges` reports the doubts of a group once, for all its keys.
     for (const omission of covered.omissions)
       if (group === undefined || isMissing(omission, mode)) omissions.judge(omission);
+    // A group's keys are held, and a busy pipeline would make it plan twice.
+    const tail = covered.stretches.at(-1);
+    if (group !== undefined && kept === null && tail?.step === null && timeline.isInLog(tail.after))
+      await rangeLog.openAhead(tail.after);
     const legs = await planRoute(covered.stretches, {
       ...route,
       prefersLog: prefersLog && keys === undefined,

@@ -30,6 +30,33 @@ export function keepLog(
   });
 }
 
+/** Opens the log for a range. A reader that was opened ahead is handed over or closed first, so that it takes no further slot. */
+export class RangeLog {
+  readonly #open: (after: Position) => Promise<LogReader>;
+  #ahead: { readonly after: Position; readonly reader: LogReader } | null = null;
+
+  constructor(open: (after: Position) => Promise<LogReader>) {
+    this.#open = open;
+  }
+
+  /** Keeps the log from a position on. If that is gone, the plan fails before it has read the history, and not afterwards. */
+  async openAhead(after: Position): Promise<void> {
+    this.#ahead = { after, reader: await this.#open(after) };
+  }
+
+  readonly open = async (after: Position): Promise<LogReader> => {
+    const ahead = this.#ahead;
+    this.#ahead = null;
+    if (ahead?.after === after) return ahead.reader;
+    await ahead?.reader.close();
+    return this.#open(after);
+  };
+
+  async close(): Promise<void> {
+    await this.#ahead?.reader.close();
+  }
+}
+
 /** A reader that is already open, as if it had been opened at a later position. */
 export function skippingTo(start: Position, reader: LogReader): LogReader {
   const isAfter = (position: Position): boolean => reader.compare(position, start) > 0;
