@@ -39,6 +39,7 @@ describe.each(sourceKinds)('%s: a key that has filled its share of the window', 
     await shop.untilWaiting('a', hot.slice(10));
     expect((await shop.all({ key: 'a' })).every(({ reason }) => reason === 'overflow')).toBe(true);
     expect(pipeline.status()).toMatchObject({ unsettled: 10, parked: 1, paused: null });
+    expect(await pipeline.retryAll()).toEqual({ parked: 0, live: 0, complete: true });
     letGo();
     await shop.untilHandled('a', hot);
     expect(shop.handled('a')).toEqual(hot);

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { StrandlineError, type InstanceReport } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
+import { isThrottled } from '../status/group-status.js';
 import { readInstanceDetails, type InstanceDetails } from '../status/instance-details.js';
 import { errorFields } from '../support/error-fields.js';
 import { yieldToEventLoop } from '../support/promises.js';
@@ -52,9 +53,11 @@ export class RetryAll {
     // Retrying dead letters checks the identity itself.
     if (this.#deadLetters === null) await this.#context.identity.check();
     const here = await this.#retryHere();
+    // Keys that overflow, or were released before, have waiting dead letters too.
+    const parked = (await this.#deadLetters?.parkedKeys()) ?? 0;
     const released = (await this.#deadLetters?.retry({ state: 'waiting' })) ?? [];
     const { live, complete } = await this.#askOthers();
-    return { parked: released.length, live: here + live, complete };
+    return { parked: Math.min(parked, released.length), live: here + live, complete };
   }
 
   /** Called about once a second with this process's report. */
@@ -141,15 +144,17 @@ function keysOf({ details }: InstanceReport): number {
 }
 
 /** A deferred key has not failed, and keeps its delay. While the breaker is open, one of the keys becomes its next probe. */
-async function retryLiveKeys({ executor, interventions }: OperatedSession): Promise<number> {
+async function retryLiveKeys(session: OperatedSession): Promise<number> {
+  const { executor, interventions } = session;
   const failed = [...executor.strands.values()].filter(({ firstFailedAt }) => !Number.isNaN(firstFailedAt));
   let retried = 0;
-  for (const [index, { key, state }] of failed.entries()) {
+  for (const [index, { key, state, group }] of failed.entries()) {
     if (index % CHUNK === CHUNK - 1) await yieldToEventLoop();
     if (state !== 'halted' && state !== 'backoff' && state !== 'ready') continue;
     try {
       interventions.retry(key, {});
-      retried += 1;
+      // The delay that the destination has asked for still applies.
+      if (state === 'halted' || !isThrottled(group, session)) retried += 1;
     } catch (error) {
       // The key is held, partly parked, or has moved on.
       if (!(error instanceof StrandlineError)) throw error;

@@ -38,7 +38,7 @@ export class ControlHarness {
       ...(table === null ? {} : { deadLetters: table.store, parking: { poll: 10 } }),
       ...options,
       batch: undefined,
-      handle: this.handle,
+      handle: options.handle ?? this.handle,
     });
   }
 

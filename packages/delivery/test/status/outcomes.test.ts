@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { livePipeline } from '../helpers/live-pipeline.js';
+import type { Handler } from '../../src/config/options.js';
 import { shortKey } from '../../src/support/short-key.js';
 import { FaultyDeadLetters } from '../helpers/faulty-dead-letters.js';
 import { event, events, recordingLog, LONG_BACKOFF, offsetAt, until } from '../helpers/fixtures.js';
@@ -49,6 +50,23 @@ describe('a hung handler', () => {
 });
 
 describe('failing keys', () => {
+  it('do not count as retried while their group is throttled', async () => {
+    const handle: Handler = ({ key }, ctx) => {
+      if (key === 'a') ctx.retryAfter('1h', { rateLimited: 'group' });
+      throw new Error('refused');
+    };
+    const groups = { by: ({ key }: { key: string }) => key };
+    const { pipeline, stream } = await new ControlHarness(null, {
+      retry: LONG_BACKOFF,
+      groups,
+      handle,
+    }).start();
+    stream.give(events('ab'));
+    await until('both have failed', () => pipeline.status().backoff === 2);
+    expect(await pipeline.retryAll()).toEqual({ parked: 0, live: 1, complete: true });
+    await pipeline.stop();
+  });
+
   it('are grouped by error, and retried all at once unless they are held', async () => {
     const harness = await new ControlHarness(null, { retry: LONG_BACKOFF }).start();
     const { pipeline } = harness;
