@@ -73,6 +73,7 @@ export {
 } from './snapshot/snapshot-position.js';
 export { HighestIds } from './stream/highest-ids.js';
 export { sourceOnDemand } from './stream/on-demand.js';
+export { parsingOnce } from './stream/parsing-once.js';
 export { Pending, PENDING_LIMITS, visibilityDelay } from './stream/pending.js';
 export { withReadOptions } from './stream/read-options.js';
 export { Reconnector, START_OVER_DELAY, StartOverError } from './stream/retries.js';

@@ -160,7 +160,11 @@ function prefixOf(digest: string): string {
   return digest.slice(0, PREFIX);
 }
 
-/** Never `UNKNOWN`. */
+const BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+/** Never `UNKNOWN`. For a number above 2³¹, `toString(16)` takes the slow path of fractions. */
 function hex(checksum: number): string {
-  return (checksum || 1).toString(16).padStart(CHECKSUM, '0');
+  let text = '';
+  for (let shift = 24; shift >= 0; shift -= 8) text += BYTES[((checksum || 1) >>> shift) & 0xff] ?? '';
+  return text;
 }

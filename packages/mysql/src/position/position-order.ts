@@ -1,4 +1,5 @@
 import type { Position } from '@strandline/core';
+import { parsingOnce } from '@strandline/source-kit';
 import { parseDomains, parseExecuted, type Executed, type Flavour } from './gtids.js';
 import { compareFiles, compareLog, parsePosition, pointAfter, WHOLE, type LogPosition } from './position.js';
 
@@ -11,8 +12,8 @@ const KNOWN_SETS = 64;
 export class PositionOrder {
   readonly #flavour: Flavour;
   readonly #sets = new Map<string, Executed>();
-  readonly #parseLeft = parsingOnce();
-  readonly #parseRight = parsingOnce();
+  readonly #parseLeft = parsingOnce(parsePosition);
+  readonly #parseRight = parsingOnce(parsePosition);
 
   constructor(flavour: Flavour) {
     this.#flavour = flavour;
@@ -62,12 +63,6 @@ export class PositionOrder {
     this.#sets.set(text, set);
     return set;
   }
-}
-
-/** Remembers the last result, because callers compare one position, such as a watermark, with many others. */
-function parsingOnce(): typeof parsePosition {
-  let last: readonly [Position, ReturnType<typeof parsePosition>] | undefined;
-  return (text) => (last = last?.[0] === text ? last : [text, parsePosition(text)])[1];
 }
 
 /** A position from before GTIDs were enabled can be compared with others of its server only by file and offset. */

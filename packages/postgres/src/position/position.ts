@@ -1,5 +1,5 @@
 import type { Position } from '@strandline/core';
-import { parseSnapshotPosition, type SnapshotPosition } from '@strandline/source-kit';
+import { parseSnapshotPosition, parsingOnce, type SnapshotPosition } from '@strandline/source-kit';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from './lsn.js';
 
@@ -57,6 +57,8 @@ export function readBound(position: Position): Lsn {
   return ordinal === 0 ? lsn : lsn + 1n;
 }
 
+const [parseLeft, parseRight] = [parsingOnce(parsePosition), parsingOnce(parsePosition)];
+
 /**
  * Orders two positions. The start snapshot comes before the log.
  *
@@ -68,8 +70,8 @@ export function comparePositions(
   b: Position,
   inSnapshot: (a: Position, b: Position) => number = () => 0,
 ): number {
-  const left = parsePosition(a);
-  const right = parsePosition(b);
+  const left = parseLeft(a);
+  const right = parseRight(b);
   if (left.kind === 'log' && right.kind === 'log') return compareLog(left, right);
   if (left.kind !== right.kind) return left.kind === 'snapshot' ? -1 : 1;
   return inSnapshot(a, b);

@@ -61,13 +61,15 @@ export class HistoryRecorder implements Recorder {
   }
 
   add(event: OutboxEvent, filtered: boolean): void {
+    // Reading the position joins its pieces. After `push`, which copies them, that would be done a second time.
+    const isOfLog = isLogPosition(event.position);
     const entry = entryOf(event, this.#payloads, filtered);
     this.#reuse?.add(entry, this.#queue.end);
     this.#queue.push(entry);
     const { tracked } = this.#context.executor.progress;
     if (tracked === this.#tracked) this.#untrackedEnd = this.#queue.end;
     this.#tracked = tracked;
-    if (!isLogPosition(event.position)) {
+    if (!isOfLog) {
       this.#tableEnd = this.#queue.end;
       if (this.#writer instanceof TableWriter) this.#writer.noteType(event);
     }

@@ -6,10 +6,9 @@ let parsed = { second: 'none', micros: NaN };
 /** Microseconds since 1970. NaN unless the text has the form `2026-01-31T12:00:00.000000Z`. */
 export function microsOf(time: string): number {
   if (!CANONICAL.test(time)) return NaN;
-  if (!time.startsWith(parsed.second)) {
-    const second = time.slice(0, 19);
-    parsed = { second, micros: Date.parse(`${second}Z`) * 1_000 };
-  }
+  // `startsWith` compares character by character, which takes several times as long.
+  const second = time.slice(0, 19);
+  if (second !== parsed.second) parsed = { second, micros: Date.parse(`${second}Z`) * 1_000 };
   let fraction = 0;
   for (let at = 20; at < 26; at += 1) fraction = 10 * fraction + time.charCodeAt(at) - 48;
   return parsed.micros + fraction;

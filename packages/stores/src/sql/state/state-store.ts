@@ -18,6 +18,8 @@ export class SqlState implements StateStore {
   readonly instances: RenewingInstanceStore;
   readonly #access: GroupAccess;
   readonly #table: string;
+  /** A rebuild holds a thousand keys, and reads the same text several times for each change. */
+  #last: { readonly text: string; readonly decoded: Omit<ControlRecord, 'revision'> } | undefined;
 
   constructor(access: GroupAccess) {
     this.#access = access;
@@ -77,7 +79,8 @@ export class SqlState implements StateStore {
 
   #decode(pipeline: string, text: string): Omit<ControlRecord, 'revision'> {
     try {
-      return recordSchema.parse(JSON.parse(text));
+      if (this.#last?.text !== text) this.#last = { text, decoded: recordSchema.parse(JSON.parse(text)) };
+      return this.#last.decoded;
     } catch {
       // No cause: a parser's message quotes the text, which has business keys.
       throw new LettersError(
@@ -89,7 +92,7 @@ export class SqlState implements StateStore {
   }
 }
 
-/** JSON escapes what a text column cannot hold. */
-function encode({ paused, held, merged }: ControlRecord): string {
-  return JSON.stringify({ paused, held, merged });
+/** JSON escapes what a text column cannot hold. As a string, it would make mysql2 escape each of its quotes, at 20 ms for 1,000 holds. */
+function encode({ paused, held, merged }: ControlRecord): Buffer {
+  return Buffer.from(JSON.stringify({ paused, held, merged }));
 }
