@@ -46,7 +46,7 @@ function whileLagging(node: MysqlServer, meanwhile: () => Promise<unknown>): Pro
     const work = meanwhile();
     const isAwaited = waitUntil('a session waits for the node', async () => {
       const [rows] = await connection.query(
-        "select 1 from information_schema.processlist where info like 'set statement wsrep_sync_wait%'",
+        "select 1 from information_schema.processlist where info = 'select 1'",
       );
       return Array.isArray(rows) && rows.length > 0;
     });
@@ -61,6 +61,13 @@ async function rejoin(node: MysqlServer, meanwhile: () => Promise<void>): Promis
   rmSync(path.join(node.dataDirectory ?? '', 'grastate.dat'));
   await meanwhile();
   await node.start();
+  // It accepts logins before it has joined, and refuses writes until then.
+  await withConnection(node.url, (connection) =>
+    waitUntil('the node has joined', async () => {
+      const [rows] = await connection.query("show global status like 'wsrep_ready'");
+      return JSON.stringify(rows).includes('"ON"');
+    }),
+  );
 }
 
 async function savedOffset(app: InitProject): Promise<Offset> {
