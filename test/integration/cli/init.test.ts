@@ -310,6 +310,19 @@ describe('strandline init', () => {
     );
   });
 
+  test.each(['postgres', 'mysql'] as const)(
+    'orders the snapshot of a table that it creates on %s',
+    async (kind) => {
+      await using db = await shop(kind);
+      using folder = new Folder();
+      const flags = ['--create-table', '--start', 'snapshot', '--apply'];
+      expect(await strandline('init', '--url', db.url, '--role', db.role, ...flags)).toMatchObject({
+        code: 0,
+      });
+      expect(folder.read('strandline.config.ts')).toContain("snapshotOrder: ['created_at']");
+    },
+  );
+
   test('names the flag that is missing, and answers 2', async () => {
     await using db = await shop('postgres');
     using folder = new Folder();

@@ -6,7 +6,7 @@ import type { InitOptions } from './options.js';
 /**
  * Where the first start begins. A snapshot needs an order, which only an integer id gives by itself.
  *
- * @param table null for a table that is still to be created
+ * @param table null for a table that is still to be created. Its ids are UUIDs.
  */
 export function decideStart(
   { start, snapshotWhere, snapshotOrder }: InitOptions,
@@ -27,7 +27,7 @@ export function decideStart(
       '--snapshot-where is empty.',
       "Give a SQL condition, such as 'processed_at is null'.",
     );
-  if (table === null) return { start, snapshotWhere, snapshotOrder };
+  if (table === null) return { start, snapshotWhere, snapshotOrder: snapshotOrder ?? ['created_at'] };
   const names = table.columns.map(({ name }) => name);
   const unknown = snapshotOrder?.find((name) => !names.includes(name));
   if (unknown !== undefined)
