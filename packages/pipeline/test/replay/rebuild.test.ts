@@ -198,3 +198,15 @@ test('a group of keys reads the history once, although the owner releases the lo
   await pass(5_000);
   expect([state(), cluster.mails, searches]).toEqual(['completed', ['2'], 1]);
 });
+
+test('a rebuild does not report the events of its other groups as filtered out', async () => {
+  await recordOneEvent();
+  const keys = Array.from({ length: 100 }, (_, n) => `k${String(n)}`);
+  await cluster.insert(keys);
+  const summary = cluster
+    .define()
+    .replay({ from: 'earliest', keys })
+    .then(({ finished }) => finished);
+  await pass(10_000);
+  expect(await summary).toMatchObject({ state: 'completed', events: 100, skipped: 0 });
+});

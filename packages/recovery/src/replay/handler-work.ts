@@ -210,7 +210,7 @@ export class HandlerWork implements ReplayWork {
     return new PipelineError(
       'REPLAY_EFFECTS_LOST',
       `The database of the inbox failed over or restarted during the replay ${this.#options.request.name}, and may have lost effects that the replay had applied.`,
-      'Start it from the beginning with restart (--restart). Resuming it would not apply them again.',
+      'Start it from the beginning with restart (--restart). Resuming it might not apply them again.',
       { cause },
     );
   }

@@ -13,7 +13,7 @@ import type { ReplayRange } from './range.js';
 /** The key and type filters of a replay or tail, and the pipeline's `filter` where that applies. */
 export interface EventSelection extends EventFilter, ReadOptions {
   readonly pipelineFilter?: PipelineFilter | undefined;
-  /** Replaces the key and type filters. It is asked before the pipeline's `filter`. */
+  /** Replaces the key and type filters. It is asked before the pipeline's `filter`. The other keys are not counted, because another group may replay them. */
   readonly hasKey?: ((key: string) => boolean) | undefined;
   /** Counts the events that do not match. */
   readonly tally?: { skipped: number };
@@ -85,6 +85,7 @@ export class LogSlice {
         return { events, passed: this.#position };
       }
       this.#position = event.position;
+      if (this.#filter.hasKey?.(event.key) === false) continue;
       if (this.#matches(event) && this.#filter.pipelineFilter?.rejects(event) !== true) events.push(event);
       else if (this.#filter.tally) this.#filter.tally.skipped += 1;
     }
@@ -110,7 +111,7 @@ export class LogSlice {
 
   /** An undeliverable event may have any key or type that could not be read, and must not be left out unnoticed. */
   #matches(event: OutboxEvent): boolean {
-    if (this.#matchesAll) return this.#filter.hasKey?.(event.key) ?? true;
+    if (this.#matchesAll) return true;
     const { key, type } = event;
     const filter = this.#filter;
     const hasKey = (filter.key ?? key) === key || key === UNKNOWN_KEY;
