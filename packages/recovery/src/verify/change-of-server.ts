@@ -115,7 +115,8 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
   const comparison = new Comparison(context, { isStrict: true });
   try {
     const { report, gaps } = await comparison.run(undefined);
-    const hasOpenGap = gaps.length > 0;
+    // The rows of a covered gap are in a snapshot or in the running repair, so it explains no missing row.
+    const hasOpenGap = gaps.some(({ isCovered }) => !isCovered);
     // An operator who has set the offset on this server has passed over the missing rows.
     const isSkipped = hasOpenGap && (await context.recovery.isUnproven?.(offset)) !== true;
     const isPassed = passedBy(timeline, offset.watermark);

@@ -3,6 +3,27 @@ import { commit, scenario, type Found } from './notation.js';
 /** Failovers and restores. */
 export const failovers: readonly Found[] = [
   {
+    name: 'an abandoned plan does not excuse a row that a new server omits',
+    scenario: scenario(
+      796004942,
+      { onGap: 'repair', log: 'binlog', expires: true, slowest: 2, checks: true, offersServer: false },
+      {
+        commits: [
+          commit(83, 'a'),
+          commit(841, 'b'),
+          { at: 1148, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+        ],
+        faults: [
+          { at: 1072, kind: 'lose log', down: 100 },
+          { at: 1148, kind: 'crash', down: 0 },
+          { at: 1440, down: 0, kind: 'shift positions', commits: -20 },
+          { at: 1926, kind: 'lose offsets', down: 50 },
+        ],
+        commands: [],
+      },
+    ),
+  },
+  {
     name: 'a store went back to a time without a history, and the offset kept its mark',
     scenario: scenario(
       788023697,
