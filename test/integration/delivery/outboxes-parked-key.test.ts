@@ -63,7 +63,7 @@ class Stage implements AsyncDisposable {
     expect(await waiting(pipeline)).toBe(expected.length);
     service.handled.length = 0;
     service.fails = () => false;
-    await pipeline.retryAll();
+    expect(await pipeline.retryAll()).toMatchObject({ parked: 1 });
     await waitUntil('none waits', async () => (await waiting(pipeline)) === 0);
     expect(service.handled.filter(({ key }) => key === 'order').map(labelOf)).toEqual(expected);
   }

@@ -61,7 +61,7 @@ export class HistoryRecorder implements Recorder {
   }
 
   add(event: OutboxEvent, filtered: boolean): void {
-    // Reading the position joins its pieces. After `push`, which copies them, that would be done a second time.
+    // This flattens the position's concatenated string. Before `push`, that saves V8 from walking its parts twice.
     const isOfLog = isLogPosition(event.position);
     const entry = entryOf(event, this.#payloads, filtered);
     this.#reuse?.add(entry, this.#queue.end);

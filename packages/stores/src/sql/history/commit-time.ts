@@ -6,7 +6,7 @@ let parsed = { second: 'none', micros: NaN };
 /** Microseconds since 1970. NaN unless the text has the form `2026-01-31T12:00:00.000000Z`. */
 export function microsOf(time: string): number {
   if (!CANONICAL.test(time)) return NaN;
-  // `startsWith` compares character by character, which takes several times as long.
+  // `startsWith` compares character by character, which shows in profiles.
   const second = time.slice(0, 19);
   if (second !== parsed.second) parsed = { second, micros: Date.parse(`${second}Z`) * 1_000 };
   let fraction = 0;
