@@ -168,7 +168,13 @@ export function defaultLogger(): Logger {
   const configured = process.env['LOG_LEVEL']?.toLowerCase() ?? '';
   const level =
     configured === 'silent' || Object.hasOwn(pino.levels.values, configured) ? configured : 'info';
-  return pino({ name: 'strandline', level }, stderrQueue());
+  return pino({ name: 'strandline', level, serializers: { err: serializeError } }, stderrQueue());
+}
+
+/** pino takes an error's `type` from its constructor, which is `Object` for the result of `errorFields`. */
+function serializeError(error: unknown): unknown {
+  const serialized = pino.stdSerializers.err(error as Error);
+  return isRecord(error) && 'type' in error ? { ...serialized, type: error['type'] } : serialized;
 }
 
 const ignore = (): void => undefined;
