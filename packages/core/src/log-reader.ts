@@ -19,6 +19,8 @@ export interface LogReaderRequest {
   /** The name of the pipeline, from which defaults such as the slot name are derived. */
   readonly pipeline: string;
   readonly from: LogStart;
+  /** `from` is the pipeline's saved offset. Its identity then says how the log was configured there, as it does for an owner. */
+  readonly isOffset?: boolean;
   /** Cancels the opening. If it aborts later, the reader closes. */
   readonly signal: AbortSignal;
   readonly log: Logger;

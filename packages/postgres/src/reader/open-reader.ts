@@ -30,7 +30,7 @@ interface ReaderStart {
  */
 export async function openLogReader(
   request: SessionRequest,
-  { from, signal, log }: LogReaderRequest,
+  { from, isOffset = false, signal, log }: LogReaderRequest,
 ): Promise<LogReader> {
   const { slot: name } = request;
   const saved = isAfter(from) ? { identity: from.identity, watermark: from.after } : null;
@@ -41,7 +41,7 @@ export async function openLogReader(
     const pending = createPending();
     const requested = await chooseStart(session, request, { from, signal, log }, pending);
     const checkpoint = {
-      identity: identityAt(from, session),
+      identity: identityAt(from, isOffset, session),
       position: logPosition(requested.resume.lsn, requested.resume.ordinal),
       lsn: requested.resume.lsn,
     };
@@ -86,9 +86,11 @@ function fromSlot(slot: TemporarySlot, pending: PostgresPending): DecoderSink {
 }
 
 /** The recorded identity of the server at the start position. */
-function identityAt(from: LogStart, session: CheckedSession): SourceIdentity {
+function identityAt(from: LogStart, isOffset: boolean, session: CheckedSession): SourceIdentity {
   if (from === 'now') return session.identity;
   if (!isAfter(from)) return {};
+  // An audit decodes the backlog twice, and a running owner would release the offset meanwhile, at every attempt.
+  if (isOffset) return from.identity;
   // A bare position comes with the current identity, which does not prove that the publication was the same then.
   const { publicationVersion, ...rest } = from.identity;
   return publicationVersion === session.identity.publicationVersion ? rest : from.identity;

@@ -39,7 +39,7 @@ export async function readUnreadIds(
     const { watermark: after, identity } = inLog(offset);
     try {
       await readIds(
-        await config.source.reader({ ...request, from: { after, identity } }),
+        await config.source.reader({ ...request, from: { after, identity }, isOffset: true }),
         end,
         onIds,
         request.signal,
