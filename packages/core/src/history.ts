@@ -116,7 +116,7 @@ export interface HistoryRead {
   readonly skip?: (segment: HistorySegment) => boolean;
   /** Only the entries of this key, found by an index. */
   readonly key?: string | undefined;
-  /** The same for up to 1,000 keys. A store may ignore it, and yield all entries. */
+  /** The same for up to 1,000 keys, or the store's `maxReadKeys`. A store may ignore it, and yield all entries. */
   readonly keys?: readonly string[] | undefined;
   /** Whether to load `content`. Without it, `content` is always null. */
   readonly content: boolean;
@@ -155,6 +155,8 @@ export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> 
  * Errors are those of the dead-letter store.
  */
 export interface HistoryStore {
+  /** The most `keys` that `read` takes, if that is more than 1,000. A rebuild then makes fewer searches. */
+  readonly maxReadKeys?: number;
   /** Creates the tables if needed, fences earlier owners and stores the settings. */
   claim(fence: HistoryFence, settings: HistorySettings): Promise<HistoryState | 'fenced'>;
   /** Nothing is written if the revision is not the current one (`changed`), or on another server than the claim (`fenced`). */

@@ -103,7 +103,6 @@ export {
   ENDED_REPLAY,
   entryKey,
   NAMED_HANDLERS,
-  receiptOf,
   REPLAY_PROCESS,
   replayHoldOf,
   replayHolds,

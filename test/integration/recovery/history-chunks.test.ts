@@ -105,6 +105,8 @@ class Recording implements AsyncDisposable {
     const ofKeys = (some: readonly string[]): string[] =>
       positions(expected.filter(({ key }) => some.includes(key)));
     expect(positions(await this.read({ keys }))).toEqual(ofKeys(keys));
+    const absent = range(keys.length + 1, history.maxReadKeys ?? 0).map((n) => `absent-${String(n)}`);
+    expect(positions(await this.read({ keys: [...absent, ...keys] }))).toEqual(ofKeys(keys));
     expect(positions(await history.newest('shop', 'order-7', 3))).toEqual(
       ofKeys(['order-7']).reverse().slice(0, 3),
     );

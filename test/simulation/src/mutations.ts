@@ -963,6 +963,12 @@ const projections: readonly Mutation[] = [
     becomes: 'return false ?',
   },
   {
+    name: "a group of keys takes the previous group's receipt for its own",
+    file: 'recovery/replay/hold-receipts.js',
+    line: 'return GROUP + attempt;',
+    becomes: 'return GROUP;',
+  },
+  {
     name: 'a rebuild applies discarded events',
     file: 'recovery/replay/discarded-events.js',
     line: '!discarded.has(event)',

@@ -26,7 +26,7 @@ export async function assertAnswers(owner: Owner): Promise<void> {
       const ofKey = written.filter((entry) => entry.key === key);
       assertList(await owner.read(span, { key }), ofKey);
     }
-    const many = new Set(sample(999).map(({ key }) => key));
+    const many = new Set(sample((store.maxReadKeys ?? 1_000) - 1).map(({ key }) => key));
     const isWanted = ({ key }: HistoryEntry): boolean => many.has(key);
     const found = await owner.read(span, { keys: [...many], content: false });
     assertList(found.filter(isWanted), written.filter(isWanted).map(bare));

@@ -13,7 +13,7 @@ import type { Backpressure } from './backpressure.js';
 /** Milliseconds between polls for commands given in other processes. */
 const POLL_INTERVAL = 1_000;
 /** A replay of many keys waits for each of its holds to be noticed, so these polls follow a change of them. */
-const QUICK_POLLS = { count: 40, interval: 75 };
+const QUICK_POLLS = { count: 80, interval: 75 };
 /** Polls compare only the revision. After this many that find no change, the entries are compared too. */
 const QUIET_POLLS = 10;
 /** With this many released keys, the marks of rebuilds stay until a later poll. */

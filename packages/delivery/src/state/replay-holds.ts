@@ -1,5 +1,4 @@
 import type { Controls, HeldKey } from '@strandline/core';
-import { hashedKey } from '../telemetry/logger.js';
 
 /**
  * A replay through the live handler keeps live events waiting with an entry among the held keys: `replay:<name>` for all
@@ -36,7 +35,7 @@ export function replayHolds({ held }: Pick<Controls, 'held'>): readonly ReplayHo
   return held.flatMap((entry) => replayHoldOf(entry) ?? []);
 }
 
-/** The holds of each replay. One that replays several keys has hundreds. */
+/** The holds of each replay. One that replays several keys has thousands. */
 export function byReplay<Hold extends { readonly replay: string }>(
   holds: readonly Hold[],
 ): [Hold, ...Hold[]][] {
@@ -86,17 +85,4 @@ export function heldBack({ paused, held }: Controls): {
     all: paused !== null || keys.includes(undefined),
     keys: new Set(keys.filter((key) => key !== undefined)),
   };
-}
-
-/** Every report of the owner names up to two groups of a thousand holds, and hashing them anew took a tenth of its time. */
-const RECEIPTS = new Map<string, string>();
-const MAX_RECEIPTS = 4_000;
-
-/** Names a hold in an instance report, without its key. */
-export function receiptOf({ key, at }: HeldKey): string {
-  const name = `${at} ${key}`;
-  const receipt = RECEIPTS.get(name) ?? hashedKey(key, at);
-  if (RECEIPTS.size >= MAX_RECEIPTS) RECEIPTS.clear();
-  RECEIPTS.set(name, receipt);
-  return receipt;
 }

@@ -210,3 +210,17 @@ test('a rebuild does not report the events of its other groups as filtered out',
   await pass(10_000);
   expect(await summary).toMatchObject({ state: 'completed', events: 100, skipped: 0 });
 });
+
+test('one write replaces the hold of a group with that of the next', async () => {
+  await recordOneEvent();
+  await cluster.start();
+  const keys = Array.from({ length: 100 }, (_, index) => `k${String(index)}`);
+  await cluster.insert(keys);
+  await pass(2_000);
+  const offsets = cluster.offsets();
+  const change = vi.spyOn(offsets.controls, 'change');
+  const state = cluster.rebuild(keys, { offsets });
+  await pass(10_000);
+  expect(state()).toBe('completed');
+  expect(change.mock.calls.map(([, , { held }]) => held.length)).toEqual([32, 32, 68, 0]);
+});

@@ -1,11 +1,13 @@
 import type { HistoryEntry, HistoryRead, Position } from '@strandline/core';
-import { PipelineError, recordedPosition, storedAs } from '@strandline/delivery';
+import { PipelineError, recordedPosition, storedAs, type PipelineConfig } from '@strandline/delivery';
 import type { Step } from './sequence.js';
 import { entriesBetween } from './spans.js';
 import type { Timeline } from './timeline.js';
 
 /** The limit of `HistoryRead.keys`. */
-export const MAX_READ_KEYS = 1_000;
+export function maxReadKeys({ history }: Pick<PipelineConfig, 'history'>): number {
+  return Math.max(1_000, history?.store.maxReadKeys ?? 0);
+}
 
 /** Consecutive events of a range. Positions are those of `Timeline.positionIn`. */
 export interface Stretch {
@@ -23,7 +25,7 @@ export async function* entriesOf(
   stretch: Stretch,
   { keys, content }: { readonly keys?: ReadonlySet<string> | undefined; readonly content: boolean },
 ): AsyncGenerator<readonly HistoryEntry[]> {
-  const indexed = keys === undefined || keys.size > MAX_READ_KEYS ? undefined : [...keys];
+  const indexed = keys === undefined || keys.size > maxReadKeys(timeline.request) ? undefined : [...keys];
   for await (const page of pagesOf(timeline, stretch, { keys: indexed, content })) {
     const entries = keys === undefined ? page : page.filter(({ key }) => keys.has(key));
     if (entries.length > 0) yield entries;

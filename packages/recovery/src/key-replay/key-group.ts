@@ -73,8 +73,8 @@ export class KeyGroup implements Unit {
     });
   }
 
-  async prepare(releasePrevious: () => Promise<void>): Promise<void> {
-    await (this.hold?.place(releasePrevious) ?? releasePrevious());
+  async prepare(previous: LiveHold | null): Promise<void> {
+    await (this.hold?.place(previous) ?? previous?.release());
     await this.hold?.own();
   }
 

@@ -2,22 +2,12 @@ import { randomUUID } from 'node:crypto';
 import type { Offset, Position } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import { pinWhileUnfinished } from '../history/pin.js';
-import { MAX_READ_KEYS } from '../history/stretches.js';
 import { forgetOffset, taken } from '../replay/open-replay.js';
 import { withRange } from '../replay/range.js';
 import type { IncompleteKey, KeyCounts } from '../replay/replay.js';
 import type { Units, UnitsRequest } from '../replay/unit-loop.js';
+import { nextGroupSize } from './group-size.js';
 import { KeyGroup, type KeyGroupOptions } from './key-group.js';
-
-/** Milliseconds for which a group should run. */
-const GROUP_DURATION = 2_000;
-const FIRST_GROUP = 32;
-const GROWTH = 8;
-/**
- * The history is read for a group's keys and for the events without a key. Each held key also adds 38 bytes to the owner's
- * instance report, which must stay within 64 KiB.
- */
-const MAX_GROUP = MAX_READ_KEYS - 1;
 
 interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited' | 'plan' | 'ranges'> {
   /** Called when the work has ended. */
@@ -33,6 +23,7 @@ export class KeyUnits implements Units {
   readonly #options: KeyUnitsOptions;
   #group: KeyGroup | null = null;
   #size = 0;
+  #begunAt: number | null = null;
   #isSaved = false;
   #epoch: number | null = null;
 
@@ -49,13 +40,9 @@ export class KeyUnits implements Units {
 
   async next(stopping: AbortSignal): Promise<KeyGroup | null> {
     const { config, plan, holdOf, signal } = this.#options;
-    const fitting = Math.floor(
-      (this.#size * GROUP_DURATION) / Math.max(1, this.#group?.starts.duration ?? 0),
-    );
-    this.#size = Math.max(
-      Math.min(config.concurrency, FIRST_GROUP),
-      Math.min(MAX_GROUP, GROWTH * this.#size, fitting),
-    );
+    const [handling, now] = [this.#group?.starts.duration ?? 0, performance.now()];
+    this.#size = nextGroupSize(config, { size: this.#size, handling, holding: now - (this.#begunAt ?? now) });
+    this.#begunAt = now;
     const isOver = plan.isDone || stopping.aborted;
     // An inherited key has its turn before its place in the plan. Two groups in a row would share its hold, which ends with the first.
     const previous = new Set(this.#group?.keys.filter((key) => !plan.pending.has(key)));

@@ -1,6 +1,6 @@
 import type { HeldKey } from '@strandline/core';
 import { replayHoldOf, replayHolds, type ReplayHold } from '@strandline/delivery';
-import { noteOf, withNote } from './hold-store.js';
+import { noteOf, withNote, withNotes } from './hold-store.js';
 import { isStrict } from './mode.js';
 import type { ReplayRequest } from './options.js';
 
@@ -38,7 +38,7 @@ export function joinQueue(
   const isSameReplay = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === holder.request.name;
   const placedAt = new Map(held.map(({ key, at }) => [key, at]));
   const spoiledBy = spoilerOf(held.filter(isSameReplay));
-  const own = [...holder.entries.values()].map((entry) => withNote(entry, { queued: true, spoiledBy }));
+  const own = withNotes(holder.entries.values(), { queued: true, spoiledBy });
   if (own.some(({ key, at }) => placedAt.get(key) !== at)) return 'lost';
   // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
   const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);

@@ -1,9 +1,12 @@
 import type { HeldKey } from '@strandline/core';
-import { hashedKey, receiptOf, replayHolds, type Session } from '@strandline/delivery';
+import { hashedKey, replayHolds, type Session } from '@strandline/delivery';
 import { z } from 'zod';
+import { noteOf } from './hold-store.js';
 
-/** Keeps an instance report small. With more handlers still running, the receipt waits until they are fewer. */
+/** Keeps an instance report small. With more handlers still running, the receipt for all keys waits until they are fewer. */
 const MAX_BUSY = 200;
+/** Begins the name of a group, and no digest. */
+const GROUP = 'g';
 
 const receiptSchema = z.object({ hold: z.string(), busy: z.array(z.string()) });
 const reportSchema = z.object({
@@ -35,13 +38,45 @@ function receiptsOf(sessions: readonly Session[]): Receipt[] {
   const [first = [], ...others] = sessions.map(({ controls }) =>
     replayHolds(controls?.current ?? { held: [] }),
   );
-  const inFlight = first.length === 0 ? [] : sessions.flatMap(({ dispatcher }) => dispatcher.inFlight.keys());
-  return first.flatMap(({ entry, key }) => {
+  if (first.length === 0) return [];
+  const inFlight = new Set(sessions.flatMap(({ dispatcher }) => dispatcher.inFlight.keys()));
+  const ofOthers = others.map((holds) => new Set(holds.map(({ entry }) => receiptOf(entry))));
+  const receipts = new Map<string, Receipt>();
+  for (const { entry, key } of first) {
     const hold = receiptOf(entry);
-    if (!others.every((holds) => holds.some((other) => receiptOf(other.entry) === hold))) return [];
-    const running = inFlight.filter((one) => one === (key ?? one));
-    return running.length > MAX_BUSY ? [] : [{ hold, busy: running.map((one) => busyDigest(entry, one)) }];
-  });
+    const running = key === undefined ? [...inFlight] : [key].filter((one) => inFlight.has(one));
+    if (running.length > MAX_BUSY || !ofOthers.every((holds) => holds.has(hold))) continue;
+    const receipt = receipts.get(hold) ?? { hold, busy: [] };
+    receipt.busy.push(...running.map((one) => busyDigest(entry, one)));
+    receipts.set(hold, receipt);
+  }
+  return [...receipts.values()];
+}
+
+/** Names a hold in an instance report, without its key. */
+function receiptOf(entry: HeldKey): string {
+  return noteOf(entry)?.group ?? hashedKey(entry.key, entry.at);
+}
+
+/** The receipts that a report has for these entries, and whether none is missing. */
+export function receiptsFor(
+  entries: Iterable<HeldKey>,
+  report: HoldReport | undefined,
+): { readonly own: readonly Receipt[]; readonly isComplete: boolean } {
+  const receipts = new Map(report?.replayHolds.map((receipt) => [receipt.hold, receipt]));
+  // Up to version 0.4.0, an owner confirms a group key by key, and a replay that edits a note drops its group.
+  const hasDigests = [...receipts.keys()].some((hold) => !hold.startsWith(GROUP));
+  const found = new Set<Receipt | undefined>();
+  for (const entry of entries) {
+    const ofKey = hasDigests ? receipts.get(hashedKey(entry.key, entry.at)) : undefined;
+    found.add(ofKey ?? receipts.get(noteOf(entry)?.group ?? ''));
+  }
+  return { own: [...found].filter((receipt) => receipt !== undefined), isComplete: !found.has(undefined) };
+}
+
+/** The `group` of the entries that an attempt with this id places. */
+export function groupName(attempt: string): string {
+  return GROUP + attempt;
 }
 
 export function holdReportIn(details: unknown): HoldReport | undefined {

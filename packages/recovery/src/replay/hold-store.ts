@@ -33,6 +33,8 @@ const noteSchema = z.object({
   fromTable: z.boolean().default(false),
   /** It is a replay of several keys, whose list is in the SQL store. */
   several: z.literal(true).optional(),
+  /** Names the entries that were placed in one write. An owner that has one of them has all, and confirms them with one receipt. */
+  group: z.string().optional(),
   /** Its mode is a strict one, which the config alone does not show for `rebuild`. */
   strict: z.literal(true).optional(),
   /**
@@ -63,6 +65,16 @@ export function noteOf({ note }: HeldKey): HoldNote | null {
 
 export function withNote(entry: HeldKey, change: Partial<HoldNote>): HeldKey {
   return { ...entry, note: JSON.stringify({ ...noteOf(entry), ...change }) };
+}
+
+/** `withNote` for the entries of a group. */
+export function withNotes(entries: Iterable<HeldKey>, change: Partial<HoldNote>): HeldKey[] {
+  const changed = new Map<string, string>();
+  return Array.from(entries, (entry) => {
+    const note = changed.get(entry.note) ?? withNote(entry, change).note;
+    changed.set(entry.note, note);
+    return { ...entry, note };
+  });
 }
 
 /** Changes the held keys, at once for this process's sessions. `edit` returns null for no change, and may run again. */

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import type { HeldKey, InstanceReport, Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { PipelineError, readInstanceDetails, receiptOf, type InstanceDetails } from '@strandline/delivery';
-import { busyDigest, holdReportIn, holdReportOf, type HoldReport } from './hold-receipts.js';
+import { PipelineError, readInstanceDetails, type InstanceDetails } from '@strandline/delivery';
+import { busyDigest, holdReportIn, holdReportOf, receiptsFor, type HoldReport } from './hold-receipts.js';
 import type { LivePipeline } from './hold-store.js';
 
 /** Milliseconds. */
@@ -51,7 +51,6 @@ export class LiveHandlers {
   readonly #live: LivePipeline;
   /** By key, which is undefined for all keys. */
   readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
-  readonly #receipts: readonly string[];
   readonly #timeout: number;
   readonly #log: Logger;
   /** By key digest. Once the hold is confirmed, this only shrinks. */
@@ -74,7 +73,6 @@ export class LiveHandlers {
   ) {
     this.#live = live;
     this.#entries = new Map(entries);
-    this.#receipts = [...entries.values()].map(receiptOf);
     this.#timeout = timeout;
     this.#log = log;
   }
@@ -156,12 +154,11 @@ export class LiveHandlers {
 
   /** @param report absent for this process */
   #note(one: Process, holds: HoldReport | undefined, report?: InstanceReport): void {
-    const receipts = new Map(holds?.replayHolds.map(({ hold, busy }) => [hold, busy]));
-    const own = this.#receipts.filter((hold) => receipts.has(hold));
-    const busy = own.flatMap((hold) => receipts.get(hold) ?? []);
+    const { own, isComplete } = receiptsFor(this.#entries.values(), holds);
+    const busy = own.flatMap((receipt) => receipt.busy);
     const seen = report && this.#see(report, own.length === 0 ? null : busy.length);
     const isIdle = seen?.last.source === null && seen.reports >= REPORTS;
-    if (own.length < this.#receipts.length && !isIdle) this.#unconfirmed = one;
+    if (!isComplete && !isIdle) this.#unconfirmed = one;
     for (const digest of busy) this.#busy.set(digest, one);
     const isSaved = holds?.replayHoldsSaved ?? (seen && hasSavedSince(seen.first, seen.last, seen.reports));
     if (own.length > 0 && isSaved !== true) this.#unsaved = one;

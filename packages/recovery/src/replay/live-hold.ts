@@ -13,6 +13,7 @@ import {
   type AnyHandler,
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
+import { groupName } from './hold-receipts.js';
 import { editHolds, heartbeatName, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import { isStrict } from './mode.js';
@@ -72,15 +73,16 @@ export class LiveHold {
   constructor(options: LiveHoldOptions) {
     const { live, request, keys, automatic, log } = options;
     const { name, from, to, filter, handlerName, allowIncomplete, fromTable } = request;
-    const by = `${REPLAY_PROCESS}${randomUUID().slice(0, 8)} on ${hostname()}`;
+    const id = randomUUID().slice(0, 8);
+    const by = `${REPLAY_PROCESS}${id} on ${hostname()}`;
     this.#options = options;
     this.#by = by;
     this.#isResumable = filter.key === undefined || keys.includes(filter.key);
     const handler = handlerName === '' ? undefined : handlerName;
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
-    const several = request.keys && true;
+    const several = request.keys && { several: true, group: groupName(id) };
     const strict = isStrict(request.mode) || undefined;
-    const note = JSON.stringify({ ...range, several, strict, automatic: automatic && this.#isResumable });
+    const note = JSON.stringify({ ...range, ...several, strict, automatic: automatic && this.#isResumable });
     const at = new Date().toISOString();
     for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
     this.#heartbeat = new InstanceReporter({
@@ -94,13 +96,15 @@ export class LiveHold {
   /**
    * Resolves when no process starts a live handler of the replayed keys any more. Throws `REPLAY_BUSY`.
    *
-   * @param stored called once the hold is stored, before the processes have confirmed it
+   * @param previous the hold of the finished group before this one. One write replaces it and joins the queue, so a crash always
+   * leaves a hold to find.
    */
-  async place(stored?: () => Promise<void>): Promise<void> {
+  async place(previous: LiveHold | null = null): Promise<void> {
     const { live, timeout, signal, log } = this.#options;
     this.#heartbeat.start();
     await this.#heartbeat.idle();
-    await editHolds(live, (held) => {
+    await editHolds(live, (stored) => {
+      const held = previous === null ? stored : stored.filter(({ by }) => by !== previous.#by);
       const known = new Map(held.map((entry) => [entry.key, entry]));
       const added: HeldKey[] = [];
       this.isNew = true;
@@ -108,11 +112,13 @@ export class LiveHold {
         const found = known.get(entry.key);
         this.isNew &&= found === undefined || found.by === this.#by;
         if (found === undefined) added.push(entry);
-        else this.#entries.set(key, { ...entry, at: found.at });
+        // The owner's receipt for it must stay the same.
+        else this.#entries.set(key, withNote({ ...entry, at: found.at }, { group: noteOf(found)?.group }));
       }
+      if (held.length < stored.length) return this.#join([...held, ...added]);
       return added.length === 0 ? null : [...held, ...added];
     });
-    await stored?.();
+    await previous?.release();
     this.#handlers = new LiveHandlers(live, this.#entries, timeout, log);
     await this.#handlers.confirmed(signal);
   }
@@ -178,13 +184,15 @@ export class LiveHold {
 
   /** Takes the hold from any earlier attempt, which then stops. Throws `REPLAY_TAKEN`. */
   async own(): Promise<void> {
-    await editHolds(this.#options.live, (held) => {
-      const joined = joinQueue(held, this.#holder);
-      if (joined === 'lost') throw this.#lost();
-      this.#hasInherited ||= inheritsKeys(held, this.#holder);
-      this.#earlier = joined?.earlier ?? this.#earlier;
-      return joined?.held ?? null;
-    });
+    await editHolds(this.#options.live, (held) => this.#join(held));
+  }
+
+  #join(held: readonly HeldKey[]): readonly HeldKey[] | null {
+    const joined = joinQueue(held, this.#holder);
+    if (joined === 'lost') throw this.#lost();
+    this.#hasInherited ||= inheritsKeys(held, this.#holder);
+    this.#earlier = joined?.earlier ?? this.#earlier;
+    return joined?.held ?? null;
   }
 
   /**

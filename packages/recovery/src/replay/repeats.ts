@@ -1,7 +1,7 @@
 import type { OutboxEvent } from '@strandline/core';
 import { isLogPosition, type PipelineConfig } from '@strandline/delivery';
 import { isLogSpan } from '../history/spans.js';
-import { MAX_READ_KEYS } from '../history/stretches.js';
+import { maxReadKeys } from '../history/stretches.js';
 import { markOf } from '../history/rebuilt-events.js';
 import { nameOf } from './discarded-events.js';
 
@@ -20,10 +20,11 @@ export class Repeats {
   ): Promise<Repeats> {
     const repeats = new Repeats();
     const spans = (await history?.store.state(name))?.spans ?? [];
+    const step = maxReadKeys({ history });
     const wanted = keys && new Set(keys);
     for (const { id: span } of spans.slice(1).filter((one) => !isLogSpan(one)))
-      for (let from = 0; from < (keys?.length ?? 1); from += MAX_READ_KEYS) {
-        const read = { span, keys: keys?.slice(from, from + MAX_READ_KEYS), content: false };
+      for (let from = 0; from < (keys?.length ?? 1); from += step) {
+        const read = { span, keys: keys?.slice(from, from + step), content: false };
         // A store may ignore `keys`.
         for await (const page of history?.store.read(name, read) ?? [])
           for (const entry of page)

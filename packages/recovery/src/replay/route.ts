@@ -1,5 +1,6 @@
 import {
   isUndeliverable,
+  pagesOf,
   StrandlineError,
   type LogReader,
   type OutboxEvent,
@@ -24,6 +25,8 @@ export interface Leg extends Stretch {
 
 /** The memory that an event takes beside its content. */
 const EVENT_BYTES = 500;
+/** Kept events in one page. A rebuild asks the history for the discarded ones of each page, while its handlers wait. */
+const KEPT_PAGE = 4_000;
 
 export interface RouteRequest {
   readonly timeline: Timeline;
@@ -135,7 +138,7 @@ async function unrestorableIn(
   let count = 0;
   // The first of each key, or only the very first if all keys are read.
   const ofKeys = new Map<string, Unrestorable>();
-  const pages: (readonly OutboxEvent[])[] = [];
+  const kept: OutboxEvent[] = [];
   for await (const { events, failed: gone } of restorer.restore(
     entriesOf(timeline, stretch, { keys, content: true }),
   )) {
@@ -149,12 +152,13 @@ async function unrestorableIn(
     if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, omissions.mode));
     const failed = [...gone, ...lost];
     for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
-    if (room.bytes >= 0) pages.push(events);
+    if (room.bytes >= 0) kept.push(...events);
     count += failed.length;
     for (const one of failed)
       if (keys === undefined ? ofKeys.size === 0 : !ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
   }
-  return { failures: [...ofKeys.values()], count, restored: room.bytes >= 0 ? pages : undefined };
+  const restored = room.bytes >= 0 ? pagesOf(kept, () => 1, KEPT_PAGE) : undefined;
+  return { failures: [...ofKeys.values()], count, restored };
 }
 
 /**

@@ -14,7 +14,7 @@ export interface Unit {
   /** Null until it has begun. */
   readonly work: ReplayWork | null;
   /** Places and owns the hold, if opening has not. The previous one is released only then, so that a crash always leaves a hold to find. */
-  prepare?(releasePrevious: () => Promise<void>): Promise<void>;
+  prepare?(previous: LiveHold | null): Promise<void>;
   /** @param lost aborts when the hold is lost. Live events may come between the replayed ones from then on. */
   run(lost: AbortSignal): Promise<void>;
   stop(): void;
@@ -103,12 +103,12 @@ export class UnitLoop {
   }
 
   async #run(unit: Unit): Promise<void> {
-    const previous = this.#unit?.hold;
+    const previous = this.#unit?.hold ?? null;
     this.#position = this.position;
     this.#unit = unit;
     if (this.#stopping.signal.aborted) this.#stopUnit();
     try {
-      await unit.prepare?.(async () => previous?.release());
+      await unit.prepare?.(previous);
     } catch (error) {
       await previous?.release().catch(() => undefined);
       throw error;

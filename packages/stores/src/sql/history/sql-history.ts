@@ -33,6 +33,7 @@ import { readState, saveSpan } from './spans.js';
 
 /** The history tables. Each change is one transaction that first locks the owner's row; reads are single statements. */
 export class SqlHistory implements HistoryStore {
+  readonly maxReadKeys = 10_000;
   readonly #writer: GroupAccess;
   readonly #reader: GroupAccess;
   readonly #statements: SqlSession;

@@ -18,7 +18,7 @@ export class SqlState implements StateStore {
   readonly instances: RenewingInstanceStore;
   readonly #access: GroupAccess;
   readonly #table: string;
-  /** A rebuild holds a thousand keys, and reads the same text several times for each change. */
+  /** A rebuild holds thousands of keys, and reads the same text several times for each change. */
   #last: { readonly text: string; readonly decoded: Omit<ControlRecord, 'revision'> } | undefined;
 
   constructor(access: GroupAccess) {

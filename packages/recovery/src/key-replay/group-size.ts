@@ -1,0 +1,40 @@
+import type { PipelineConfig } from '@strandline/delivery';
+import { maxReadKeys } from '../history/stretches.js';
+
+/** Milliseconds for which a group's handlers should run, and for which the keys of a large group should be held. */
+const HANDLING = 2_000;
+const HOLDING = 4_000;
+const FIRST_GROUP = 32;
+const GROWTH = 8;
+/** Below this, most of the time between hold and handlers is the same for any size, so fewer keys would not shorten it. */
+const LARGE_GROUP = 1_000;
+/** Each held key adds about 300 bytes to the pipeline's controls, which are read and written whole. */
+const MAX_GROUP = 4_000;
+
+/** What the previous group took. All are 0 before the first. */
+interface GroupCost {
+  readonly size: number;
+  /** Milliseconds from its first handler call to its last, and from its hold to its end. */
+  readonly handling: number;
+  readonly holding: number;
+}
+
+/**
+ * The number of keys in the next group. Each group waits for the owner, opens its connections and searches the history, so large
+ * ones are faster. But the live events of held keys pile up in the owner's window, which slows a busy pipeline's other keys.
+ */
+export function nextGroupSize(
+  config: Pick<PipelineConfig, 'concurrency' | 'history'>,
+  { size, handling, holding }: GroupCost,
+): number {
+  const fitting = (wanted: number, taken: number): number => Math.floor((size * wanted) / Math.max(1, taken));
+  const limits = [
+    GROWTH * size,
+    fitting(HANDLING, handling),
+    Math.max(LARGE_GROUP, fitting(HOLDING, holding)),
+    MAX_GROUP,
+    // The history is also read for the events without a key.
+    maxReadKeys(config) - 1,
+  ];
+  return Math.max(Math.min(config.concurrency, FIRST_GROUP), Math.min(...limits));
+}
