@@ -224,3 +224,25 @@ test('one write replaces the hold of a group with that of the next', async () =>
   expect(state()).toBe('completed');
   expect(change.mock.calls.map(([, , { held }]) => held.length)).toEqual([32, 32, 68, 0]);
 });
+
+test('an attempt yields to one that has begun while it was planning', async () => {
+  await recordOneEvent();
+  await cluster.start();
+  const keys = Array.from({ length: 100 }, (_, index) => `k${String(index)}`);
+  await cluster.insert(keys);
+  await pass(2_000);
+  const [planning, handling] = [gate(), gate()];
+  const source = overlay(cluster.log, {
+    inspect: async (...args) => planning.promise.then(() => cluster.log.inspect(...args)),
+  });
+  const slow = cluster.rebuild(keys, { source });
+  await pass(100);
+  const handle: Handler = ({ key }) => (key === 'k50' ? handling.promise : undefined);
+  const quick = cluster.rebuild(keys, { handle });
+  await pass(5_000);
+  planning.open();
+  await pass(5_000);
+  handling.open();
+  await pass(5_000);
+  expect([slow(), quick()]).toMatchObject([{ code: 'REPLAY_TAKEN' }, 'completed']);
+});

@@ -32,8 +32,14 @@ export class KeyUnits implements Units {
     this.start = options.plan.settings.start.after;
   }
 
-  /** Takes the replay from any other process, which stops at its next commit. */
-  async claim(): Promise<void> {
+  /**
+   * Takes the replay from any other process, which stops at its next commit.
+   *
+   * @param epoch that of the offset when the inherited keys were read. An attempt that has claimed it since, as the owner does after
+   * a crash, may hold other keys by now. It keeps the replay, and this throws `REPLAY_TAKEN`.
+   */
+  async claim(epoch: number | null): Promise<void> {
+    this.#epoch = epoch;
     const { after, identity } = this.#options.plan.settings.start;
     await this.#claim({ watermark: after, identity }, after);
   }

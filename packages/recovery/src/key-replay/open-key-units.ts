@@ -36,6 +36,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     holdsLiveEvents ||
     (isStrict(request.mode) && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
   const inherited = inherits ? await inheritedKeys(replay) : new Set<string>();
+  const epoch = inherits ? ((await config.offsets.load(request.name))?.epoch ?? 0) : null;
   const pin = new Pin(history, config.name, request.name, log);
   const release = (): Promise<void> => pin.release();
   try {
@@ -64,7 +65,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
     const resumed = isNamed ? { ...request, keys: plan.keys } : request;
     const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, release });
-    if (!request.dryRun) await units.claim();
+    if (!request.dryRun) await units.claim(epoch);
     const omissions = [...plan.settings.omissions, ...ranges.omissions];
     const total = plan.keys.length;
     log.info({ total, remaining: total - plan.finished, dryRun: request.dryRun }, 'replaying keys');

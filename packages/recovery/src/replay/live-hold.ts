@@ -336,10 +336,12 @@ export class LiveHold {
   };
 
   #lost(): Error {
+    const { name, keys } = this.#options.request;
+    const again = keys === undefined ? 'it can only start over, with restart (--restart)' : 'run it again';
     return new PipelineError(
       'REPLAY_TAKEN',
-      `The replay ${this.#options.request.name} no longer holds its keys: another process has resumed it, or an operator has released them.`,
-      'strandline keys list shows who holds them now. If they were released, it can only start over, with restart (--restart).',
+      `The replay ${name} no longer holds its keys: another process has resumed it, or an operator has released them.`,
+      `strandline keys list shows who holds them now. If they were released, ${again}.`,
     );
   }
 }
