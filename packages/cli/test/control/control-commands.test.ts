@@ -93,6 +93,16 @@ describe('keys', () => {
     await expect(release(here.at, '8', {})).rejects.toMatchObject({ code: 'CLI_NOTHING_FOUND' });
   });
 
+  test('that a large rebuild holds are counted, and releasing one names the rebuild', async () => {
+    const entry = { ...order, by: 'replay process 1 on shop-1' };
+    const keys = [...Array.from({ length: 4_000 }, (_, n) => `replay:fix:${String(n)}`), 'replay:other:x'];
+    const here = at({ held: keys.map((key) => ({ ...entry, key })) });
+    await list(here.at, {});
+    expect(here.wrote.stdout.match(/\(held\)/g)).toHaveLength(33);
+    expect(here.wrote.stdout).toContain('Replays hold 3968 further keys');
+    await expect(release(here.at, '42', {})).rejects.toThrow('is held by the replay fix');
+  });
+
   test("that a replay holds are shown without the replay's saved state", async () => {
     const entry = { ...order, by: 'replay process 1 on shop-1', note: '{"from":"0/1"}' };
     const here = at({ held: ['replay:again', 'replay:fix:42'].map((key) => ({ ...entry, key })) });

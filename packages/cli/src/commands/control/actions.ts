@@ -20,6 +20,9 @@ export interface AttributionOptions extends PipelineOptions {
   readonly note?: string;
 }
 
+/** For each replay. A rebuild holds thousands of keys, all for the same reason. */
+const EXPLAINED_KEYS = 32;
+
 const SOON = ' This takes effect within two seconds. Running handlers finish.';
 
 export async function pause(
@@ -70,18 +73,33 @@ export async function release(
       { pipeline, was, changed },
       `${printable(key)} held no keys, and no longer keeps rows from being pruned.`,
     );
-  if (was === null)
-    throw new CliError(
-      'CLI_NOTHING_FOUND',
-      `Key ${JSON.stringify(key)} of pipeline ${pipeline} is not held.`,
-      'List held keys with strandline keys list. To release a parked key, use strandline dead-letters retry.',
-    );
+  if (was === null) throw await notHeldError({ pipeline, client }, key);
   const [replay] = splitHolds([{ ...was, key }]).replays;
   const text =
     replay === undefined
       ? `Released key ${printable(key)} of pipeline ${pipeline}. It had been held ${orderText(was)}`
       : `Released key ${printable(key)} of pipeline ${pipeline}, which abandons the replay ${replay.replay}. If it had cleared a projection, rebuild that with --restart.`;
   await answer(streams, options, { pipeline, was, changed }, text);
+}
+
+async function notHeldError(
+  { pipeline, client }: Pick<ControlContext, 'pipeline' | 'client'>,
+  key: string,
+): Promise<CliError> {
+  const name = `Key ${JSON.stringify(key)} of pipeline ${pipeline}`;
+  const { replays } = splitHolds((await client.controls()).held);
+  const replay = replays.find((one) => (one.key ?? key) === key)?.replay;
+  const [problem, remedy] =
+    replay === undefined
+      ? [
+          `${name} is not held.`,
+          'List held keys with strandline keys list. To release a parked key, use strandline dead-letters retry.',
+        ]
+      : [
+          `${name} is held by the replay ${replay}, and by no operator.`,
+          `Let the replay finish, or abandon it with: strandline keys release replay:${replay}`,
+        ];
+  return new CliError('CLI_NOTHING_FOUND', problem, remedy);
 }
 
 export async function list(
@@ -100,9 +118,17 @@ export async function list(
     const wait = explainer.of(key ?? '');
     return wait === null ? '' : waitText({ ...wait, key });
   };
+  const counts = new Map<string, number>();
+  const shown = replays.filter(({ replay }) => {
+    const count = (counts.get(replay) ?? 0) + 1;
+    counts.set(replay, count);
+    return count <= EXPLAINED_KEYS;
+  });
+  const omitted = replays.length - shown.length;
   const text = [
     ...(paused === null ? [] : [`Pipeline ${pipeline} was paused ${orderText(paused)}\n`]),
-    ...[...new Set([...operators, ...replays].map(({ key }) => key))].map(explained),
+    ...[...new Set([...operators, ...shown].map(({ key }) => key))].map(explained),
+    omitted === 0 ? '' : `Replays hold ${amount(omitted, 'further key')}, which --json lists.\n`,
     `${pipeline}: ${amount(held.length, 'held key')}. For other stuck keys, see strandline status.`,
   ].join('');
   await answer(streams, options, { pipeline, paused, held }, text);
