@@ -11,6 +11,7 @@ import { check } from '../readers/check.js';
 import { ReadingRecord } from '../readers/reading-record.js';
 import type { ReaderSettings } from '../readers/reading.js';
 import { connectEffects } from '../real-work/effects-database.js';
+import { passFirstStart } from '../real-work/first-start.js';
 import { EVENTS_PER_KEY } from '../real-work/measure.js';
 import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
@@ -54,9 +55,9 @@ export async function relayKafka(stage: Stage): Promise<Figure[]> {
     perTransaction: 1,
     payload: 'json',
   });
-  const relay = ours(stage, kafka);
+  const [relay, later] = [ours(stage, kafka, 'first'), ours(stage, kafka, 'later')];
   const peer = worker === null ? null : debezium(`Debezium ${jars?.version ?? ''}`, worker, kafka);
-  const lanes = peer === null ? [relay] : [relay, peer];
+  const lanes = peer === null ? [relay, later] : [relay, later, peer];
   // An untimed pass lets the JVMs of the broker and of Kafka Connect compile their code.
   stage.progress('relay: warming up');
   const warmUp = await kafka.topic(PARTITIONS, TOPIC_SETTINGS);
@@ -101,13 +102,14 @@ async function measure(stage: Stage, backlog: Backlog, kafka: TestKafka, lane: L
   return (records.length * 1_000) / (last - first + afterwards);
 }
 
-function ours({ offsets }: Stage, { brokers }: TestKafka): Lane {
+function ours({ offsets }: Stage, { brokers }: TestKafka, start: 'first' | 'later'): Lane {
   return {
-    name: '`relayKafka`',
+    name: start === 'first' ? '`relayKafka`' : 'the same at a later start',
     rates: [],
     async publish(settings, topic) {
       await using tables = connectEffects(settings.url);
       await tables.reset();
+      if (start === 'later') await passFirstStart(settings, offsets);
       const lane = { kind: 'relay', config: 'generated', brokers, topic } as const;
       return (await startJob('realWork', { ...settings, offsets, lane }).result).stopping ?? NaN;
     },
