@@ -246,3 +246,13 @@ test('an attempt yields to one that has begun while it was planning', async () =
   await pass(5_000);
   expect([slow(), quick()]).toMatchObject([{ code: 'REPLAY_TAKEN' }, 'completed']);
 });
+
+test('a running owner confirms the hold that an attempt inherits from a failed one', async () => {
+  await recordOneEvent();
+  await cluster.start();
+  const failed = cluster.rebuild(['other'], { handle: () => Promise.reject(new PermanentError('broken')) });
+  await pass(5_000);
+  const again = cluster.rebuild(['other']);
+  await pass(5_000);
+  expect([failed(), again()]).toMatchObject([{ code: 'REPLAY_FAILED' }, 'completed']);
+});
