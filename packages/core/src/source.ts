@@ -13,6 +13,7 @@ import type { ResourcesRequest, SourceResources } from './resources.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
 import type { ReadOptions } from './undeliverable.js';
+import type { UrlDatabase } from './url-database.js';
 
 /** The argument of `Source.open`. */
 export interface OpenRequest {
@@ -131,6 +132,8 @@ export interface Source {
   readonly name: string;
   /** Absent if the source's keys do not depend on its options. */
   readonly keyMapping?: KeyMapping;
+  /** Absent if a connection can read only the database that it names. */
+  readonly urlDatabase?: UrlDatabase;
   /**
    * Whether the last process to stop should release the log up to its very end, past the pipeline's own writes. It opens
    * the source once more for that, without a new epoch. Ask after `open` was called.

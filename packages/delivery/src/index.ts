@@ -9,6 +9,7 @@ export {
   relationTo,
   serverOf,
 } from './checkpoint/log-relation.js';
+export { EnvironmentGuard } from './checkpoint/environment-guard.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
 export {
   askSource,

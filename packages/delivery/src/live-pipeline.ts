@@ -8,6 +8,7 @@ import { KeyOperations, type PayloadView } from './commands/keys.js';
 import { resolveKey } from './commands/resolve-key.js';
 import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
 import type { PipelineConfig } from './config/config.js';
+import { EnvironmentGuard } from './checkpoint/environment-guard.js';
 import { releaseFinally } from './checkpoint/final-release.js';
 import { closeHandlers } from './engine/handlers.js';
 import { StateRouter } from './state/state-router.js';
@@ -16,7 +17,7 @@ import { LogRunner } from './runners/log-runner.js';
 import { PartitionedRunner } from './runners/partitioned-runner.js';
 import { NO_RECOVERY, type Recovery } from './runners/recovery.js';
 import type { Runner } from './runners/runner.js';
-import { hasTwin, isReserved, startedPipelines } from './runners/starts.js';
+import { CHECK_ENVIRONMENT, hasTwin, isReserved, startedPipelines } from './runners/starts.js';
 import type { InstanceDetails } from './status/instance-details.js';
 import { InstanceReporter, type InstanceView } from './status/instance-reporter.js';
 import type { KeyView } from './status/key-view.js';
@@ -79,12 +80,18 @@ export class LivePipeline {
       this.#reporter.changed();
     };
     const handled = config.history && this.#handled;
-    const options = { config, log, lifecycle, happenings, recovery, onReplayHold, handled };
+    const environment = source.urlDatabase && new EnvironmentGuard(config, lifecycle.signal, log);
+    const options = { config, log, lifecycle, happenings, recovery, environment, onReplayHold, handled };
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
     const { sqlControls, sqlInstances } = state;
-    const context = { ...parts, identity: new IdentityGuard(parts, config), sqlControls, sqlInstances };
+    const context = {
+      ...parts,
+      identity: new IdentityGuard(parts, config, environment),
+      sqlControls,
+      sqlInstances,
+    };
     this.#state = state;
     this.#config = config;
     this.#recovery = recovery;
@@ -138,17 +145,31 @@ export class LivePipeline {
       this.#log.info({}, 'start() is ignored, because this process is a strandline command');
       return;
     }
-    await this.#lifecycle.start(() => {
+    await this.#lifecycle.start(async () => {
       this.#config.origin.capture();
       startedPipelines().add(this.#context);
+      if (this.source.urlDatabase !== undefined && !(await this.#mayStart())) return;
       this.#state.start();
       this.#reporter.start();
       this.starting();
-      return this.#runner.run();
+      await this.#runner.run();
     });
     // Two pipelines of one name on different databases both run, and are no mistake.
     const isShared = this.#lifecycle.state === 'standby' || this.#config.partitioned !== undefined;
     if (isShared && hasTwin(this.#context)) this.#log.warn({}, STARTED_TWICE);
+  }
+
+  /** Even a status report would be a write to another environment's store. False after a stop. */
+  async #mayStart(): Promise<boolean> {
+    const { identity, signal } = this.#context;
+    await identity.checkEnvironment('change').catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+    return !signal.aborted;
+  }
+
+  [CHECK_ENVIRONMENT](): Promise<void> {
+    return this.#context.identity.checkEnvironment('read');
   }
 
   stop(): Promise<void> {

@@ -18,6 +18,7 @@ import {
   type Source,
   type SourceResources,
   type SourceStream,
+  type UrlDatabaseFacts,
 } from '@strandline/core';
 import {
   DryRunEnd,
@@ -44,6 +45,7 @@ import { refuseOtherPipeline } from './continuity/other-pipeline.js';
 import { readLogState } from './continuity/log-state.js';
 import { markAt } from './continuity/read-mark.js';
 import { streamError } from './continuity/stream-errors.js';
+import { inspectUrlDatabase } from './continuity/url-database.js';
 import { diagnose } from './diagnose/index.js';
 import { PositionOrder } from './position/position-order.js';
 import type { LiveLogOptions } from './protocol/live-log-options.js';
@@ -146,6 +148,10 @@ export class MysqlSource implements Source {
   compareIdentity(request: IdentityRequest): Promise<IdentityMismatch | null> {
     if (!request.connect) return compareIdentity(null, this.#config, request.saved);
     return this.#inSession(request, (sql) => compareIdentity(sql, this.#config, request.saved));
+  }
+
+  inspectUrlDatabase(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<UrlDatabaseFacts> {
+    return this.#inSession(request, (sql) => inspectUrlDatabase(sql, this.#config, request.pipeline));
   }
 
   diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {

@@ -157,10 +157,8 @@ export class Replays {
 
   async #open(request: ReplayRequest, isRecovery: boolean): Promise<RunningReplay> {
     const log = this.#log.child({ replay: request.name });
-    if (!request.dryRun) {
-      await this.#live.checkIdentity();
-      await openHandlers(this.#config, this.#log, this.#closing.signal);
-    }
+    await this.#live.checkIdentity(request.dryRun);
+    if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
     const warnings = warningsOf(request);
     for (const warning of warnings) log.warn({}, warning);
     const replay = {

@@ -1,3 +1,4 @@
+import { CHECK_ENVIRONMENT } from '@strandline/delivery/starts';
 import type { Pipeline } from '@strandline/pipeline';
 import { requireCapability, type Capability } from '../config/capabilities.js';
 import { mustBeConfirmable } from './confirm.js';
@@ -18,6 +19,8 @@ interface CommandSpec<K extends Capability> {
   readonly confirms?: string | undefined;
   /** By default pipelines log only warnings, unless LOG_LEVEL is set. This keeps their usual level. */
   readonly keepLogLevel?: true;
+  /** Every other command refuses a config that reaches another environment's pipeline. This one decides that itself. */
+  readonly checksEnvironment?: true;
 }
 
 export interface CommandContext<Client> {
@@ -78,6 +81,7 @@ export class CommandRunner {
     }
 
     try {
+      if (spec.checksEnvironment !== true) for (const pipeline of pipelines) await checkEnvironment(pipeline);
       this.exitCode =
         (await action({ pipeline: pipelines[0].name, client, streams }, pipelines)) ?? exitCodes.stopped;
     } catch (error) {
@@ -88,6 +92,12 @@ export class CommandRunner {
       await Promise.all(pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));
     }
   }
+}
+
+async function checkEnvironment(
+  pipeline: Pipeline & { [CHECK_ENVIRONMENT]?(): Promise<void> },
+): Promise<void> {
+  await pipeline[CHECK_ENVIRONMENT]?.();
 }
 
 function select(config: ReadConfig, name: string | undefined, all: boolean): Selection {

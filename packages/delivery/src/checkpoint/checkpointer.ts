@@ -9,7 +9,7 @@ import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import {
   checkpointId,
-  fieldsOf,
+  ownerIdentity,
   recordsOf,
   unbound,
   type ControlsVersion,
@@ -159,7 +159,7 @@ export class Checkpointer implements CommitPrerequisite {
   async #save(written: Written, records: Records): Promise<void> {
     const { config, stream } = this.#context;
     const { id, watermark } = written;
-    const identity = unbound({ ...stream.identity, ...fieldsOf(records) });
+    const identity = unbound(ownerIdentity(stream, records));
     this.#schedule.attempted();
     const fence = { pipeline: storedAs(config), epoch: stream.offset.epoch };
     if (

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CheckpointStore, Offset, SourceIdentity, SourceStream } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { inLog } from '../support/position.js';
-import { checkpointId, fieldsOf, recordsOf, unbound, type Records } from '../support/progress.js';
+import { checkpointId, ownerIdentity, recordsOf, unbound, type Records } from '../support/progress.js';
 import { rangesOn } from './ahead.js';
 import { checkpointsOf, type ClaimedProgress } from './progress.js';
 
@@ -41,7 +41,7 @@ export async function firstCheckpoint(
   const first = {
     id: checkpointId(epoch, revision),
     follows,
-    identity: unbound({ ...stream.identity, ...fieldsOf(records) }),
+    identity: unbound(ownerIdentity(stream, records)),
   };
   const result = await store.save({ pipeline: storedAs(config), epoch }, { ...first, watermark });
   return result === 'fenced'

@@ -9,8 +9,9 @@ import {
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
 import { inLog } from '../support/position.js';
-import { recordsOf, withoutRecords, withRecords } from '../support/progress.js';
+import { recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
+import { databaseToRecord } from './url-database.js';
 
 /**
  * The revision to claim with when there was no offset. One that has appeared since keeps its identity, because it may be
@@ -64,7 +65,7 @@ export class OffsetClaim {
       config.partition === undefined && (config.history ?? checkpointsOf(config)) !== undefined;
     if (!hasRecords) {
       const revision = this.#phase !== 'new' && this.progress.saved === null ? NO_REVISION : undefined;
-      const plain = { ...seed, identity: withoutRecords(seed.identity) };
+      const plain = { ...seed, identity: withRecords(withoutRecords(seed.identity), this.#database()) };
       const saved = await config.offsets.claim(storedAs(config), plain, revision);
       return this.#claimed({ saved, owner: null, offset: saved, behind: null, server: null });
     }
@@ -147,7 +148,12 @@ export class OffsetClaim {
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
       ...(this.#isNewServer && { ahead: undefined }),
+      ...this.#database(),
     });
+  }
+
+  #database(): Records {
+    return { urlDatabase: databaseToRecord(this.#config.source.urlDatabase, this.progress) };
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Logger, OffsetStore, Source } from '@strandline/core';
+import type { Intent } from '../checkpoint/environment-guard.js';
 import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
@@ -29,6 +30,8 @@ export interface IdentityCheck {
   check(effect?: 'stop' | 'change'): Promise<void>;
   /** For replacing the offset, which is also how a pipeline follows a source that has moved. */
   checkReplacement(force: boolean): Promise<void>;
+  /** The part of `check` that also applies to commands which only read, or which compare the offset themselves. */
+  checkEnvironment(intent: Intent): Promise<void>;
 }
 
 /** A session can be changed only through its controls and interventions. */

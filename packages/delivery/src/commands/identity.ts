@@ -1,5 +1,6 @@
 import { StrandlineError, type IdentityMismatch, type Offset } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
+import type { EnvironmentGuard, Intent } from '../checkpoint/environment-guard.js';
 import type { PipelineConfig } from '../config/config.js';
 import { loadAnyOffset } from '../state/any-offset.js';
 import { readInstanceDetails } from '../status/instance-details.js';
@@ -21,19 +22,30 @@ type GuardContext = Pick<OperationsContext, 'name' | 'offsets' | 'runner' | 'sig
 export class IdentityGuard implements IdentityCheck {
   readonly #context: GuardContext;
   readonly #config: PipelineConfig;
+  readonly #environment: EnvironmentGuard | undefined;
 
-  constructor(context: GuardContext, config: PipelineConfig) {
+  constructor(context: GuardContext, config: PipelineConfig, environment: EnvironmentGuard | undefined) {
+    this.#environment = environment;
     this.#context = context;
     this.#config = config;
   }
 
   async check(effect: 'stop' | 'change' = 'change'): Promise<void> {
+    await this.checkEnvironment(effect);
     const found = await unlessStopped(this.#context, () => this.#compare(effect));
     if (found === null) return;
     throw this.#foreign(
       found.mismatch,
       'If the source was moved, run strandline doctor for how to move the offset.',
     );
+  }
+
+  async checkEnvironment(intent: Intent): Promise<void> {
+    const { runner, signal } = this.#context;
+    const environment = this.#environment;
+    // An owner has passed this check. After a stop, the command itself reports that its stores are closed.
+    if (environment === undefined || runner.sessions().length > 0 || signal.aborted) return;
+    await unlessStopped(this.#context, () => environment.check(intent));
   }
 
   async checkReplacement(force: boolean): Promise<void> {

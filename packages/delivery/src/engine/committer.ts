@@ -10,7 +10,7 @@ import { storedAs } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import { emit } from '../telemetry/channels.js';
-import { fieldsOf, type Records } from '../support/progress.js';
+import { ownerIdentity, type Records } from '../support/progress.js';
 import type { SessionContext } from './session-context.js';
 
 /** The most milliseconds between saves of the progress while a SQL store has not answered. It may be cut off. */
@@ -258,7 +258,7 @@ export class Committer {
     const { config, stream } = this.#context;
     this.#sent = { watermark, completed };
     const result = await config.offsets.commit(storedAs(config), {
-      identity: { ...stream.identity, ...fieldsOf(records) },
+      identity: ownerIdentity(stream, records),
       watermark,
       completed,
       epoch: stream.offset.epoch,

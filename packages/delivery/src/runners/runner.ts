@@ -1,4 +1,5 @@
 import type { Logger, OffsetStore } from '@strandline/core';
+import type { EnvironmentGuard } from '../checkpoint/environment-guard.js';
 import type { PipelineConfig } from '../config/config.js';
 import type { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
@@ -15,6 +16,8 @@ export interface RunnerOptions {
   readonly lifecycle: Lifecycle;
   readonly happenings: Happenings;
   readonly recovery: Pick<Recovery, 'forRunner'>;
+  /** Absent if the source cannot reach another environment, or a command has just checked that. */
+  readonly environment?: EnvironmentGuard | undefined;
   /** See `SessionOptions`. */
   readonly onReplayHold?: (() => void) | undefined;
   /** Absent if nobody can wait for an event. */

@@ -5,6 +5,9 @@ import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 const RESERVED = 'strandline.reserved';
 const STARTED: unique symbol = Symbol.for('strandline.started');
 
+/** The method with which the CLI checks a pipeline before a command. It is not public, and a pipeline of an older release lacks it. */
+export const CHECK_ENVIRONMENT: unique symbol = Symbol.for('strandline.checkEnvironment');
+
 interface Started {
   readonly name: string;
   readonly signal: AbortSignal;

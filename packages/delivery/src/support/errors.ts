@@ -41,7 +41,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_CONTROLS_MOVED'
   /**
    * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection, or give
-   * each environment its own pipeline name or `keyPrefix`.
+   * each environment its own pipeline name or `keyPrefix`. On MySQL and MariaDB, also: the config names the outbox or the SQL store of
+   * another database than its URL does. Give each environment its own `table` and `schema`.
    */
   | 'PIPELINE_IDENTITY'
   /**

@@ -1,4 +1,10 @@
-import { RENUMBERED_FIELD, type Offset, type PositionRange, type SourceIdentity } from '@strandline/core';
+import {
+  RENUMBERED_FIELD,
+  type Offset,
+  type PositionRange,
+  type SourceIdentity,
+  type SourceStream,
+} from '@strandline/core';
 import { z } from 'zod';
 import { decodePosition, type DecodedPosition } from './position.js';
 
@@ -21,6 +27,8 @@ export interface Records {
   readonly historyMark?: string | undefined;
   /** Dead letters from before a change of `outboxes`, or a move of the offset, lie ahead of the watermark. */
   readonly isRenumbered?: boolean | undefined;
+  /** The database in the URL that the pipeline belongs to. See `checkpoint/url-database.ts`. */
+  readonly urlDatabase?: string | undefined;
 }
 
 export interface Ahead {
@@ -46,7 +54,14 @@ export interface Progress extends Records {
   readonly isCommitted: boolean;
 }
 
-const FIELDS: readonly string[] = ['checkpoint', 'ahead', 'controls', 'history', RENUMBERED_FIELD];
+const FIELDS: readonly string[] = [
+  'checkpoint',
+  'ahead',
+  'controls',
+  'history',
+  'urlDatabase',
+  RENUMBERED_FIELD,
+];
 
 const aheadSchema = z.object({
   server: z.string(),
@@ -63,7 +78,7 @@ export function asCommitted(offset: Offset): Offset {
 }
 
 export function recordsOf(identity: SourceIdentity): Records {
-  const { checkpoint, ahead, controls, history, [RENUMBERED_FIELD]: renumbered } = identity;
+  const { checkpoint, ahead, controls, history, urlDatabase, [RENUMBERED_FIELD]: renumbered } = identity;
   const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
   return {
     checkpoint,
@@ -71,6 +86,7 @@ export function recordsOf(identity: SourceIdentity): Records {
     controls: controls === undefined ? undefined : { revision, entries },
     historyMark: history,
     isRenumbered: renumbered === undefined ? undefined : renumbered === 'yes',
+    urlDatabase,
   };
 }
 
@@ -80,14 +96,22 @@ export function fieldsOf({
   controls,
   historyMark,
   isRenumbered,
+  urlDatabase,
 }: Records): SourceIdentity {
   return {
+    ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
     ...(isRenumbered !== undefined && { [RENUMBERED_FIELD]: isRenumbered ? 'yes' : 'no' }),
     ...(controls && { controls: `${String(controls.revision)}:${String(controls.entries)}` }),
     ...(checkpoint !== undefined && { checkpoint }),
     ...(ahead && { ahead: JSON.stringify(ahead) }),
   };
+}
+
+/** The identity that an owner saves: the log's present one with these records, and the database that its claim has recorded. */
+export function ownerIdentity(stream: SourceStream, records: Records): SourceIdentity {
+  const { urlDatabase } = stream.offset.identity;
+  return { ...stream.identity, ...fieldsOf({ ...records, urlDatabase }) };
 }
 
 /** Only the source's own fields. */
@@ -105,9 +129,14 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
   return withRecords(identity, { checkpoint: undefined, ahead: undefined });
 }
 
-/** The identity for an offset that an operator puts in place of another. The pause and holds stay the same. */
-export function replacing(saved: Offset | null, identity: SourceIdentity): SourceIdentity {
-  return withRecords(unbound(identity), { controls: recordsOf(saved?.identity ?? {}).controls });
+/**
+ * The identity for an offset that an operator puts in place of another. The pause and holds stay the same.
+ *
+ * @param database replaces the recorded database, which otherwise stays too
+ */
+export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
+  const { controls, urlDatabase } = recordsOf(saved?.identity ?? {});
+  return withRecords(unbound(identity), { controls, urlDatabase: database ?? urlDatabase });
 }
 
 /** Checkpoints are ordered by the epoch and revision of the commit that wrote them. */

@@ -10,7 +10,7 @@ test.each([
   ['with', { history: {} }],
 ])('two first starts under one name leave the whole offset of the first, %s a history', async (_, more) => {
   const offsets = memoryOffsets();
-  const config = { name: 'orders', offsets, ...more } as unknown as PipelineConfig;
+  const config = { name: 'orders', offsets, source: {}, ...more } as unknown as PipelineConfig;
   const [first, second] = [new OffsetClaim(config), new OffsetClaim(config)];
   expect([await first.load(), await second.load()]).toEqual([null, null]);
 

@@ -60,7 +60,7 @@ function withoutAnchor(identity: SourceIdentity): SourceIdentity {
 }
 
 /** The server says that a table is missing only to a user who could read it. */
-async function isHidden(sql: MysqlClient, { table, text }: TablePattern): Promise<boolean> {
+export async function isHidden(sql: MysqlClient, { table, text }: TablePattern): Promise<boolean> {
   const example = table ?? new TablePattern(text.replaceAll('*', 'x'), '').table;
   try {
     if (example !== null) await queryRows(sql, `select 1 from ${backquoteTable(example)} limit 0`);

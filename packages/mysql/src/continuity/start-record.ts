@@ -1,6 +1,6 @@
 import { backquoteTable, mysqlErrorKind, mysqlLiteral, quoteTable, type MysqlClient } from '@strandline/sql';
 import { findStartTables, type StartTables } from '../catalog/own-database.js';
-import type { Anchor } from '../catalog/source-tables.js';
+import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RESNAPSHOT, setOffset } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -15,18 +15,22 @@ export class StartRecord {
   readonly #table: StartTables['target'];
   readonly #existing: StartTables['existing'];
   readonly #pipeline: string;
-  /** The primary key, as SQL literals. */
-  readonly #key: string;
+  readonly #outbox: QualifiedName;
 
-  private constructor(sql: MysqlClient, { existing, target }: StartTables, outbox: Anchor, pipeline: string) {
+  private constructor(
+    sql: MysqlClient,
+    { existing, target }: StartTables,
+    outbox: QualifiedName,
+    pipeline: string,
+  ) {
     this.#sql = sql;
     this.#table = target;
     this.#existing = existing;
     this.#pipeline = pipeline;
-    this.#key = `${mysqlLiteral(pipeline)}, ${mysqlLiteral(outbox.name)}`;
+    this.#outbox = outbox;
   }
 
-  static async find(sql: MysqlClient, outbox: Anchor, pipeline: string): Promise<StartRecord> {
+  static async find(sql: MysqlClient, outbox: QualifiedName, pipeline: string): Promise<StartRecord> {
     if (outbox.schema === '') {
       throw new MysqlSourceError(
         'MYSQL_CONFIG',
@@ -40,9 +44,8 @@ export class StartRecord {
   /** When the pipeline first started; null if it never did. */
   async startedAt(): Promise<string | null> {
     for (const table of this.#existing) {
-      const query = `select started_at from ${quoteTable(table)} where (pipeline, outbox) = (${this.#key})`;
-      const [row] = await queryRows(this.#sql, query);
-      if (row !== undefined) return `${String(row['started_at'])} UTC`;
+      const time = await readStartTime(this.#sql, table, this.#outbox, this.#pipeline);
+      if (time !== null) return time;
     }
     return null;
   }
@@ -93,7 +96,7 @@ export class StartRecord {
   }
 
   #insert(): string {
-    return `insert into ${quoteTable(this.#table)} (pipeline, outbox, started_at) values (${this.#key}, utc_timestamp())`;
+    return `insert into ${quoteTable(this.#table)} (pipeline, outbox, started_at) values (${keyOf(this.#outbox, this.#pipeline)}, utc_timestamp())`;
   }
 
   #refusal(cause: unknown, account: string): unknown {
@@ -107,6 +110,23 @@ export class StartRecord {
       { cause },
     );
   }
+}
+
+/** Null if this table has no start record of the pipeline. */
+export async function readStartTime(
+  sql: MysqlClient,
+  starts: QualifiedName,
+  outbox: QualifiedName,
+  pipeline: string,
+): Promise<string | null> {
+  const query = `select started_at from ${quoteTable(starts)} where (pipeline, outbox) = (${keyOf(outbox, pipeline)})`;
+  const [row] = await queryRows(sql, query);
+  return row === undefined ? null : `${String(row['started_at'])} UTC`;
+}
+
+/** The primary key, as SQL literals. */
+function keyOf(outbox: QualifiedName, pipeline: string): string {
+  return `${mysqlLiteral(pipeline)}, ${mysqlLiteral(outbox.name)}`;
 }
 
 export function offsetLost(pipeline: string, startedAt: string): Error {

@@ -92,7 +92,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
           !config.partitioned &&
           (await askSource(config, (opening) => config.source.inspect(opening)))?.isOwned === true,
         mayStoreKeys: () => state.mayStoreKeys(),
-        checkIdentity: () => identity.check(),
+        checkIdentity: (dryRun) => (dryRun ? identity.checkEnvironment('read') : identity.check()),
       },
     );
   }
@@ -130,12 +130,14 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     return this.#replays.preview(options);
   }
 
-  tail(options: TailOptions = {}): AsyncIterable<OutboxEvent> {
-    return tail(options, { ...this.#config, offsets: this.offsets }, this.#context.signal, this.log);
+  async *tail(options: TailOptions = {}): AsyncIterable<OutboxEvent> {
+    await this.#context.identity.checkEnvironment('read');
+    yield* tail(options, { ...this.#config, offsets: this.offsets }, this.#context.signal, this.log);
   }
 
   async prune(request: PruneRequest = {}): Promise<PruneReport> {
-    if (request.dryRun !== true) await this.#context.identity.check();
+    const { identity } = this.#context;
+    await (request.dryRun === true ? identity.checkEnvironment('read') : identity.check());
     return pruneOnce(request, this.#config, this.#context.signal, this.log);
   }
 

@@ -1,4 +1,5 @@
 import {
+  fail,
   failWith,
   findingsOf,
   pass,
@@ -11,6 +12,7 @@ import {
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import {
+  EnvironmentGuard,
   inLog,
   OffsetClaim,
   previewKeyMapping,
@@ -76,13 +78,22 @@ export async function diagnoseStores(
   request: DoctorRequest,
 ): Promise<readonly Finding[]> {
   if (config.partitioned !== undefined) return [];
-  const checkpoint = await verdictOf(checkProgress(config));
+  const [environment, checkpoint] = await Promise.all([
+    verdictOf(checkEnvironment(config, request)),
+    verdictOf(checkProgress(config)),
+  ]);
   const mapping = await verdictOf(checkKeys(config, request));
   const origin = await verdictOf(checkOrigin(config, request));
   // The source's checks report why the table cannot be read.
   const cost = await checkRepairCost(config, request).catch(() => null);
   return findingsOf(
     [
+      {
+        /** On MySQL and MariaDB: appears if the config names the outbox or the SQL store of what may be another environment. */
+        check: 'pipeline-environment',
+        why: "A table or schema that includes a database's name is the same for every URL, so two environments would share one pipeline.",
+        judge: () => environment,
+      },
       {
         /** The stores agree on where to resume. If one has lost writes that the checkpoint covers, it warns. */
         check: 'pipeline-checkpoint',
@@ -110,6 +121,14 @@ export async function diagnoseStores(
     ],
     null,
   );
+}
+
+async function checkEnvironment(
+  config: PipelineConfig,
+  { signal, log }: DoctorRequest,
+): Promise<Verdict | null> {
+  const objection = await new EnvironmentGuard(config, signal, log).objection('change');
+  return objection && (objection.refuses ? fail : warn)(objection.problem, objection.remedy);
 }
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {

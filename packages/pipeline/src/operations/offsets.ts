@@ -49,7 +49,10 @@ export interface OffsetLogView {
 export type Review = (move: OffsetMove) => unknown;
 
 interface ReplaceOptions {
-  /** Replaces the offset even if it belongs to an unrelated source, or the source is unreachable. */
+  /**
+   * Replaces the offset even if it belongs to an unrelated source, or the source is unreachable. On MySQL and MariaDB, the new offset
+   * also assigns the pipeline to the database of this config's URL.
+   */
   readonly force?: boolean | undefined;
 }
 
@@ -137,7 +140,7 @@ export class OffsetOperations implements OffsetClient {
     const { position, identity } = await stamped(await locate(target, state, this.#context), state);
     const settled = read && (await withSettledAhead(this.#config, read));
     const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];
-    return this.#replace(read, { identity, watermark: position, completed }, state, review);
+    return this.#replace(read, { identity, watermark: position, completed }, state, review, options);
   }
 
   async reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
@@ -165,7 +168,9 @@ export class OffsetOperations implements OffsetClient {
     const replaced = await this.#context.offsets.replaced(this.#context.name);
     if (replaced === null) throw this.#noOffset('has no offset change to undo');
     const { offset } = replaced;
-    return offset === null ? this.#replace(read, null, null, review) : this.#restore(read, offset, review);
+    return offset === null
+      ? this.#replace(read, null, null, review)
+      : this.#restore(read, offset, review, options);
   }
 
   async export(): Promise<string> {
@@ -177,7 +182,7 @@ export class OffsetOperations implements OffsetClient {
   async import(text: string, review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
     const change = importText(this.#context.name, text);
     await this.#mayReplace(options);
-    return this.#restore(await this.#load(), change, review);
+    return this.#restore(await this.#load(), change, review, options);
   }
 
   /** Whether the offset's settled ranges hold. After a fork new events take their positions, and a SQL store that went back lacks their dead letters. */
@@ -193,15 +198,21 @@ export class OffsetOperations implements OffsetClient {
   }
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
+    if (!force) await this.#context.identity.checkEnvironment('change');
     await mustNotRun(this.#context);
     await this.#context.identity.checkReplacement(force);
   }
 
-  async #restore(read: Offset | null, change: OffsetChange, review?: Review): Promise<OffsetMove> {
+  async #restore(
+    read: Offset | null,
+    change: OffsetChange,
+    review?: Review,
+    options?: ReplaceOptions,
+  ): Promise<OffsetMove> {
     const state = await inspect(this.#context);
     const { watermark: position, identity } = change;
     await mustBeReachable({ position, identity }, state, this.#context);
-    return this.#replace(read, await withSettledAhead(this.#config, change), state, review);
+    return this.#replace(read, await withSettledAhead(this.#config, change), state, review, options);
   }
 
   async #replace(
@@ -209,12 +220,18 @@ export class OffsetOperations implements OffsetClient {
     by: OffsetChange | null,
     state: LogState | null,
     review: Review = () => undefined,
+    { force = false }: ReplaceOptions = {},
   ): Promise<OffsetMove> {
     const move = moveOf(read, by, state);
     await review(move);
     // The review may have taken long.
     await mustNotRun(this.#context);
-    await this.#save(this.#context.name, read, by && { ...by, identity: replacing(read, by.identity) });
+    const database = force ? this.#context.source.urlDatabase?.name : undefined;
+    await this.#save(
+      this.#context.name,
+      read,
+      by && { ...by, identity: replacing(read, by.identity, database) },
+    );
     return move;
   }
 

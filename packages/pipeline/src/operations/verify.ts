@@ -37,7 +37,7 @@ export class VerifyOperations {
   }
 
   verify({ onMissing, accept = false, signal, ...options }: VerifyOptions): Promise<VerifyReport> {
-    return this.#with(signal, async (context) => {
+    return this.#with('read', signal, async (context) => {
       if (options.acceptReformatted === true) await this.#context.identity.check();
       const reformatted = options.acceptReformatted === true && {
         reformatted: await acceptReformatted(context),
@@ -58,7 +58,7 @@ export class VerifyOperations {
   }
 
   repair(options: RepairOptions): Promise<RepairReport> {
-    return this.#with(options.signal, async (context) => {
+    return this.#with('repair', options.signal, async (context) => {
       // A repair accepts a source that has moved, even under other names, because the history identifies the offset's
       // pipeline.
       await this.#context.identity.checkReplacement(true);
@@ -111,7 +111,11 @@ export class VerifyOperations {
     return { ...planned, ...(await deliverRepair(this.#config, context, at, { ...options, sqlInstances })) };
   }
 
-  async #with<T>(given: AbortSignal | undefined, work: (context: VerifyContext) => Promise<T>): Promise<T> {
+  async #with<T>(
+    intent: 'read' | 'repair',
+    given: AbortSignal | undefined,
+    work: (context: VerifyContext) => Promise<T>,
+  ): Promise<T> {
     const { state } = this.#context.lifecycle;
     if (state === 'stopping' || state === 'stopped' || state === 'failed')
       throw new PipelineError(
@@ -119,9 +123,10 @@ export class VerifyOperations {
         `The pipeline ${this.#context.name} is ${state}, and its connections are closed.`,
         'Define it again to verify or repair it.',
       );
-    const { signal: closing, log } = this.#context;
+    const { signal: closing, log, identity } = this.#context;
     const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
-    const result = openContext(this.#config, signal, log).then(async (context) => {
+    const result = identity.checkEnvironment(intent).then(async () => {
+      const context = await openContext(this.#config, signal, log);
       try {
         return await work(context);
       } finally {

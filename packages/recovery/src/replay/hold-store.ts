@@ -21,7 +21,7 @@ export interface LivePipeline {
   /** Whether a process holds the source's lock. False if the source cannot tell. */
   isOwned(): Promise<boolean>;
   mayStoreKeys(): Promise<boolean>;
-  checkIdentity(): Promise<void>;
+  checkIdentity(dryRun: boolean): Promise<void>;
 }
 
 const noteSchema = z.object({

@@ -10,12 +10,14 @@ export class TablePattern {
   readonly like: QualifiedTable;
   readonly #schema: RegExp;
   readonly #name: RegExp;
+  readonly #nameText: string;
 
   constructor(text: string, defaultSchema: string, ignoresCase = false) {
     const parts = splitTableName(text);
     const schema = parts?.schema ?? { text: defaultSchema, isQuoted: true };
     const name = parts?.name ?? { text, isQuoted: true };
-    this.text = `${format(schema)}.${format(name)}`;
+    this.#nameText = format(name);
+    this.text = `${format(schema)}.${this.#nameText}`;
     this.table = hasWildcard(schema) || hasWildcard(name) ? null : { schema: schema.text, name: name.text };
     this.like = { schema: likeOf(schema), name: likeOf(name) };
     this.#schema = expressionOf(schema, ignoresCase);
@@ -24,6 +26,11 @@ export class TablePattern {
 
   matches({ schema, name }: QualifiedTable): boolean {
     return this.#name.test(name) && this.#schema.test(schema);
+  }
+
+  /** The same table names in another schema. */
+  inSchema(schema: string): TablePattern {
+    return new TablePattern(this.#nameText, schema, this.#name.ignoreCase);
   }
 
   matchesSchema(schema: string): boolean {

@@ -1,6 +1,7 @@
 import type { Source } from '@strandline/core';
 
-type LoadedSource = Required<Omit<Source, 'keyMapping' | 'needsFinalRelease' | 'sibling'>> & Source;
+type LoadedSource = Required<Omit<Source, 'keyMapping' | 'urlDatabase' | 'needsFinalRelease' | 'sibling'>> &
+  Source;
 
 /**
  * Wraps a source so that its code and client library load on first use. The package `strandline` exports every source,

@@ -28,19 +28,25 @@ export function addDoctor(program: Command, runner: CommandRunner): void {
     .description('check server settings and privileges, and suggest fixes')
     .addHelpText('after', HELP)
     .action((options: DoctorOptions) =>
-      runner.run(options, { allPipelines: true, keepLogLevel: true }, async ({ streams }, pipelines) => {
-        const examinations = await Promise.all(pipelines.map(examine));
-        const colors = colorsFor(streams.stdout);
-        const onlyProblems = options.onlyProblems === true;
-        const texts = examinations.map((one) => examinationText(one, colors, onlyProblems));
-        await written(
-          streams.stdout,
-          options.json === true
-            ? json({ pipelines: examinations })
-            : `${texts.join('\n')}\n${summaryText(examinations)}`,
-        );
-        const failed = examinations.some(({ findings }) => findings.some(({ result }) => result === 'fail'));
-        return failed ? exitCodes.fault : exitCodes.stopped;
-      }),
+      runner.run(
+        options,
+        { allPipelines: true, keepLogLevel: true, checksEnvironment: true },
+        async ({ streams }, pipelines) => {
+          const examinations = await Promise.all(pipelines.map(examine));
+          const colors = colorsFor(streams.stdout);
+          const onlyProblems = options.onlyProblems === true;
+          const texts = examinations.map((one) => examinationText(one, colors, onlyProblems));
+          await written(
+            streams.stdout,
+            options.json === true
+              ? json({ pipelines: examinations })
+              : `${texts.join('\n')}\n${summaryText(examinations)}`,
+          );
+          const failed = examinations.some(({ findings }) =>
+            findings.some(({ result }) => result === 'fail'),
+          );
+          return failed ? exitCodes.fault : exitCodes.stopped;
+        },
+      ),
     );
 }

@@ -31,7 +31,7 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
   const run = (options: ChangeOptions, action: Action<OffsetClient>): Promise<void> =>
     runner.run(options, { needs: 'offset' }, action);
   const confirmed = (confirms: string, options: ChangeOptions, action: Action<OffsetClient>): Promise<void> =>
-    runner.run(options, { needs: 'offset', confirms }, action);
+    runner.run(options, { needs: 'offset', confirms, checksEnvironment: true }, action);
 
   withJson(withPipeline(group.command('show')))
     .description('show the offset, the range of the log, and the offset that undo would restore')

@@ -18,6 +18,7 @@ export async function planRemoval(
 ): Promise<PipelineResource[]> {
   const { name, signal, log } = context;
   const { offsets, partitioned, source } = config;
+  await context.identity.checkEnvironment('change');
   await mustNotRun(context);
   const registered = await offsets.list();
   const own = registered.filter((one) => nameOf(one) === name);

@@ -1,0 +1,63 @@
+import type { UrlDatabaseFacts } from '@strandline/core';
+import { mappingsOf, tableNameOf, TablePattern } from '@strandline/source-kit';
+import { ownDatabaseOf, type MysqlClient } from '@strandline/sql';
+import { listMatching, readEntry } from '../catalog/definitions.js';
+import { hasDatabase, STARTS_TABLE } from '../catalog/own-database.js';
+import { readLogin, type Login } from '../catalog/server.js';
+import type { MysqlConfig } from '../config/config.js';
+import { isHidden } from './other-pipeline.js';
+import { readStartTime, StartRecord } from './start-record.js';
+
+/** What the server knows about the URL's database, for a config that reads another one. */
+export async function inspectUrlDatabase(
+  sql: MysqlClient,
+  config: MysqlConfig,
+  pipeline: string,
+): Promise<UrlDatabaseFacts> {
+  const login = await readLogin(sql);
+  return {
+    hasOwnTable: await hasOwnTable(sql, config, login),
+    startedWith: await startedWith(sql, config, login, pipeline),
+  };
+}
+
+async function hasOwnTable(
+  sql: MysqlClient,
+  config: MysqlConfig,
+  { database, ignoresCase }: Login,
+): Promise<boolean | null> {
+  const read = mappingsOf(config).map(({ table }) => new TablePattern(table, database, ignoresCase));
+  const own = read.map((pattern) => pattern.inSchema(database));
+  const listed = await listMatching(
+    sql,
+    own.map(({ like }) => like),
+  );
+  const unread = listed.filter((table) => !read.some((pattern) => pattern.matches(table)));
+  if (unread.some((table) => own.some((pattern) => pattern.matches(table)))) return true;
+  for (const pattern of own) if (await isHidden(sql, pattern)) return null;
+  return false;
+}
+
+/**
+ * An owner with `firstStart` writes its start record into Strandline's database for its URL. So a record in `strandline_shop`, and
+ * none in `strandline_staging`, shows that only `shop` has run the pipeline. This also holds for an owner of 0.5.0 or earlier, which
+ * has no record of its database in its offset, and for one whose stores this config does not share.
+ */
+async function startedWith(
+  sql: MysqlClient,
+  { outbox, firstStart }: MysqlConfig,
+  { database }: Login,
+  pipeline: string,
+): Promise<string | undefined> {
+  // This config may have run without leaving a record.
+  if (outbox === null || firstStart === undefined || !(await hasDatabase(sql, ownDatabaseOf(database))))
+    return undefined;
+  const { schema, name } = tableNameOf(outbox);
+  const table = await readEntry(sql, { schema: schema ?? database, name });
+  if (table === undefined) return undefined;
+  const starts = await readEntry(sql, { schema: ownDatabaseOf(table.schema), name: STARTS_TABLE });
+  if (starts === undefined || (await readStartTime(sql, starts, table, pipeline)) === null) return undefined;
+  return (await (await StartRecord.find(sql, table, pipeline)).startedAt()) === null
+    ? table.schema
+    : undefined;
+}
