@@ -12,6 +12,7 @@ import type { Handler, PipelineOptions } from '../../../delivery/src/config/opti
 import { overlay } from '../../../delivery/src/support/overlay.js';
 import { event, gate, recordingLog, STEADY } from '../../../delivery/test/helpers/fixtures.js';
 import { ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
+import { KeyPlan } from '../../../recovery/src/key-replay/plan.js';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
 
@@ -255,4 +256,74 @@ test('a running owner confirms the hold that an attempt inherits from a failed o
   const again = cluster.rebuild(['other']);
   await pass(5_000);
   expect([failed(), again()]).toMatchObject([{ code: 'REPLAY_FAILED' }, 'completed']);
+});
+
+test.each(['planning', 'storing its plan', 'nothing'])(
+  'of two rebuilds, one of which is slow at %s, the refused one leaves the plan of the other alone',
+  async (step) => {
+    await recordOneEvent();
+    await cluster.start();
+    const lists = ['a', 'b'].map((prefix) => Array.from({ length: 100 }, (_, n) => prefix + String(n)));
+    await cluster.insert(lists.flat());
+    await pass(2_000);
+    const [slowness, handling] = [gate(), gate()];
+    const at = (name: string) => (name === step ? slowness.promise : Promise.resolve());
+    const store = cluster.sql.store({ state: false });
+    const ids = store.idLists?.() ?? expect.fail();
+    const slowed: Partial<PipelineOptions> = {
+      source: overlay(cluster.log, {
+        inspect: (...args) => at('planning').then(() => cluster.log.inspect(...args)),
+      }),
+      deadLetters: overlay(store, {
+        idLists: () =>
+          overlay(ids, { remove: (...args) => at('storing its plan').then(() => ids.remove(...args)) }),
+      }),
+    };
+    const begin = (keys: string[] = [], options = {}) =>
+      cluster
+        .define({ handle: () => handling.promise, ...options })
+        .replay({ from: 'earliest', keys, restart: true })
+        .then(
+          () => 'running',
+          (error: unknown) => (error as StrandlineError).code,
+        );
+    const first = begin(lists[0], step === 'nothing' ? {} : slowed);
+    if (step !== 'nothing') await pass(100);
+    const second = begin(lists[1]);
+    await pass(10_000);
+    slowness.open();
+    await pass(10_000);
+    const states = await Promise.all([first, second]);
+    const stored = await KeyPlan.load({ lists: ids, pipeline: 'shop', replay: 'shop-replay' });
+    handling.open();
+    expect(states.toSorted()).toEqual(['REPLAY_TAKEN', 'running']);
+    expect(stored?.keys).toEqual(lists[states.indexOf('running')]);
+  },
+);
+
+test('an owner that finds the plan of another request rebuilds only the held keys, and warns', async () => {
+  await recordOneEvent();
+  const keys = Array.from({ length: 100 }, (_, n) => `k${String(n)}`);
+  const first = await cluster.start({
+    handle(_, ctx) {
+      if (ctx.replay) throw ctx.retryAfter(HOUR);
+    },
+  });
+  await cluster.insert(keys);
+  await pass(2_000);
+  await Promise.all([first.replay({ from: 'earliest', keys }), pass(5_000)]);
+  await Promise.all([first.stop(), pass(40_000)]);
+  // A refused rebuild of 0.5.0 does this.
+  const lists = cluster.sql.store({ state: false }).idLists?.() ?? expect.fail();
+  const name = { lists, pipeline: 'shop', replay: 'shop-replay' };
+  const { settings } = (await KeyPlan.load(name)) ?? expect.fail();
+  await KeyPlan.draft(name, ['other'], { ...settings, asked: '{}' }).store();
+
+  const cleared: unknown[] = [];
+  await cluster.start({ onReplayStart: ({ key }) => void cleared.push(key) });
+  await pass(30_000);
+  expect(cleared).toEqual(keys.slice(0, 32));
+  expect(JSON.stringify(cluster.logs.lines.filter(({ level }) => level === 'warn'))).toContain(
+    'list of keys is lost',
+  );
 });

@@ -8,8 +8,11 @@ import type { IncompleteKey, KeyCounts } from '../replay/replay.js';
 import type { Units, UnitsRequest } from '../replay/unit-loop.js';
 import { nextGroupSize } from './group-size.js';
 import { KeyGroup, type KeyGroupOptions } from './key-group.js';
+import type { NameLock } from './name-lock.js';
 
 interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited' | 'plan' | 'ranges'> {
+  /** Null if the replay holds no keys. No owner finishes such a replay, and a new attempt takes it over. */
+  readonly lock: NameLock | null;
   /** Called when the work has ended. */
   readonly release: () => Promise<void>;
 }
@@ -33,14 +36,30 @@ export class KeyUnits implements Units {
   }
 
   /**
-   * Takes the replay from any other process, which stops at its next commit.
+   * Takes the replay from any other process, which stops at its next commit, and stores a new plan. Every refusal must come before
+   * that, because the plan that it replaces is the only list of the other attempt's keys.
    *
    * @param epoch that of the offset when the inherited keys were read. An attempt that has claimed it since, as the owner does after
    * a crash, may hold other keys by now. It keeps the replay, and this throws `REPLAY_TAKEN`.
    */
   async claim(epoch: number | null): Promise<void> {
+    const { config, request, plan, lock } = this.#options;
     this.#epoch = epoch;
-    const { after, identity } = this.#options.plan.settings.start;
+    // An attempt that has been overtaken need not wait for the lock.
+    await this.#loadOwnOffset();
+    await lock?.take();
+    const saved = await this.#loadOwnOffset();
+    // Another attempt has finished the plan that this one has loaded, and has removed it.
+    if (!plan.isDraft && saved === null && (epoch ?? 0) > 0) throw taken(request.name);
+    if (plan.isDraft) {
+      // The offset keeps its range until the plan is stored. After a crash, a new range would resume the progress of the old plan.
+      if (saved !== null)
+        this.#epoch = (
+          await config.offsets.claim(request.name, { identity: saved.identity, watermark: saved.watermark })
+        ).epoch;
+      await plan.store();
+    }
+    const { after, identity } = plan.settings.start;
     await this.#claim({ watermark: after, identity }, after);
   }
 
@@ -83,6 +102,10 @@ export class KeyUnits implements Units {
   async forget(): Promise<void> {
     const { plan } = this.#options;
     if (this.#epoch !== null) await forgetOffset(this.#options, this.#epoch, () => plan.remove());
+  }
+
+  async unlock(): Promise<void> {
+    await this.#options.lock?.release();
   }
 
   get isDone(): boolean {

@@ -1,21 +1,16 @@
-import { pause } from '@strandline/core/timing';
 import { PipelineError } from '@strandline/delivery';
 import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
-import { heartbeats, keysLeftHeld } from '../replay/hold-store.js';
+import { keysLeftHeld } from '../replay/hold-store.js';
 import { inSnapshotError } from '../replay/incomplete.js';
 import { isStrict } from '../replay/mode.js';
-import { taken } from '../replay/open-replay.js';
 import { tableStart } from '../replay/recorded-log.js';
 import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
 import { KeyRanges } from './key-ranges.js';
 import { KeyUnits } from './key-units.js';
+import { NameLock } from './name-lock.js';
 import { openPlan } from './open-plan.js';
-
-/** Milliseconds. The report of a process that has crashed expires within this time. */
-const REPORT_EXPIRY = 6_000;
-const POLL_INTERVAL = 250;
 
 const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt. Rebuild it again.';
 
@@ -35,7 +30,8 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
   const inherits =
     holdsLiveEvents ||
     (isStrict(request.mode) && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
-  const inherited = inherits ? await inheritedKeys(replay) : new Set<string>();
+  const lock = inherits ? new NameLock(replay) : null;
+  const inherited = lock ? await inheritedKeys(replay, lock) : new Set<string>();
   const epoch = inherits ? ((await config.offsets.load(request.name))?.epoch ?? 0) : null;
   const pin = new Pin(history, config.name, request.name, log);
   const release = (): Promise<void> => pin.release();
@@ -64,7 +60,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     // The owner knows an unfinished replay only by its hold, which does not say how its keys were chosen.
     const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
     const resumed = isNamed ? { ...request, keys: plan.keys } : request;
-    const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, release });
+    const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, lock, release });
     if (!request.dryRun) await units.claim(epoch);
     const omissions = [...plan.settings.omissions, ...ranges.omissions];
     const total = plan.keys.length;
@@ -78,24 +74,19 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     };
   } catch (error) {
     await release();
+    await lock?.release();
     throw error;
   }
 }
 
-/** Throws `REPLAY_TAKEN` while the replay runs elsewhere: its keys change too fast to be taken over. */
-async function inheritedKeys({ live, request, signal }: UnitsRequest): Promise<Set<string>> {
+async function inheritedKeys({ live, request }: UnitsRequest, lock: NameLock): Promise<Set<string>> {
   if (!(await live.mayStoreKeys()))
     throw new PipelineError(
       'REPLAY_CONFIG',
       'The keys cannot be held: logKeys keeps them out of the offset store, and the SQL store has no state tables.',
       'Create the tables with strandline migrate, and restart the pipeline.',
     );
-  const since = performance.now();
-  while ((await heartbeats(live)).some(({ replay }) => replay === request.name)) {
-    if (performance.now() - since > REPORT_EXPIRY) throw taken(request.name);
-    await pause(POLL_INTERVAL, signal);
-    signal.throwIfAborted();
-  }
+  await lock.free();
   return keysLeftHeld(live, request, (key) => key !== undefined);
 }
 

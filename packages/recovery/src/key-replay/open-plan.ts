@@ -16,7 +16,9 @@ import { digestOf, KeyPlan } from './plan.js';
 /** The list is kept in memory. */
 const MAX_KEYS = 1_000_000;
 
-/** Loads the plan of an unfinished replay of several keys, or stores a new one. Throws the `REPLAY_…` errors. */
+const LIST_LOST = 'The list of keys is lost, so only the held keys are replayed.';
+
+/** Loads the plan of an unfinished replay of several keys, or drafts a new one. It writes nothing. Throws the `REPLAY_…` errors. */
 export async function openPlan(
   replay: OpenReplayRequest,
   timeline: Timeline,
@@ -26,10 +28,12 @@ export async function openPlan(
   const name = { lists, pipeline: config.name, replay: request.name };
   const saved = request.dryRun ? null : await config.offsets.load(request.name);
   // Checked even for a restart, because the offset may belong to a pipeline.
-  if (saved !== null) savedRange(saved, request.name);
+  const range = saved && savedRange(saved, request.name);
   const isStored = request.keys === 'stored';
   const resumes = isStored || (saved !== null && !request.restart);
-  const stored = resumes ? await KeyPlan.load(name) : null;
+  const found = resumes ? await KeyPlan.load(name) : null;
+  // A plan that the offset does not name has never begun: its attempt crashed, or was one of 0.5.0 that was refused.
+  const stored = range === null || found?.settings.asked === range.asked ? found : null;
   const asked = isStored && stored !== null ? stored.settings.asked : await askedText(replay);
   if (saved !== null && resumes && !isStored) rangeOf(saved, request, asked);
   const server = await checkpointsOf(config)?.server?.();
@@ -39,14 +43,14 @@ export async function openPlan(
       {},
       'The SQL store has failed over or restarted, and may lack effects of this replay; starting it over.',
     );
-    return KeyPlan.create(name, stored.keys, { ...stored.settings, server });
+    return KeyPlan.draft(name, stored.keys, { ...stored.settings, server });
   }
   const omissions = new Omissions(request.mode, request.allowIncomplete);
   const keys = await listKeys(replay, timeline, lists, omissions);
   const { position: after, isOrigin } = await firstPosition(replay, timeline);
   const start = { after, identity: timeline.state.identity };
   const settings = { asked, start, isOrigin, server, omissions: omissions.sentences };
-  return KeyPlan.create({ ...name, lists: request.dryRun ? null : lists }, keys, settings);
+  return KeyPlan.draft({ ...name, lists: request.dryRun ? null : lists }, keys, settings);
 }
 
 /** Equal for equal requests. It has no key, because the offset store gets it. */
@@ -63,14 +67,15 @@ async function askedText({ config, request }: OpenReplayRequest): Promise<string
 }
 
 async function listKeys(
-  { config, request }: OpenReplayRequest,
+  { config, request, log }: OpenReplayRequest,
   timeline: Timeline,
   lists: IdListStore,
   omissions: Omissions,
 ): Promise<string[]> {
   const { keys = 'stored' } = request;
   if (keys === 'stored') {
-    omissions.sentences.push('The list of keys is lost, so only the held keys are replayed.');
+    log.warn({ remedy: 'Run the original request again when this replay has ended.' }, LIST_LOST);
+    omissions.sentences.push(LIST_LOST);
     return [];
   }
   const point = async (since: LogTarget): Promise<ChangePoint> => ({

@@ -32,20 +32,18 @@ export class KeyPlan {
   /** Keys that were taken from the list and are not finished. */
   readonly pending: Set<string>;
   readonly failed: Set<string>;
+  isDraft = false;
   readonly #keys: ListOf<typeof KEY_PLAN>;
   readonly #findings: ListOf<typeof KEY_FINDINGS>;
   #note: Note;
   #next: number;
   #unsaved: ItemOf<typeof KEY_FINDINGS>[] = [];
 
-  /** Replaces an earlier plan of the replay. */
-  static async create(name: PlanName, keys: readonly string[], settings: PlanSettings): Promise<KeyPlan> {
-    const pages = [...pagesOf(keys)];
-    const note = { ...settings, ...NOT_BEGUN, pages: pages.length, digest: digestOf(keys) };
+  /** A new plan, which is in memory only until `store`. */
+  static draft(name: PlanName, keys: readonly string[], settings: PlanSettings): KeyPlan {
+    const note = { ...settings, ...NOT_BEGUN, pages: [...pagesOf(keys)].length, digest: digestOf(keys) };
     const plan = new KeyPlan(name, keys, note);
-    await plan.remove();
-    await plan.#keys.write(pages);
-    await plan.save();
+    plan.isDraft = true;
     return plan;
   }
 
@@ -122,6 +120,14 @@ export class KeyPlan {
     if (this.unsettled.has(key) === isUnsettled) return;
     this.unsettled[isUnsettled ? 'add' : 'delete'](key);
     this.#unsaved.push({ key, isUnsettled });
+  }
+
+  /** Replaces an earlier plan of the replay with this draft. */
+  async store(): Promise<void> {
+    await this.remove();
+    await this.#keys.write([...pagesOf(this.keys)]);
+    await this.save();
+    this.isDraft = false;
   }
 
   /** Make one call at a time. A call that fails can be repeated. */

@@ -1,6 +1,7 @@
-import type { Controls, HeldKey, InstanceReport, OffsetStore } from '@strandline/core';
+import type { Controls, HeldKey, InstanceReport, Logger, OffsetStore } from '@strandline/core';
 import {
   editControls,
+  InstanceReporter,
   NAMED_HANDLERS,
   PipelineError,
   replayHolds,
@@ -90,7 +91,7 @@ export async function editHolds(
 
 const heartbeatSchema = z.object({ replay: z.string(), by: z.string() });
 
-/** A process that runs a replay through the live handler. `by` is the same as in its hold. */
+/** A process that runs a replay through the live handler. `by` is the same as in its hold, or the id of a `NameLock`. */
 export type Heartbeat = z.infer<typeof heartbeatSchema> & Pick<InstanceReport, 'host' | 'pid'>;
 
 /** Replays report under a name of their own, because they are not processes of the pipeline. */
@@ -101,6 +102,20 @@ export function heartbeatName({ name }: LivePipeline): string {
 /** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */
 export function apartFrom(live: LivePipeline): LivePipeline {
   return { ...live, name: heartbeatName(live), sessions: () => [], isOwned: () => Promise.resolve(false) };
+}
+
+/** It is not started yet. */
+export function heartbeatOf(
+  live: LivePipeline,
+  details: Pick<Heartbeat, 'replay' | 'by'>,
+  log: Logger,
+): InstanceReporter {
+  return new InstanceReporter({
+    register: live.offsets.instances,
+    pipeline: heartbeatName(live),
+    log,
+    snapshot: () => ({ state: 'replaying', epoch: null, details }),
+  });
 }
 
 export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat[]> {

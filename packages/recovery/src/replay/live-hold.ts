@@ -6,15 +6,15 @@ import {
   ENDED_REPLAY,
   entryKey,
   errorFields,
-  InstanceReporter,
   NOT_CALLED,
   PipelineError,
   REPLAY_PROCESS,
   type AnyHandler,
+  type InstanceReporter,
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
 import { groupName } from './hold-receipts.js';
-import { editHolds, heartbeatName, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
+import { editHolds, heartbeatOf, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import { isStrict } from './mode.js';
 import type { ReplayRequest } from './options.js';
@@ -85,12 +85,7 @@ export class LiveHold {
     const note = JSON.stringify({ ...range, ...several, strict, automatic: automatic && this.#isResumable });
     const at = new Date().toISOString();
     for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
-    this.#heartbeat = new InstanceReporter({
-      register: live.offsets.instances,
-      pipeline: heartbeatName(live),
-      log,
-      snapshot: () => ({ state: 'replaying', epoch: null, details: { replay: name, by } }),
-    });
+    this.#heartbeat = heartbeatOf(live, { replay: name, by }, log);
   }
 
   /**

@@ -30,6 +30,8 @@ export interface Units {
   close(): Promise<void>;
   /** Removes the progress of a finished replay. */
   forget(): Promise<void>;
+  /** Called last, so that `forget` cannot remove the plan of the next attempt. Never rejects. */
+  unlock?(): Promise<void>;
   /** As `ReplaySummary.unsettledKeys`, with those of earlier attempts. */
   readonly leftKeys: readonly string[];
   readonly keyCounts?: KeyCounts;
@@ -69,6 +71,14 @@ export class UnitLoop {
   }
 
   async run(): Promise<'completed' | 'interrupted'> {
+    try {
+      return await this.#runAll();
+    } finally {
+      await this.#units.unlock?.();
+    }
+  }
+
+  async #runAll(): Promise<'completed' | 'interrupted'> {
     const { signal } = this.#stopping;
     let isDone = false;
     let failure: { readonly error: unknown } | null = null;

@@ -239,7 +239,8 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
     story: 'a replay of several keys',
     async play(lists) {
       const name = { lists, pipeline: PIPELINE, replay: 'r' };
-      const plan = await KeyPlan.create(name, numbers(401), { ...SETTINGS, server: 's' });
+      const plan = KeyPlan.draft(name, numbers(401), { ...SETTINGS, server: 's' });
+      await plan.store();
       plan.take(2);
       plan.report('0', 'why');
       await plan.save();
@@ -272,7 +273,7 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
     story: 'a replay of long keys',
     async play(lists) {
       const keys = ['a', 'b', 'c'].map((key) => key.repeat(100_000));
-      await KeyPlan.create({ lists, pipeline: PIPELINE, replay: 'r' }, keys, SETTINGS);
+      await KeyPlan.draft({ lists, pipeline: PIPELINE, replay: 'r' }, keys, SETTINGS).store();
     },
     calls: [
       'remove keys:r',
