@@ -1,6 +1,13 @@
-import { StrandlineError, type Logger, type UrlDatabaseFacts } from '@strandline/core';
+import {
+  StrandlineError,
+  type Logger,
+  type OffsetSeed,
+  type UrlDatabase,
+  type UrlDatabaseFacts,
+} from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { PipelineError } from '../support/errors.js';
+import { recordsOf } from '../support/progress.js';
 import { checkpointsOf, type ProgressConfig } from './progress.js';
 import {
   judgeForeignTable,
@@ -53,7 +60,7 @@ export class EnvironmentGuard {
     if (database.foreignTable === null && intent === 'read') return null;
     const stored = known ?? (await unlessAborted(this.#load(), this.#signal));
     const shared =
-      intent === 'repair' || intent === 'read' ? null : await this.#sharedStore(database.name, stored);
+      intent === 'repair' || intent === 'read' ? null : await this.#sharedStore(database, stored);
     if (shared !== null) return shared;
     if (database.foreignTable === null) return judgeOwnTable(pipeline, database, stored);
     const mustKnow =
@@ -65,22 +72,39 @@ export class EnvironmentGuard {
   }
 
   /**
-   * A config whose table was corrected, but not its schema, still shares the other environment's SQL store. If they share the offset
-   * too, its identity shows that. Otherwise only the checkpoint does.
+   * Two environments with offsets of their own can share a SQL store, as when the table of a config was corrected but not its schema.
+   * The checkpoint and the offset then disagree about the outbox's database, and the checkpoint would win as the newer one.
    */
-  async #sharedStore(database: string, { saved, owner }: Stored): Promise<Objection | null> {
-    const { name: pipeline, source, offsets } = this.#config;
+  async #sharedStore(
+    { name, foreignTable }: UrlDatabase,
+    { saved, owner }: Stored,
+  ): Promise<Objection | null> {
+    const { name: pipeline, offsets } = this.#config;
     // A process with its offsets in memory may start over on any table.
-    if (saved !== null || !owner?.checkpoint || offsets.isVolatile === true) return null;
-    const request = { pipeline, saved: owner.checkpoint, signal: this.#signal, log: this.#log };
-    const mismatch = await source.compareIdentity?.({ ...request, connect: false });
-    if (mismatch?.mayHaveMoved !== false || (await offsets.replaced(pipeline).catch(unknown)) !== null)
-      return null;
+    if (!owner?.checkpoint || offsets.isVolatile === true) return null;
+    const inStore = await this.#otherDatabase(owner.checkpoint);
+    const inOffset = saved && (await this.#otherDatabase(saved));
+    // If both name another database, the source refuses the offset. If only the offset does, it may be from before a move.
+    if (inStore === null ? inOffset === null || foreignTable === null : inOffset !== null) return null;
+    // An operator who sets or resets the offset has decided already.
+    const isPlaced =
+      saved === null
+        ? (await offsets.replaced(pipeline).catch(unknown)) !== null
+        : recordsOf(saved.identity).checkpoint === undefined;
+    if (isPlaced) return null;
     return {
       refuses: true,
-      problem: `The pipeline ${pipeline} in the SQL store belongs to another database: ${mismatch.differences.join('; ')}.`,
-      remedy: `${separate(database)} If the outbox was moved, run \`strandline verify --repair\`, or without a history \`strandline offsets set\` with --force.`,
+      problem: `The pipeline ${pipeline} in the ${inStore === null ? 'offset' : 'SQL'} store belongs to another database: ${String(inStore ?? inOffset)}.`,
+      remedy: `${separate(name)} If the outbox was moved, run \`strandline verify --repair\`, or without a history \`strandline offsets set\` with --force.`,
     };
+  }
+
+  /** How the outbox of a saved position differs from the configured one; null unless it lies in another database. */
+  async #otherDatabase(saved: OffsetSeed): Promise<string | null> {
+    const { name: pipeline, source } = this.#config;
+    const request = { pipeline, saved, connect: false, signal: this.#signal, log: this.#log };
+    const mismatch = await source.compareIdentity?.(request);
+    return mismatch?.mayHaveMoved === false ? mismatch.differences.join('; ') : null;
   }
 
   /** Commands on one store keep working while the other is down, and report their own store's error. */

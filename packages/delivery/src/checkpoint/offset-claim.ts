@@ -127,7 +127,7 @@ export class OffsetClaim {
     const resumed = found?.offset ?? saved;
     // `loadProgress` may have found that the saved ranges no longer hold.
     const completed = current.offset?.completed.length === 0 ? [] : resumed.completed;
-    return { ...resumed, completed, identity: this.#identity(seed, resumed) };
+    return { ...resumed, completed, identity: withRecords(this.#identity(seed, resumed), this.#database()) };
   }
 
   #claimed(progress: ClaimedProgress & { readonly offset: Offset }): Offset {
@@ -148,7 +148,6 @@ export class OffsetClaim {
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
       ...(this.#isNewServer && { ahead: undefined }),
-      ...this.#database(),
     });
   }
 

@@ -18,7 +18,7 @@ export interface Objection extends Hazard {
 
 /**
  * The checkpoint comes first, because environments that share it often have offsets of their own. An offset that an operator has
- * placed overrides it, as it does for the position.
+ * placed has a record only after `--force`, and then overrides it.
  */
 export function recordedDatabase({ saved, owner }: Stored): string | undefined {
   const { urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});

@@ -132,11 +132,12 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
 /**
  * The identity for an offset that an operator puts in place of another. The pause and holds stay the same.
  *
- * @param database replaces the recorded database, which otherwise stays too
+ * @param database replaces the recorded database. Otherwise that stays in the checkpoint or, without one, in the offset.
  */
 export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
-  const { controls, urlDatabase } = recordsOf(saved?.identity ?? {});
-  return withRecords(unbound(identity), { controls, urlDatabase: database ?? urlDatabase });
+  const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
+  const kept = checkpoint === undefined ? urlDatabase : undefined;
+  return withRecords(unbound(identity), { controls, urlDatabase: database ?? kept });
 }
 
 /** Checkpoints are ordered by the epoch and revision of the commit that wrote them. */

@@ -21,7 +21,12 @@ test.each([
 
 test.each([{}, { history: {} }])('a first start may claim again with another identity: %j', async (more) => {
   const offsets = memoryOffsets();
-  const claim = new OffsetClaim({ name: 'orders', offsets, ...more } as unknown as PipelineConfig);
+  const claim = new OffsetClaim({
+    name: 'orders',
+    offsets,
+    source: {},
+    ...more,
+  } as unknown as PipelineConfig);
   await claim.load();
   expect(await claim.claim(seedOf('a'))).toMatchObject({ epoch: 1 });
   await claim.claim({ ...seedOf('a'), identity: { database: 'a', snapshot: '1' } });
