@@ -309,3 +309,91 @@ describe.each([
     });
   });
 });
+
+describe.each(['warn', 'fail'])('with onMistake %s, a correct program', (onMistake) => {
+  const upgrading = (send) => (event, ctx) => send({ ...event, payload: event.payload }, ctx);
+  const ONE = EVENTS.slice(0, 1);
+
+  describe.each([
+    ['a route under a wrapper', (fail) => upgrading(route({ OrderPaid: fail }, FAIL))],
+    [
+      'a route that needs no payload',
+      (fail) => (event, ctx) => route({ OrderPaid: fail }, FAIL)([{ ...event }], ctx),
+    ],
+    ['an effect that needs no payload', (fail) => (event, ctx) => inbox(pool, fail)({ ...event }, ctx)],
+    ['a nested route', (fail) => upgrading(route({}, { unknown: route({ OrderPaid: fail }, FAIL) }))],
+    [
+      'a schema',
+      (validate) =>
+        upgrading(route({ OrderPaid: { schema: { '~standard': { validate } }, handle: turn } }, FAIL)),
+    ],
+    ['an effect under a wrapper', (fail) => upgrading(inbox(pool, fail))],
+    ['a route of an effect', (fail) => upgrading(inbox(pool, routeEffect({ OrderPaid: fail }, FAIL)))],
+    [
+      'a route with a copied context',
+      (fail) => (event, ctx) => route({ OrderPaid: fail }, FAIL)(event, { ...ctx }),
+    ],
+    ['a handler that has probed its input', (fail) => (input) => input.length ?? fail()],
+  ])('keeps the error and the retries of %s', (_, handlerOf) => {
+    test.each(['fetch failed', "Cannot read properties of undefined (reading 'token')"])(
+      '%s',
+      async (message) => {
+        const error = new TypeError(message);
+        let calls = 0;
+        const handle = handlerOf(() => ((calls += 1), Promise.reject(error)));
+        const { failed, codes } = await run({ onMistake, handle }, ONE);
+        expect(failed[0].error).toBe(error);
+        expect([calls, codes.length]).toEqual([2, message === 'fetch failed' ? 0 : 1]);
+      },
+    );
+  });
+
+  test('has an invalid payload refused at once under a wrapper', async () => {
+    const handle = upgrading(route({ OrderPaid: { schema: z.string(), handle: turn } }, FAIL));
+    const { failed, codes } = await run({ onMistake, handle }, ONE);
+    expect([failed[0].error.code, failed[0].error instanceof PermanentError, codes]).toEqual([
+      'EVENT_PAYLOAD',
+      true,
+      [],
+    ]);
+  });
+
+  test('gets no payload added to its copy of an event', async () => {
+    const send = route({ OrderPaid: (event) => ('payload' in event ? event.payload : null) }, FAIL);
+    const copies = [];
+    const handle = (event, ctx) => send((copies[0] = { ...event }), ctx);
+    const { handled, codes } = await run({ onMistake, handle }, ONE);
+    expect([handled.length, codes, copies[0].payload]).toEqual([1, [], undefined]);
+  });
+
+  test("has the wrapper's context in an effect, and its own view of it in a route", async () => {
+    const known = new WeakSet();
+    const seen = [];
+    const apply = inbox(pool, (_tx, _event, ctx) => seen.push(known.has(ctx)));
+    const send = route({ OrderPaid: (_event, ctx) => seen.push(known.has(ctx)) }, FAIL);
+    const handle = async (event, ctx) => {
+      const view = new Proxy(ctx, { get: (target, name) => target[name] });
+      known.add(ctx).add(view);
+      await apply(event, ctx);
+      await send(event, view);
+    };
+    await run({ onMistake, handle }, ONE);
+    expect(seen).toEqual([true, true]);
+  });
+
+  test('can freeze its context', async () => {
+    const send = route({ OrderPaid: () => turn() }, FAIL);
+    const { handled } = await run({ onMistake, handle: (event, ctx) => send(event, Object.freeze(ctx)) });
+    expect(handled).toHaveLength(3);
+  });
+
+  test('has data properties and the same prototypes in every call', async () => {
+    const seen = new Set();
+    const handle = (event, ctx) => {
+      seen.add(Object.getPrototypeOf(event)).add(Object.getPrototypeOf(ctx));
+      seen.add(Object.getOwnPropertyDescriptor(event, 'type').value).add(event.type);
+    };
+    await run({ onMistake, handle });
+    expect(seen.size).toBe(3);
+  });
+});

@@ -1,10 +1,12 @@
 import { types } from 'node:util';
 import { callRecordOf } from '../call-record.js';
 import type { HandlerContext } from '../handler-context.js';
+import { followsFrom, isOfMissingValue, markAsUsers } from './blame.js';
 import { unfinishedOf, unwrapped, withOwnCalls } from './own-handler.js';
-import { canObserve, Reads } from './reads.js';
+import { canObserve, Reads, type Misread } from './reads.js';
 import { report, type Finding } from './report.js';
 import { isThenable, succeeded } from './results.js';
+import { alwaysReadsInput } from './source-text.js';
 
 /** The calls after which a function that reads nothing is no longer observed. */
 const OBSERVED_CALLS = 100;
@@ -15,6 +17,7 @@ type Call = (this: unknown, ...args: readonly unknown[]) => unknown;
  * Notices a function that mistakes its arguments, as `(event) => { if (event.type !== 'Paid') return; … }` does with a batch. A call is
  * flagged if it looks for its input in the wrong shape or place, and reads nothing of the input itself. A function that tells a batch
  * from an event by `length` is therefore right. Once a call has read its input, later ones are not observed and cost nothing.
+ * A function whose text shows that it reads its input is never observed.
  *
  * @param inputAt the index of the event or batch among the arguments: 1 for an effect. The context follows it.
  */
@@ -25,17 +28,22 @@ export function checked<F extends (...args: never[]) => unknown>(given: F, input
   let left = OBSERVED_CALLS;
   const observe = (self: unknown, args: readonly unknown[]): unknown => {
     const [input, ctx] = args.slice(inputAt) as [unknown, HandlerContext];
-    if (!canObserve(input) || types.isProxy(input) || callRecordOf(ctx)?.mistakes === undefined)
+    const record = canObserve(input) && !types.isProxy(input) ? callRecordOf(ctx) : undefined;
+    if (record?.mistakes === undefined) return handler.apply(self, [...args]);
+    if (left === OBSERVED_CALLS && alwaysReadsInput(given, inputAt, Array.isArray(input))) {
+      left = 0;
       return handler.apply(self, [...args]);
-    const reads = new Reads(args, input);
+    }
+    const reads = new Reads(args, inputAt, record);
     const end = (value: unknown, threw: boolean): unknown => {
       reads.end();
-      const { isUsed, isPrinted, misread } = reads;
-      if (isUsed || misread === null) left = isUsed || isPrinted ? 0 : left - 1;
-      // Iterating over an event throws a TypeError that does not name the cause.
-      else if (!threw || value instanceof TypeError) {
-        const error = report(ctx, findingOf(misread, Array.isArray(input), inputAt === 1));
-        if (error !== null && !isPrinted) throw error;
+      const { isUsed, isPrinted, misreads } = reads;
+      if (isUsed || misreads[0] === undefined) left = isUsed || isPrinted ? 0 : left - 1;
+      else if (!threw || isOfMissingValue(value)) {
+        const error = report(ctx, findingOf(misreads[0], Array.isArray(input), inputAt === 1));
+        // Iterating over an event throws a TypeError that does not name the cause. Any other error is the user's own.
+        const isCertain = !threw || misreads.some(({ name }) => followsFrom(value as TypeError, name));
+        if (error !== null && isCertain && !isPrinted) throw error;
       }
       if (threw) throw value;
       return value;
@@ -62,19 +70,23 @@ export function checkedEffect<Tx, Input, Context extends HandlerContext>(
   given: (tx: Tx, input: Input, ctx: Context) => unknown,
 ): typeof given {
   const effect = checked(given, 1);
+  const isOwn = unwrapped(given) !== undefined;
   return (tx, input, ctx) => {
-    // Under a wrapper, only a context of its own tells the effect's calls from the wrapper's. A program may rely on its identity.
+    const call = async (endsCall: boolean): Promise<unknown> => {
+      try {
+        return await succeeded(effect(tx, input, ctx), ctx, endsCall);
+      } catch (error) {
+        throw isOwn ? error : markAsUsers(error);
+      }
+    };
+    // Under a wrapper, the effect's calls must be told from the wrapper's. That costs time, which a mere warning is not worth.
     const isAlone = !unfinishedOf(ctx)?.size;
-    const own = isAlone || callRecordOf(ctx)?.mistakes?.fails !== true ? ctx : withOwnCalls(ctx);
-    return succeeded(effect(tx, input, own), own, isAlone || own !== ctx);
+    if (isAlone || callRecordOf(ctx)?.mistakes?.fails !== true) return call(isAlone);
+    return withOwnCalls(ctx, () => call(true));
   };
 }
 
-function findingOf(
-  { name, isOnInput }: NonNullable<Reads['misread']>,
-  isBatch: boolean,
-  isEffect: boolean,
-): Finding {
+function findingOf({ name, isOnInput }: Misread, isBatch: boolean, isEffect: boolean): Finding {
   const [who, tx] = isEffect ? ['An effect', 'tx, '] : ['A handler', ''];
   const [single, batch] = [
     `(${tx}event, ctx) => { … }`,

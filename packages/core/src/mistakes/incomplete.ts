@@ -1,8 +1,11 @@
+import { types } from 'node:util';
 import { CALL_RECORD } from '../call-record.js';
 import { StrandlineError } from '../errors.js';
 import type { HandlerContext } from '../handler-context.js';
 import { readThrown } from '../thrown.js';
-import { report, type Finding } from './report.js';
+import { followsFrom, isOfMissingValue, isUsers } from './blame.js';
+import { trapInherited } from './reads.js';
+import { errorOf, report, type Finding } from './report.js';
 
 const NO_CONTEXT: Finding = [
   'HANDLER_ARGUMENTS',
@@ -16,9 +19,6 @@ const SPREAD: Finding = [
   "Pass the event itself. It is this call's own copy, so you can change it: send(Object.assign(event, { type }), ctx).",
 ];
 
-/** The codes that a missing payload or position leads to. */
-const RESULTS = ['EVENT_PAYLOAD', 'PIPELINE_BATCH'];
-
 /** What a wrapper has left out of the arguments. That is no error by itself: a route may need none of it. */
 export function lackOf(input: unknown, ctx: object): Finding | null {
   if (!('retryAfter' in ctx) || CALL_RECORD in ctx !== Object.hasOwn(ctx, CALL_RECORD)) return NO_CONTEXT;
@@ -27,27 +27,40 @@ export function lackOf(input: unknown, ctx: object): Finding | null {
   return isWhole || !('payloadText' in event) ? null : SPREAD;
 }
 
-/** Makes a call with incomplete arguments, and names those as the cause if it needs what they lack. */
+/**
+ * Makes a call with incomplete arguments, and names those as the cause if Strandline's own code needs what they lack, or the user's
+ * code uses the missing payload. The new error is retried if the original would have been. Any other error passes unchanged, with a
+ * warning if it may have that cause.
+ */
 export async function explaining(
   call: () => Promise<void>,
   input: unknown,
   ctx: HandlerContext,
   lack: Finding,
 ): Promise<void> {
+  const events = (lack === SPREAD ? [input].flat() : []).map((event) => Object(event) as object);
+  const isLacking = (name: string): boolean => events.some((event) => !(name in event));
+  const missed = new Set<PropertyKey>();
   // A route would store the missing payload without an error.
-  const get = (): void => {
-    const error = report(ctx, lack);
+  const get = (target: object, name: string | symbol, receiver: unknown): unknown => {
+    missed.add(name);
+    const error = name === 'payload' ? report(ctx, lack) : null;
     if (error !== null) throw error;
+    return Reflect.get(target, name, receiver);
   };
-  function set(this: object, value: unknown): void {
-    Object.defineProperty(this, 'payload', { value, enumerable: true, writable: true });
-  }
-  for (const event of (lack === SPREAD ? [input].flat() : []) as object[])
-    if (!('payload' in event)) Reflect.defineProperty(event, 'payload', { get, set, configurable: true });
+  const watched = events.filter((event) => !('payload' in event || types.isProxy(event)));
+  const restores = watched.map((event) => trapInherited(event, { get }));
   try {
     await call();
   } catch (cause) {
-    if (!(cause instanceof TypeError || RESULTS.includes(readThrown(cause).code ?? ''))) throw cause;
-    throw report(ctx, lack) ?? new StrandlineError(...lack, { cause });
+    const { code } = readThrown(cause);
+    const isInvalid = code === 'EVENT_PAYLOAD' && isLacking('payload');
+    if (!(isInvalid || isOfMissingValue(cause) || (code === 'PIPELINE_BATCH' && isLacking('position'))))
+      throw cause;
+    report(ctx, lack);
+    if (isUsers(cause) && !(missed.has('payload') && followsFrom(cause, 'payload'))) throw cause;
+    throw isInvalid ? errorOf(lack, { cause }) : new StrandlineError(...lack, { cause });
+  } finally {
+    for (const restore of restores) restore();
   }
 }

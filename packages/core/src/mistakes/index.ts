@@ -1,3 +1,4 @@
+export { markAsUsers } from './blame.js';
 export { checked, checkedEffect } from './checked.js';
 export { ownHandler, unwrapped } from './own-handler.js';
 export { failureOf, isThenable, succeeded } from './results.js';

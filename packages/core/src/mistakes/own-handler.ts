@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { callRecordOf } from '../call-record.js';
 import type { HandlerContext } from '../handler-context.js';
 import { explaining, lackOf } from './incomplete.js';
@@ -5,7 +6,9 @@ import { report, type Finding } from './report.js';
 
 /** The same in any copy of Strandline. */
 const UNWRAPPED = Symbol.for('strandline.ownHandler');
-const UNFINISHED = Symbol.for('strandline.unfinished');
+
+/** The running effect under a wrapper: the record of its call, and the unfinished calls that it has made. */
+const EFFECT = new AsyncLocalStorage<{ readonly record: unknown; readonly unfinished: Set<Promise<void>> }>();
 
 type Call = (...args: readonly unknown[]) => Promise<void>;
 
@@ -38,6 +41,8 @@ export function ownHandler<F extends (...args: never[]) => Promise<void>>(given:
     unfinished.add(tracked);
     return tracked;
   };
+  // Middleware may choose the arguments by the number of parameters.
+  Object.defineProperty(wrapper, 'length', { value: given.length });
   return Object.defineProperty(wrapper, UNWRAPPED, { value: [wrapper, given] }) as unknown as F;
 }
 
@@ -49,16 +54,13 @@ export function unwrapped<F extends object>(handler: F): F | undefined {
 }
 
 export function unfinishedOf(ctx: HandlerContext): Set<Promise<void>> | null | undefined {
-  return (ctx as { readonly [UNFINISHED]?: Set<Promise<void>> })[UNFINISHED] ?? callRecordOf(ctx)?.unfinished;
+  const record = callRecordOf(ctx);
+  if (!record?.unfinished) return record?.unfinished;
+  const effect = EFFECT.getStore();
+  return effect?.record === record ? effect.unfinished : record.unfinished;
 }
 
-/** A view of the context that keeps the unfinished calls made with it apart from the others. */
-export function withOwnCalls<Context extends HandlerContext>(ctx: Context): Context {
-  const unfinished = new Set();
-  return new Proxy(ctx, {
-    get(target, name): unknown {
-      const value: unknown = name === UNFINISHED ? unfinished : Reflect.get(target, name);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
+/** Keeps the unfinished calls of an effect apart from the others. A view of `ctx` could too, but a program may use `ctx` as a key. */
+export function withOwnCalls<T>(ctx: HandlerContext, effect: () => T): T {
+  return EFFECT.run({ record: callRecordOf(ctx), unfinished: new Set() }, effect);
 }

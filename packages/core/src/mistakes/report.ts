@@ -6,11 +6,14 @@ import type { MistakeErrorCode } from '../mistake.js';
 export type Finding = readonly [code: MistakeErrorCode, problem: string, remedy: string];
 
 /** Tells the pipeline of a mistake. Returns the error that fails the call, or null if the pipeline only warns. */
-export function report(ctx: HandlerContext, [code, problem, remedy]: Finding): Error | null {
-  const message = `${problem} ${remedy}`;
+export function report(ctx: HandlerContext, finding: Finding): Error | null {
+  const [code, problem, remedy] = finding;
   const mistakes = callRecordOf(ctx)?.mistakes;
-  mistakes?.report({ code, message });
-  if (mistakes?.fails !== true) return null;
-  const error = code === 'HANDLER_RETURNED_FAILURE' ? new Error(message) : new PermanentError(message);
-  return Object.assign(error, { code, remedy });
+  mistakes?.report({ code, message: `${problem} ${remedy}` });
+  return mistakes?.fails === true ? errorOf(finding) : null;
+}
+
+export function errorOf([code, problem, remedy]: Finding, options?: ErrorOptions): Error {
+  const Kind = code === 'HANDLER_RETURNED_FAILURE' ? Error : PermanentError;
+  return Object.assign(new Kind(`${problem} ${remedy}`, options), { code, remedy });
 }

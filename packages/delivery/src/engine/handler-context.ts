@@ -120,8 +120,9 @@ export class CallContext implements HandlerContext, CallRecord {
   declare inGroup?: GroupCall;
   /** Set if a diagnostics channel has a subscriber for this call. */
   watched: WatchedCall | null = null;
-  unfinished: Set<Promise<void>> | null = null;
-  hasEnded = false;
+  // These two are private, so that they can be set on a context that the handler has frozen.
+  #unfinished: Set<Promise<void>> | null = null;
+  #hasEnded = false;
 
   /** @param head the event, or the first one of a batch */
   constructor(head: OutboxEvent, attempt: number, scope: HandlerScope) {
@@ -129,6 +130,22 @@ export class CallContext implements HandlerContext, CallRecord {
     this.#head = head;
     this.#scope = scope;
     (this as { [CALL_RECORD]?: CallRecord })[CALL_RECORD] = this;
+  }
+
+  get unfinished(): Set<Promise<void>> | null {
+    return this.#unfinished;
+  }
+
+  set unfinished(calls: Set<Promise<void>> | null) {
+    this.#unfinished = calls;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  set hasEnded(hasEnded: boolean) {
+    this.#hasEnded = hasEnded;
   }
 
   /** False if every event that the call settles by returning was ignored. */

@@ -1,11 +1,21 @@
 // Handlers that do not do their work, and correct ones that resemble them. As a thread's module, it exports the form in its URL.
+import assert from 'node:assert/strict';
 import { setImmediate as turn } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { route } from 'strandline';
+import { testEvent } from 'strandline/testing';
 
 const work = () => turn();
 const send = route({}, { unknown: () => work().then(work) });
 const response = (status) => new Response('body', { status });
+
+/** Assigns a field of `viewOf(input)`, and checks whether the input has changed too. */
+const changing = (viewOf, isShared) => (input) => {
+  const [view, name] = [viewOf(input), Array.isArray(input) ? 0 : 'type'];
+  const value = name === 0 ? testEvent() : 'Audit';
+  view[name] = value;
+  assert.deepEqual([view[name] === value, input[name] === value], [true, isShared]);
+};
 
 /** Each row: its name, the input that it is given, the code of its mistake, and the handler. */
 export const FORMS = [
@@ -26,6 +36,19 @@ export const FORMS = [
   ['loops by index', 'event', 'HANDLER_GOT_EVENT', (events) => (events.length > 0 ? work() : undefined)],
   ['uses Array.from', 'event', 'HANDLER_GOT_EVENT', (events) => Array.from(events)],
   ['maps', 'event', 'HANDLER_GOT_EVENT', (events) => events.map(work), 'throws'],
+  [
+    'reads its id only after a failure',
+    'event',
+    'HANDLER_GOT_EVENT',
+    (input) => {
+      try {
+        return Array.from(input);
+      } catch {
+        return input.id;
+      }
+    },
+  ],
+  ['iterates', 'event', 'HANDLER_GOT_EVENT', (events) => [...events], 'throws'],
   ['expects a transaction', 'any', 'HANDLER_PARAMETERS', (_, event) => void event.type],
   ['returns an error', 'any', 'HANDLER_RETURNED_FAILURE', () => new Error('no stock')],
   ['returns a 500', 'any', 'HANDLER_RETURNED_FAILURE', () => Promise.resolve(response(500))],
@@ -90,6 +113,49 @@ export const FORMS = [
     'event',
     null,
     (event) => (delete event.headersText, event.id, 'headersText' in event ? new Error('back') : 0),
+  ],
+  [
+    'prints without custom printers',
+    'any',
+    null,
+    (input) => assert.match(inspect(input, { customInspect: false }), /key: '/),
+  ],
+  [
+    'prints a batch that it has emptied',
+    'batch',
+    null,
+    (input) => assert.equal(JSON.stringify(Object.assign(input, { length: 0 })), '[]'),
+  ],
+  [
+    'prints a batch before it probes it',
+    'batch',
+    null,
+    (input) => inspect(input) && (input.type ?? input[0].key),
+  ],
+  ['looks for toJSON', 'batch', null, (input) => assert.equal(input.toJSON, undefined)],
+  ['changes a derived object', 'any', null, changing((input) => Object.create(input), false)],
+  [
+    'changes a copy of the descriptors',
+    'any',
+    null,
+    changing((input) => Object.create(null, Object.getOwnPropertyDescriptors(input)), false),
+  ],
+  ['changes its sealed input', 'any', null, changing(Object.seal, true)],
+  [
+    'cannot change its frozen input',
+    'any',
+    null,
+    (input) => assert.throws(() => changing(Object.freeze)(input), TypeError),
+  ],
+  ['prints its frozen input', 'any', null, (input) => assert.match(inspect(Object.freeze(input)), /key: '/)],
+  [
+    'gives its input a prototype',
+    'any',
+    null,
+    (input) => {
+      Object.setPrototypeOf(input, { __proto__: Object.getPrototypeOf(input), mine: true });
+      assert.ok(Object.values(input) && input.mine);
+    },
   ],
   ['reads nothing', 'any', null, work],
   ['returns a 204', 'any', null, () => Promise.resolve(new Response(null, { status: 204 }))],

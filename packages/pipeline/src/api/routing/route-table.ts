@@ -7,7 +7,7 @@ import {
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
-import { checked, failureOf } from '@strandline/core/mistakes';
+import { checked, failureOf, markAsUsers, unwrapped } from '@strandline/core/mistakes';
 import { TypeList, validated } from '@strandline/delivery';
 import { z } from 'zod';
 import { invalidPayload, unknownType } from './errors.js';
@@ -106,11 +106,15 @@ export class RouteTable {
     const route = this.#routes.get(event.type);
     const handle = route?.handle ?? this.#unknown;
     if (typeof handle !== 'function') throw unknownType(event);
-    const result = route?.schema && (await route.schema['~standard'].validate(event.payload));
-    if (result?.issues !== undefined) throw invalidPayload(event, result.issues);
-    const typed = result === undefined ? event : withPayload(event, result.value);
-    const failure = failureOf(await call(this.#calls.get(handle) ?? handle, typed), ctx, false);
-    if (failure !== null) await failure;
+    try {
+      const result = route?.schema && (await route.schema['~standard'].validate(event.payload));
+      if (result?.issues !== undefined) throw invalidPayload(event, result.issues);
+      const typed = result === undefined ? event : withPayload(event, result.value);
+      const failure = failureOf(await call(this.#calls.get(handle) ?? handle, typed), ctx, false);
+      if (failure !== null) await failure;
+    } catch (error) {
+      throw unwrapped(handle) === undefined ? markAsUsers(error) : error;
+    }
     // A router reports for itself whether it has handled the event.
     if (routerKindOf(handle) === undefined) callRecordOf(ctx)?.markHandled(event);
   }
