@@ -23,6 +23,8 @@ const FIELDS = `class Base { id = 'base' } class Row extends Base { id!: string 
 const DECORATED = `const seen: string[] = []; const Column = () => (_: object, name: string) => { seen.push(name) };
   class Row { @Column() a!: number; @Column() b?: string; @Column() c = 3 }
   const row = new Row(); row.a = 1; export default [seen.join(''), row.a, row.c];`;
+const REGISTERING = `const On = (target: any, name: any) => { (target.names ??= []).push(name) };
+  class Orders { @On paid() {} }; export default (new Orders() as any).names ?? [];`;
 
 describe('imports', () => {
   const A = { 'src/a.ts': `export default 'src'` };
@@ -138,7 +140,80 @@ describe('imports', () => {
   });
 });
 
+describe('the default import of a compiled CommonJS library', () => {
+  const library = (name: string, value: string): Files => ({
+    [`node_modules/${name}/index.js`]: `exports.__esModule = true; exports.default = ${value}; exports.named = () => 1;`,
+  });
+  const files = {
+    ...library('queue', 'class Queue { static #n = 1; static count() { return this.#n } n = 1 }'),
+    ...library('frozen', 'Object.freeze({ n: 1 })'),
+    ...library('one', '1'),
+    ...library('nothing', 'undefined'),
+    'barrel.ts': `export { default, default as Queue } from 'queue'`,
+  };
+  const IMPORTS = `import Q from 'queue'; import * as all from 'queue'; import frozen from 'frozen'; import one from 'one';
+    import nothing from 'nothing'; import Again, { Queue } from './barrel'; import { createRequire } from 'node:module';
+    const require = createRequire(import.meta.url); class Unused { q?: Q.Options; r?: typeof Q.default }`;
+
+  // Oxc compiles the file first under the older target.
+  describe.each(['es2021', 'es2022'])('under %s', (target) => {
+    test.each([
+      'new Q().n * new (Q as any).default().n',
+      'Q.count() * Q.default.count() * Q.named()',
+      `Number(Q === require('queue').default && Q.default === Q && !('default' in Q))`,
+      `new (Q?.default ?? Q)().n * new Q['default']().n`,
+      'new (Q.__esModule ? Q.default : Q)().n',
+      'new (class extends Q.default {})().n',
+      'new all.default().n * new all.default.default().n',
+      'new Again.default().n * new Queue.default().n * new Queue().n',
+      `new (await import('queue')).default.default().n`,
+      'frozen.n * frozen.default.n * frozen.named()',
+      'one * one.default * one.named() * nothing.named() * Number(one.toFixed())',
+      'const { default: A, named, ...rest } = Q; new A().n * named()',
+      'export const lib: any = Q; new lib.default().n',
+      `const { default: lib } = await import('queue'); new lib.default().n * new lib().n`,
+      'const unwrap = (lib: any) => lib.default; new (unwrap(Q))().n',
+      'function unwrap(lib: any) { return lib.default ? unwrap(lib.default) : lib }; new (unwrap(Q))().n',
+      'let lib = Q; while (lib.default) lib = lib.default; new lib().n',
+      `const event = { type: 'named' }; Q[event.type as string]()`,
+      'const own = (Q: any) => Q.default; own({ default: 1 })',
+      'let make: any; make = (Kind: any) => new Kind(); make(Q).n',
+      'Q.extra = 0; Q.extra++; Q.extra',
+      'const d = (..._: unknown[]) => () => {}; @d(Q.named()) class A { constructor(@d(Q.named()) a = Q.named()) {} }; 1',
+    ])('works in %s', async (code) => {
+      const source = `${IMPORTS}\n${code.replace(/[^;]*$/, ' export default $&')}`;
+      expect(
+        await loaded({ ...files, 'c.ts': source, 'tsconfig.json': tsconfig({ ...LEGACY, target }) }),
+      ).toBe(1);
+    });
+  });
+});
+
 describe('classes', () => {
+  test.each([
+    [{}, 'id?: string', []],
+    [{}, 'id?: string = undefined', ['id']],
+    [{ useDefineForClassFields: true }, 'id?: string', ['id']],
+  ])('under an old target with %o and "%s" have the keys %j', async (options, field, keys) => {
+    const source = `class Row { ${field} }; export default Object.keys(new Row());`;
+    expect(
+      await loaded({ 'c.ts': source, 'tsconfig.json': tsconfig({ target: 'es2021', ...options }) }),
+    ).toEqual(keys);
+  });
+
+  test.each([
+    [{}, []],
+    [LEGACY, ['paid']],
+  ])('beside TypeScript 5 with %o have a legacy decorator register %j', async (options, names) => {
+    const compiler = createRequire(new URL('../../../test/surface/', import.meta.url)).resolve('typescript');
+    const files = {
+      'node_modules/typescript/index.js': `module.exports = require(${JSON.stringify(compiler)})`,
+      'c.ts': REGISTERING,
+      'tsconfig.json': tsconfig(options),
+    };
+    expect(await loaded(files)).toEqual(names);
+  });
+
   test.each([
     [{ target: 'ES2021' }, 'base'],
     [{ target: 'ES2022' }, 'reset'],
@@ -264,6 +339,24 @@ describe('in a process of its own', () => {
     ['a preloaded agent', '--import', 'agent.mjs', '', 'ours'],
   ])('with %s, %s %s', async (_, flag, name, text, compiler) => {
     expect(await output({ [name]: text }, flag, `./${name}`)).toBe(compiler);
+  });
+
+  test.each<[string, Files]>([
+    ['an old target', { 'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2021' }) }],
+    ['no options', { 'tsconfig.json': '{}' }],
+    ['no tsconfig', {}],
+  ])("classes and decorators load without Oxc's binary, with one warning and %s", async (_, project) => {
+    const files = {
+      'omit.cjs': `const Module = require('node:module'); const load = Module._load;
+        Module._load = (id, ...rest) => load(id.replace('@oxc-transform/binding', 'absent'), ...rest);
+        process.emitWarning = (_, { code }) => console.log(code);`,
+      'methods.ts': REGISTERING,
+      'fields.ts': FIELDS,
+      'c.ts': `import a from './methods'; import b from './fields'; export default String([a, b]);`,
+    };
+    expect(await output({ ...files, ...project }, '--require', './omit.cjs')).toBe(
+      'STRANDLINE_COMPILER\npaid,reset',
+    );
   });
 
   test("a thread's module follows the tsconfig too", async () => {

@@ -18,17 +18,22 @@ interface TypeScript {
 /** It also matches in a string, which only costs time. A comment's tag follows an asterisk. */
 const DECORATOR = /(?:^|[^*\s\w'"`/])[ \t]*@[\p{L}_$(]|\b(?:export|default)\s+@/mu;
 
+/** Null if it cannot be loaded. */
+let oxc: typeof Oxc | null | undefined;
+
 /**
  * Compiles JSX, decorators and class fields as the project's build does. Returns null for a module that jiti's own compiler
- * gets right, which saves loading a second one, and for a module with errors, which jiti then reports.
+ * gets right, which saves loading a second one, and for a module with errors, which jiti then reports. Without Oxc, jiti compiles
+ * every module.
  */
 export function compile(file: string, source: string, project: Project): Compiled | null {
   const { options, assignsFields } = project;
   const hasClass = /\.[cm]?tsx?$/.test(file) && /\bclass\b/.test(source);
   const isDecorated = hasClass && DECORATOR.test(source);
   if (!(file.endsWith('sx') || isDecorated || (hasClass && assignsFields))) return null;
-  const { transformSync } = createRequire(import.meta.url)('oxc-transform') as typeof Oxc;
-  const { code, map, errors, helpersUsed } = transformSync(file, source, {
+  if (oxc === undefined) oxc = loadOxc(file);
+  if (oxc === null) return null;
+  const { code, map, errors, helpersUsed } = oxc.transformSync(file, source, {
     sourcemap: true,
     assumptions: { setPublicClassFields: assignsFields },
     typescript: { removeClassFieldsWithoutInitializer: assignsFields },
@@ -50,6 +55,19 @@ export function compile(file: string, source: string, project: Project): Compile
   const isStandard =
     options.experimentalDecorators !== true && 'decorate' in helpersUsed && !('decorateParam' in helpersUsed);
   return (isStandard ? withStandardDecorators(file, source, project) : null) ?? { code, map };
+}
+
+/** Its binary is an optional package, which is missing after `npm ci --omit=optional`, or in a `node_modules` of another platform. */
+function loadOxc(file: string): typeof Oxc | null {
+  try {
+    return createRequire(import.meta.url)('oxc-transform') as typeof Oxc;
+  } catch {
+    process.emitWarning(
+      `The binary of oxc-transform cannot be loaded, so the classes in ${file} and other modules do not follow tsconfig.json. A field without a value is set to undefined, decorators are called as experimentalDecorators, and decorated fields and JSX do not work. Run npm install --include=optional on this platform.`,
+      { code: 'STRANDLINE_COMPILER' },
+    );
+    return null;
+  }
 }
 
 /** Oxc has only the legacy kind, so this takes the project's own TypeScript. */

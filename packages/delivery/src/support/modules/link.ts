@@ -1,6 +1,7 @@
 /** Connects the modules that jiti runs to the modules that they import. */
 import nodeModule, { createRequire, type SourceMapPayload } from 'node:module';
 import { types } from 'node:util';
+import { choose, CHOOSER, exportsByDefault } from './default-imports.js';
 
 /** The fields of Babel's syntax tree that are used here. */
 interface Node {
@@ -24,6 +25,7 @@ const INTEROP = 'strandline:interop';
 /** For jiti's option of this name. */
 export const virtualModules = {
   [INTEROP]: withInterop,
+  [CHOOSER]: choose,
   [`${HELPERS}decorateMetadata`]: { default: metadata },
 };
 
@@ -76,10 +78,12 @@ function withInterop(load: (id: string) => Promise<Exports>, isCommonJs: boolean
     const exported = loaded['default'] as Exports;
     const isWrapped = isCommonJs && exported['__esModule'] === true && 'default' in exported;
     return new Proxy(loaded, {
-      get: (_, name): unknown =>
-        (name === 'default' ? isWrapped : name !== 'then' && !(name in loaded))
-          ? exported[name]
-          : loaded[name],
+      get(_, name): unknown {
+        // At each read, because a library can reassign its default export, and two can have the same one.
+        if (name === 'default' && isWrapped) exportsByDefault.set(exported[name], exported);
+        const isExported = name === 'default' ? isWrapped : name !== 'then' && !(name in loaded);
+        return isExported ? exported[name] : loaded[name];
+      },
     });
   };
 }

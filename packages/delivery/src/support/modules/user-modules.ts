@@ -4,6 +4,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { readTextFile } from '@strandline/core/files';
 import type * as Jiti from 'jiti';
 import { compile } from './compile.js';
+import { choosingDefaults, withChooser } from './default-imports.js';
 import { importingWithInterop, linking, virtualModules } from './link.js';
 import { Project } from './project.js';
 import { resolvedFrom } from './tsconfig.js';
@@ -88,12 +89,14 @@ function compileAndImport(file: string): Promise<unknown> {
       const source = sourceOf(module);
       const compiled = compile(filename, source, project);
       const plugins = [linking((specifier) => resolve(specifier, filename, project), compiled?.map)];
+      const isCommonJs = project.isCommonJs(filename);
+      if (isCommonJs) plugins.push(choosingDefaults);
       const result = transform({
         ...module,
         ...(compiled === null ? { source } : { source: compiled.code, ts: false }),
         babel: { ...module.babel, plugins, comments: compiled === null },
       });
-      return { ...result, code: importingWithInterop(result.code, project.isCommonJs(filename)) };
+      return { ...result, code: importingWithInterop(withChooser(result.code), isCommonJs) };
     },
   });
   return jiti.import(file);
