@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -12,6 +13,16 @@ test('nothing in the surface report has disappeared from the build', { timeout: 
   const surface = await readSurface(path.resolve(import.meta.dirname, '..', '..'));
   expect(removals(surface), 'see test/surface/README.md').toEqual([]);
   for (const section of surface) expect(section.missing(['absent'])).toEqual(['absent']);
+});
+
+test.each([
+  ['5.9', '../surface'],
+  ['7', '../..'],
+])('the programs of earlier releases compile with TypeScript %s', { timeout: 300_000 }, (_, home) => {
+  const tsc = path.resolve(import.meta.dirname, home, 'node_modules/typescript/bin/tsc');
+  const cwd = path.resolve(import.meta.dirname, '../surface/programs');
+  const { stdout, status } = spawnSync(process.execPath, [tsc], { cwd, encoding: 'utf8' });
+  expect([stdout, status]).toEqual(['', 0]);
 });
 
 describe('the comparison of types', () => {

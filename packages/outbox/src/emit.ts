@@ -9,7 +9,7 @@ import { idText } from './row.js';
 import {
   checkSchema,
   schemasSchema,
-  type EventOf,
+  type GivenEvent,
   type EventSchemas,
   type SchemaOptions,
 } from './schemas.js';
@@ -35,7 +35,7 @@ const schema = z.strictObject({
  */
 export async function emitEvent<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  event: NoInfer<EventOf<Schemas>>,
+  event: GivenEvent<Schemas>,
   options: EmitOptions & SchemaOptions<Schemas>,
 ): Promise<string> {
   checkExecutor(executor);

@@ -3,7 +3,7 @@ import type { NewEvent } from './event.js';
 import { checkExecutor, type Executor } from './executor.js';
 import { validate, type InsertOptions, type OutboxColumns, type ValidOptions } from './options.js';
 import { rowOf } from './row.js';
-import { checkSchema, type EventOf, type EventSchemas, type SchemaOptions } from './schemas.js';
+import { checkSchema, type GivenEvent, type EventSchemas, type SchemaOptions } from './schemas.js';
 import { checkSameColumns, insertStatements } from './statements.js';
 import { validTrace, type TraceContext } from './trace-context.js';
 
@@ -18,12 +18,12 @@ export type WithId = InsertOptions & { readonly columns?: OutboxColumns & { read
  */
 export async function insertEvent<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  event: NoInfer<EventOf<Schemas>>,
+  event: GivenEvent<Schemas>,
   options?: WithId & SchemaOptions<Schemas>,
 ): Promise<string>;
 export async function insertEvent<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  event: NoInfer<EventOf<Schemas>>,
+  event: GivenEvent<Schemas>,
   options: InsertOptions & SchemaOptions<Schemas>,
 ): Promise<string | null>;
 export async function insertEvent(
@@ -44,12 +44,12 @@ export async function insertEvent(
  */
 export async function insertEvents<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  events: readonly NoInfer<EventOf<Schemas>>[],
+  events: readonly GivenEvent<Schemas>[],
   options?: WithId & SchemaOptions<Schemas>,
 ): Promise<string[]>;
 export async function insertEvents<Schemas extends EventSchemas | undefined = undefined>(
   executor: Executor,
-  events: readonly NoInfer<EventOf<Schemas>>[],
+  events: readonly GivenEvent<Schemas>[],
   options: InsertOptions & SchemaOptions<Schemas>,
 ): Promise<(string | null)[]>;
 export async function insertEvents(

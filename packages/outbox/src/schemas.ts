@@ -24,6 +24,12 @@ export type EventOf<Schemas> = [Schemas] extends [EventSchemas]
     }[keyof Schemas & string]
   : NewEvent;
 
+/**
+ * The event parameter of a function that takes `schemas`. TypeScript checks `Parameters<typeof insertEvent>` against the signature
+ * with a map of unknown types. Unless that signature accepts every event, the result is `never`.
+ */
+export type GivenEvent<Schemas> = EventOf<Schemas> | (string extends keyof Schemas ? NewEvent : never);
+
 export const schemasSchema = z
   .record(
     z.string(),

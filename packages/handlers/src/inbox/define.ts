@@ -57,6 +57,13 @@ export function inbox<Tx>(
   effect: Effect<Tx>,
   options?: InboxOptions,
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
+// A pool of the type `any` selects the first overload that can infer `any` for it. Without this one, `tx` would be `unknown`.
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
+export function inbox<Pool extends PostgresPool>(
+  pool: Pool,
+  effect: Effect<PoolClient>,
+  options?: InboxOptions,
+): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
 export function inbox<Client extends OrmClient>(
   client: Client,
   effect: Effect<TransactionOf<Client>>,
@@ -96,6 +103,13 @@ export function batchInbox(
 export function batchInbox<Tx>(
   adapter: InboxAdapter<Tx>,
   effect: BatchEffect<Tx, BatchContext>,
+  options?: InboxOptions,
+): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
+// A pool of the type `any` selects the first overload that can infer `any` for it. Without this one, `tx` would be `unknown`.
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
+export function batchInbox<Pool extends PostgresPool>(
+  pool: Pool,
+  effect: BatchEffect<PoolClient, BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox<Client extends OrmClient>(

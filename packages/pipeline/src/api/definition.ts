@@ -25,11 +25,28 @@ export type PipelineDefinition =
   | InlineLoadingOptions
   | ((AnyPipelineOptions | LoadingOptions) & Named);
 
-type LoadingOptions = (LoadingPipelineOptions & { readonly batch?: undefined }) | BatchLoadingOptions;
+type LoadingOptions =
+  | (LoadingPipelineOptions & WithoutHandlers & { readonly batch?: undefined })
+  | BatchLoadingOptions;
 
-interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchContext>> {
+interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchContext>>, WithoutHandlers {
   readonly batch: BatchPipelineOptions['batch'];
 }
+
+/**
+ * The options that `load` replaces. A program can read `options.handle` of a union only if every member declares it.
+ *
+ * `handle?: never` would add `undefined` to the type of that read. A mapped type adds none to a property that is a kind of `void`,
+ * and the intersection of the two is optional and exactly `never`.
+ */
+type WithoutHandlers = {
+  readonly handle?: undefined;
+  readonly handlers?: undefined;
+  readonly onReplayStart?: undefined;
+} & {
+  // oxlint-disable-next-line typescript/no-invalid-void-type -- see above
+  readonly [Name in keyof { handle?: unknown }]: void & Named;
+};
 
 interface Named {
   readonly name: string;

@@ -40,7 +40,7 @@ export interface PrometheusMetrics {
  * Exposes pipeline metrics through prom-client. Most values are read at scrape time. Call it before starting the
  * pipelines, so that the histograms record every duration. Throws `METRICS_CONFIG` for invalid options.
  */
-export function prometheusMetrics<R extends AnyRegistry>(
+export function prometheusMetrics<R extends AnyRegistry = Registry>(
   options: WithRegistry<PrometheusMetricsOptions, R>,
 ): WithRegistry<PrometheusMetrics, R>;
 /** The same, with a new registry if none is given. */

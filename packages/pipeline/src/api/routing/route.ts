@@ -5,12 +5,16 @@ import { effectAsHandler, routeAsEffect } from './errors.js';
 import { RouteTable } from './route-table.js';
 import type { CompleteRoutes, RouteOptions, Router, Routes, SchemaMap } from './types.js';
 
+/** Options of the type `any` need an overload of their own. The one for `schemas` would take them, and leave the routes untyped. */
+type OnlyAny<Options> = 0 extends 1 & Options ? Options : never;
+
 /**
  * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload
  * fails permanently with `EVENT_PAYLOAD`. In a pipeline with `batch`, the events of a batch are routed one after the other.
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
+export function route<Schemas, Options>(routes: Routes<Schemas>, options: OnlyAny<Options>): Router;
 export function route<Schemas>(routes: NoInfer<CompleteRoutes<Schemas>>, options: SchemaMap<Schemas>): Router;
 export function route<Schemas>(
   routes: Routes<Schemas>,
@@ -35,6 +39,10 @@ export function route(routes: unknown, options: RouteOptions): Router {
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
+export function routeEffect<Schemas, Tx, Options>(
+  routes: Routes<Schemas, [tx: Tx]>,
+  options: OnlyAny<Options>,
+): Router<[tx: Tx]>;
 export function routeEffect<Schemas, Tx>(
   routes: CompleteRoutes<NoInfer<Schemas>, [tx: Tx]>,
   options: SchemaMap<Schemas, [tx: Tx]>,
