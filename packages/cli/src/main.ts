@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
+import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp } from './process/exit-codes.js';
 import { processStreams } from './output/process-streams.js';
@@ -94,13 +95,13 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
       writeErr: (text) => streams.stderr.write(text),
     })
     .showHelpAfterError('(run with --help for usage)')
-    .option('--dotenv <file>', 'load environment variables from a file; existing variables take precedence')
+    .option('--dotenv <file>', 'load environment variables from a file; existing variables take precedence');
+  return warnOfIgnoredValues(program, streams)
     .hook('preAction', async (_, action) => {
       const { readDotenv } = await import('./config/dotenv.js');
       readDotenv(action.optsWithGlobals<{ dotenv?: string }>().dotenv, streams);
     })
     .addHelpText('after', exitCodesHelp);
-  return program;
 }
 
 function version(): string {
