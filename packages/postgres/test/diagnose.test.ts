@@ -253,7 +253,13 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'postgres-id',
     'pass',
     'unique together with the partition key',
-    { table: { kind: 'partitioned', uniqueKeys: unique('id', 'day') } },
+    {
+      table: {
+        kind: 'partitioned',
+        uniqueKeys: unique('id', 'day'),
+        columns: [column('id'), column('key'), column('day', { baseType: 'date' })],
+      },
+    },
   ],
   ['postgres-id', 'warn', 'two columns', { table: { uniqueKeys: unique('id', 'day') } }],
   [

@@ -2,8 +2,9 @@ import type { Command } from 'commander';
 import { exitCodes } from '../process/exit-codes.js';
 import { describeError, isStrandlineError } from '../output/print-error.js';
 import type { CommandRunner } from '../command-kit/runner.js';
+import { compositeIdError } from '../init/given-field.js';
 import { init } from '../init/init.js';
-import { withInitOptions, type InitOptions } from '../init/options.js';
+import { withInitOptions, type InitFlags } from '../init/options.js';
 
 const HELP = `
 Finds the outbox, proposes a mapping from its columns, constraints and sample rows, previews the keys and types, writes the
@@ -45,9 +46,11 @@ export function addInit(program: Command, runner: CommandRunner): void {
   withInitOptions(program.command('init'))
     .description('find the outbox, write a config and set up the database')
     .addHelpText('after', HELP)
-    .action(async (options: InitOptions) => {
+    .action(async ({ id: ids = [], ...options }: InitFlags) => {
       try {
-        await init(options, streams);
+        const [id, ...others] = new Set(ids);
+        if (others.length > 0) throw compositeIdError();
+        await init(id === undefined ? options : { ...options, id }, streams);
       } catch (error) {
         streams.stderr.write(describeError(error, { verbose: options.verbose === true }));
         runner.exitCode =

@@ -1,4 +1,10 @@
-import { SetupError, type MappedField, type Mapping, type TableFacts } from '@strandline/source-kit/setup';
+import {
+  ID_COLUMN_ADVICE,
+  SetupError,
+  type MappedField,
+  type Mapping,
+  type TableFacts,
+} from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
 import { decideKey, type DecidedKey } from './decide-key.js';
 import { givenField } from './given-field.js';
@@ -80,10 +86,11 @@ export function checkSameColumns(tables: readonly TableFacts[], mapping: Mapping
 function askColumn(table: TableFacts, role: 'id' | 'payload', asker: Asker | null): Promise<string> {
   const what = role === 'id' ? 'unique id of an event' : 'payload';
   if (asker === null) {
+    const advice = role === 'id' ? ` It must be unique by itself. ${ID_COLUMN_ADVICE}` : '';
     throw new CliError(
       'CLI_INIT_MISSING',
       `Cannot tell which column of ${tableText(table)} is the ${what}.`,
-      `Run init again with --${role} and one of ${table.columns.map(({ name }) => name).join(', ')}.`,
+      `Run init again with --${role} and one of ${table.columns.map(({ name }) => name).join(', ')}.${advice}`,
     );
   }
   const answers = table.columns.map(({ name, type }) => ({ value: name, label: name, hint: type }));

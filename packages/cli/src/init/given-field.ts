@@ -1,4 +1,9 @@
-import { SetupError, type MappedField, type TableFacts } from '@strandline/source-kit/setup';
+import {
+  ID_COLUMN_ADVICE,
+  SetupError,
+  type MappedField,
+  type TableFacts,
+} from '@strandline/source-kit/setup';
 import { fieldLabel, fieldOf, parseField } from './guess/field.js';
 import { sampleValues } from './preview.js';
 
@@ -7,6 +12,7 @@ type Role = Parameters<typeof sampleValues>[2];
 /** The field that a flag or an answer names. Throws `SETUP_COLUMN` unless the table has it. */
 export function givenField(table: TableFacts, text: string, role: Role): MappedField {
   const field = parseField(text, table);
+  if (role === 'id' && typeof field !== 'string' && isFieldList(text, table)) throw compositeIdError();
   if (field === null) {
     throw new SetupError(
       'SETUP_COLUMN',
@@ -30,4 +36,18 @@ export function givenField(table: TableFacts, text: string, role: Role): MappedF
     );
   }
   return field;
+}
+
+export function compositeIdError(): SetupError {
+  return new SetupError(
+    'SETUP_COLUMN',
+    '--id names several fields, but an id of several columns is not supported. With only one of them, different events would share an idempotency key.',
+    `Give --id once, with a column that is unique by itself. ${ID_COLUMN_ADVICE}`,
+  );
+}
+
+/** As in `a,b`, `(a, b)` or `a+b`. */
+function isFieldList(text: string, table: TableFacts): boolean {
+  const parts = text.split(/[\s,+()]+/).filter((part) => part !== '');
+  return parts.length > 1 && parts.every((part) => parseField(part, table) !== null);
 }

@@ -37,6 +37,9 @@ export interface InitOptions {
   readonly verbose?: true;
 }
 
+/** As they are parsed. Every `--id` is kept, so that an id of several columns can be refused. */
+export type InitFlags = Omit<InitOptions, 'id'> & { readonly id?: readonly string[] };
+
 /** The default file for a generated password. It is not `.env`, which holds the application's own database user. */
 export const DEFAULT_ENV_FILE = '.env.strandline';
 export const DEFAULT_CONFIG_FILE = 'strandline.config.ts';
@@ -69,7 +72,7 @@ export function withInitOptions(command: Command): Command {
         .conflicts('createTable'),
     )
     .option('--create-table', 'create the table strandline_outbox instead of using an existing one')
-    .option('--id <field>', 'unique id of an event')
+    .option('--id <field>', 'unique id of an event: one field, which no two rows share', several)
     .option(
       '--key <field>',
       'events with the same key are handled in order; repeat it for a composite key',

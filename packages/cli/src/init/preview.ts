@@ -1,5 +1,12 @@
 import { ColumnReader, fieldText, joinKey, type FieldValue } from '@strandline/source-kit';
-import { isBinary, type MappedField, type Mapping, type TableFacts } from '@strandline/source-kit/setup';
+import {
+  ID_COLUMN_ADVICE,
+  isBinary,
+  partialIdProblem,
+  type MappedField,
+  type Mapping,
+  type TableFacts,
+} from '@strandline/source-kit/setup';
 import { fieldOf } from './guess/field.js';
 import { keyLabel } from './guess/key.js';
 
@@ -64,11 +71,17 @@ export function previewOf(table: TableFacts, mapping: Mapping): Preview {
 }
 
 function warningsOf(
-  { primaryKey, uniqueKeys = [], sample }: TableFacts,
-  { key, type }: Mapping,
+  table: TableFacts,
+  { id, key, type }: Mapping,
   { rows, distinctKeys, missingKeys }: Pick<Preview, 'rows' | 'distinctKeys' | 'missingKeys'>,
   distinctIds: number,
 ): string[] {
+  const { primaryKey, uniqueKeys = [], sample } = table;
+  const partialId = partialIdProblem(
+    { columns: table.columns, uniqueKeys: [primaryKey, ...uniqueKeys] },
+    fieldOf(id).column,
+    key.map((part) => fieldOf(part).column),
+  );
   const isUnique = [primaryKey, ...uniqueKeys].some(
     (columns) => columns.length > 0 && columns.every((name) => key.some((part) => isWholeColumn(part, name))),
   );
@@ -76,6 +89,10 @@ function warningsOf(
     [sample === null, 'Sample rows could not be read, so the mapping is based on names and constraints.'],
     [sample?.length === 0, 'There are no sample rows to check the mapping against.'],
     [distinctIds < rows, 'Some sample rows have no id or share one. Choose another with --id.'],
+    [
+      partialId !== null,
+      `The column ${partialId ?? ''}. Unless its values never repeat, give --id a column that is unique by itself. ${ID_COLUMN_ADVICE}`,
+    ],
     [isUnique, `The key ${keyLabel(key)} is unique, so no two events are ordered.`],
     [
       !isUnique && rows >= ROWS_TO_EXPECT_REPEATS && distinctKeys === rows,

@@ -79,13 +79,12 @@ export async function collectFacts(
     if (!('outboxes' in found)) return found;
     if (first === undefined) return NO_TABLE;
     const serverId = ownerServerId(config, server, found, pipeline);
-    const id = first.table.columns.find(({ name }) => name.toLowerCase() === first.outbox.id.toLowerCase());
     return {
       answer: {
         ...first.table,
         columns: columnsProblem(first, config),
         serverId,
-        idType: id?.type,
+        columnTypes: first.table.columns,
         isPartitioned: 'answer' in partitioned && partitioned.answer,
       },
     };

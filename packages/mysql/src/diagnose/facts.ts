@@ -58,15 +58,14 @@ export interface ServerState extends ServerFacts {
 
 export interface TableState extends Pick<
   TableFacts,
-  'schema' | 'name' | 'label' | 'nullable' | 'uniqueKeys'
+  'schema' | 'name' | 'label' | 'nullable' | 'uniqueKeys' | 'autoIncrementColumn'
 > {
   /** Null if every mapped column exists and can be read. */
   readonly columns: Refusal | null;
   /** The server id under which the pipeline reads the binlog. */
   readonly serverId: number;
   readonly isPartitioned?: boolean;
-  /** The type of the id column. */
-  readonly idType?: string | undefined;
+  readonly columnTypes?: TableFacts['columns'];
 }
 
 export interface LockOwner {

@@ -1,4 +1,5 @@
 import { describeField, hasIdPath, keyFields } from '@strandline/source-kit';
+import { PARTIAL_ID_REMEDY, partialIdProblem, UNIQUE_ID_CAVEAT } from '@strandline/source-kit/setup';
 import { backquoteName } from '@strandline/sql';
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { Grants } from '../catalog/privileges.js';
@@ -54,7 +55,7 @@ function isSame(a: string | undefined, b: string): boolean {
 }
 
 function idVerdict(
-  { uniqueKeys, schema, name, isPartitioned, idType = '' }: TableState,
+  { uniqueKeys, schema, name, isPartitioned, columnTypes = [], autoIncrementColumn }: TableState,
   { config: { outbox } }: MysqlFacts,
 ): Verdict | null {
   if (outbox === null) return null;
@@ -66,6 +67,16 @@ function idVerdict(
   }
   const keys = uniqueKeys.filter((key) => key.some((column) => isSame(column, outbox.id)));
   if (keys.some((key) => key.length === 1)) return pass(`${outbox.id} is unique`);
+  const columns = columnTypes.map((column) => ({ ...column, isSerial: column.name === autoIncrementColumn }));
+  const declared = (mapped: string): string =>
+    columns.find((column) => isSame(column.name, mapped))?.name ?? mapped;
+  const partial = partialIdProblem(
+    { columns, uniqueKeys, isPartitioned },
+    declared(outbox.id),
+    keyFields(outbox).map(({ column }) => declared(column)),
+  );
+  if (partial !== null) return warn(partial, PARTIAL_ID_REMEDY);
+  const idType = columns.find((column) => isSame(column.name, outbox.id))?.type ?? '';
   const found = `${outbox.id} has no unique constraint`;
   // A unique key of a partitioned table must include the partition key.
   if (isPartitioned === true)
@@ -79,7 +90,7 @@ function idVerdict(
     );
   return warn(
     found,
-    `alter table ${backquoteName(schema)}.${backquoteName(name)} add unique (${backquoteName(outbox.id)}); -- as a user that may alter the table`,
+    `alter table ${backquoteName(schema)}.${backquoteName(name)} add unique (${backquoteName(outbox.id)}); -- as a user that may alter the table${UNIQUE_ID_CAVEAT}`,
   );
 }
 

@@ -1,5 +1,6 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import { describeField, hasIdPath, keyFields, type OutboxTable } from '@strandline/source-kit';
+import { PARTIAL_ID_REMEDY, partialIdProblem, UNIQUE_ID_CAVEAT } from '@strandline/source-kit/setup';
 import { quoteName } from '@strandline/sql';
 import { asOwner } from '../catalog/owners.js';
 import { mappedColumns } from '../catalog/table.js';
@@ -143,6 +144,13 @@ function idVerdict({ table, outbox }: Outbox): Verdict {
   }
   const keys = table.uniqueKeys.filter(({ coversAllRows }) => coversAllRows).map(({ columns }) => columns);
   if (keys.some((key) => key.length === 1 && key[0] === id)) return pass(`${id} is unique`);
+  const columns = table.columns.map(({ name, baseType, isSerial }) => ({ name, type: baseType, isSerial }));
+  const partial = partialIdProblem(
+    { columns, uniqueKeys: keys, isPartitioned: table.kind === 'partitioned' },
+    id,
+    keyFields(outbox).map(({ column }) => column),
+  );
+  if (partial !== null) return warn(partial, PARTIAL_ID_REMEDY);
   // A unique key of a partitioned table must include the partition key.
   if (table.kind === 'partitioned' && keys.some((key) => key.includes(id)))
     return pass(`${id} is unique together with the partition key`);
@@ -150,7 +158,8 @@ function idVerdict({ table, outbox }: Outbox): Verdict {
     `${id} has no unique constraint`,
     table.kind === 'partitioned'
       ? `Add a unique constraint on ${id} together with the columns of the partition key.`
-      : asOwner(`alter table ${table.sqlName} add unique (${quoteName(id)});`, table.owner),
+      : asOwner(`alter table ${table.sqlName} add unique (${quoteName(id)});`, table.owner) +
+          UNIQUE_ID_CAVEAT,
   );
 }
 

@@ -13,7 +13,7 @@ export type SetupErrorCode =
   | 'SETUP_SERVER'
   /** The table does not exist or cannot be an outbox, or the tables differ in columns. Correct `--table`, or pass `--create-table`. */
   | 'SETUP_TABLE'
-  /** The table has no such column, or no sample row has the JSON path. Correct the flag that names it. */
+  /** The table has no such column, no sample row has the JSON path, or `--id` names several columns. Correct the flag that names it. */
   | 'SETUP_COLUMN'
   /**
    * A flag's value is invalid or does not apply to this server, or the pipeline name is in use. Correct the flag that the

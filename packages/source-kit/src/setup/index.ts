@@ -47,3 +47,4 @@ export {
   slowIndex,
 } from './steps.js';
 export { OUTBOX_NAME_SCORE, nameScore, likeliest, plain } from './table-names.js';
+export { ID_COLUMN_ADVICE, PARTIAL_ID_REMEDY, partialIdProblem, UNIQUE_ID_CAVEAT } from './composite-id.js';
