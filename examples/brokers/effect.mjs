@@ -11,11 +11,9 @@ export async function apply(headers, body) {
   const client = await pool.connect();
   try {
     await client.query('begin');
-    const record = 'insert into applied_events values ($1) on conflict do nothing';
-    const { rowCount } = await client.query(record, [headers.idempotencyKey]);
-    if (rowCount === 1) {
+    const event = decode(headers, body);
+    if (await recordIfNew(client, event)) {
       // Your effect goes here.
-      const event = decode(headers, body);
       const effect = 'insert into order_events (key, type, payload, headers) values ($1, $2, $3, $4)';
       await client.query(effect, [event.key, event.type, event.payload, event.headers]);
     }
@@ -27,11 +25,32 @@ export async function apply(headers, body) {
   client.release();
 }
 
-function decode({ key = '', eventType, headers = '{}', payloadEncoding }, body) {
+/** An event takes effect once, and once more after each rebuild has cleared its key. */
+async function recordIfNew(client, { key, idempotencyKey, rebuild }) {
+  await client.query('select pg_advisory_xact_lock(hashtextextended($1, 0))', [key]);
+  const { rows } = await client.query('select run from rebuilds where key = $1 order by sequence', [key]);
+  const runs = rows.map(({ run }) => run);
+  if (rebuild && !runs.includes(rebuild)) {
+    // Clear your effects here. onReplayStart is too early: older messages can still be in the queue.
+    await client.query('delete from order_events where key = $1', [key]);
+    await client.query('insert into rebuilds (key, run) values ($1, $2)', [key, rebuild]);
+    runs.push(rebuild);
+  }
+  if (rebuild && rebuild !== runs.at(-1)) return false; // A later rebuild has replaced this one.
+  const record = 'insert into applied_events values ($1) on conflict do nothing';
+  const { rowCount } = await client.query(record, [[idempotencyKey, ...runs.slice(-1)].join(' ')]);
+  return rowCount === 1;
+}
+
+function decode(all, body) {
+  const { key = '', idempotencyKey, eventType, headers = '{}', payloadEncoding, replay, rebuild } = all;
   const special = { null: null, empty: Buffer.alloc(0) };
   const bytes = payloadEncoding === 'base64' ? Buffer.from(String(body), 'base64') : Buffer.from(body);
   return {
     key: decodeURIComponent(key),
+    idempotencyKey,
+    // The second form is that of an AWS message without room for another attribute.
+    rebuild: rebuild === replay ? rebuild : replay?.match(/^rebuild:(.+)/)?.[1],
     type: eventType === undefined ? null : decodeURIComponent(eventType),
     payload: payloadEncoding in special ? special[payloadEncoding] : bytes,
     // JSON text. With escapeQuotes, relaySns percent-encodes it.

@@ -12,6 +12,7 @@ import {
   type TestBroker,
 } from '@strandline/test-kit/brokers';
 import { expect, test, vi } from 'vitest';
+import { expectRebuilds } from '../integration/shared/remote-rebuilds.js';
 import { CommandFolder, CONFIG, type StrandlineCommand } from '../integration/shared/strandline-command.js';
 
 type Variables = Record<string, string>;
@@ -172,7 +173,7 @@ class Consumers {
 
 test.each(Object.entries(RECIPES))(
   "the example for %s applies each key's events in order, once",
-  { timeout: 480_000 },
+  { timeout: 720_000 },
   async (name, start) => {
     vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
     vi.stubEnv('METADATA_SERVER_DETECTION', 'none');
@@ -199,7 +200,8 @@ test.each(Object.entries(RECIPES))(
     expect(init.stdout, init.stderr).toContain('The setup is finished.');
     expect(init.stdout).not.toMatch(/(warn|fail)\s+broker-(consumer-order|destination)/);
     const written = parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8')) as Variables;
-    await folder.start(['run'], { env: { ...direct, ...written } }).says('ready: running');
+    const owner = folder.start(['run'], { env: { ...direct, ...written } });
+    await owner.says('ready: running');
 
     const env = { ...printed, ...recipe.variables(proxy.url), CONSUMER_DATABASE_URL: db.url };
     // The SDK sends its requests to the origin of the queue's URL.
@@ -267,5 +269,17 @@ test.each(Object.entries(RECIPES))(
 
     const { rows } = await db.pool.query('select distinct type, headers::jsonb from order_events');
     expect(rows).toEqual([{ type: 'App\\Placed', headers: HEADERS }]);
+
+    owner.child.kill('SIGTERM');
+    await owner.exitCode();
+    await expectRebuilds(folder, db, { ...direct, ...written }, async (key) => {
+      await consumers.until('the consumers run', 'select');
+      const effects = await db.pool.query<{ version: number; mark: number }>(
+        `select (convert_from(payload, 'utf8')::json->>'version')::int as version, sequence::int as mark
+         from order_events where key = $1 order by sequence`,
+        [key],
+      );
+      return effects.rows;
+    });
   },
 );

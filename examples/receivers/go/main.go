@@ -6,11 +6,12 @@
 //
 //  1. verify       is it from us, and not an old request that somebody plays again?
 //  2. oneAtATime   a request that timed out may still be worked on here when it comes again
-//  3. isNew        was it handled before? Strandline delivers at least once
+//  3. isNew        was it handled since its key was last rebuilt? Strandline delivers at least once
 //  4. handle       the effect, and the record that it has taken place, in one step
 //
 // This one's effect is a line in a journal. In a service of yours it is a transaction of your database: insert the
-// idempotency key into a table where it is unique, do what the event says, commit.
+// idempotency key into a table where it is unique, do what the event says, commit. The first event of a rebuild also
+// clears its key there. In the journal, the lines of a key's latest rebuild replace its earlier ones.
 package main
 
 import (
@@ -73,6 +74,7 @@ func verify(secrets [][]byte, header http.Header, body []byte) error {
 type event struct {
 	IdempotencyKey string          `json:"idempotencyKey"`
 	Key            string          `json:"key"`
+	Rebuild        string          `json:"rebuild"`
 	Data           json.RawMessage `json:"data"`
 }
 
@@ -81,7 +83,11 @@ type line struct {
 	IdempotencyKey string `json:"idempotencyKey"`
 	Key            string `json:"key"`
 	Version        *int64 `json:"version"`
+	Rebuild        string `json:"rebuild,omitempty"`
 }
+
+// inRun is a key or an idempotency key within one rebuild. The run is empty until the key's first rebuild.
+type inRun struct{ name, run string }
 
 type counts struct {
 	Handled    int `json:"handled"`
@@ -94,8 +100,10 @@ type counts struct {
 type orders struct {
 	mutex    sync.Mutex
 	keys     map[string]*sync.Mutex
-	handled  map[string]bool
-	versions map[string]int64
+	runs     map[string]string // the latest rebuild of each key
+	replaced map[inRun]bool    // the earlier ones
+	handled  map[inRun]bool
+	versions map[inRun]int64
 	counts   counts
 	journal  *os.File
 }
@@ -107,8 +115,10 @@ func openOrders(path string) (*orders, error) {
 	}
 	o := &orders{
 		keys:     map[string]*sync.Mutex{},
-		handled:  map[string]bool{},
-		versions: map[string]int64{},
+		runs:     map[string]string{},
+		replaced: map[inRun]bool{},
+		handled:  map[inRun]bool{},
+		versions: map[inRun]int64{},
 		journal:  journal,
 	}
 	lines := bufio.NewScanner(journal)
@@ -132,17 +142,25 @@ func (o *orders) oneAtATime(key string) *sync.Mutex {
 	return o.keys[key]
 }
 
-func (o *orders) isNew(idempotencyKey string) bool {
+// runOf assigns an event without a run of its own to the latest rebuild of its key. The caller holds the mutex.
+func (o *orders) runOf(e event) string {
+	if e.Rebuild != "" {
+		return e.Rebuild
+	}
+	return o.runs[e.Key]
+}
+
+func (o *orders) isNew(e event) bool {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
-	if o.handled[idempotencyKey] {
+	if run := o.runOf(e); o.replaced[inRun{e.Key, run}] || o.handled[inRun{e.IdempotencyKey, run}] {
 		o.counts.Duplicates++
 		return false
 	}
 	return true
 }
 
-// handle is the effect. It is called once for each event, and in order for each key.
+// handle is the effect. It is called once for each event and rebuild, and in order for each key.
 func (o *orders) handle(e event) error {
 	// A version that your own application counts for each key says whether one is missing or comes too late. You need
 	// not check it: the sender keeps the order. It is the way to see that it does.
@@ -151,14 +169,14 @@ func (o *orders) handle(e event) error {
 	}
 	// What has no version, or is no object, has none to check.
 	_ = json.Unmarshal(e.Data, &data)
-	l := line{e.IdempotencyKey, e.Key, data.Version}
+	o.mutex.Lock()
+	defer o.mutex.Unlock()
+	l := line{e.IdempotencyKey, e.Key, data.Version, o.runOf(e)}
 	written, err := json.Marshal(l)
 	if err != nil {
 		return err
 	}
-	o.mutex.Lock()
-	defer o.mutex.Unlock()
-	if last, ok := o.versions[e.Key]; ok && l.Version != nil && *l.Version <= last {
+	if last, ok := o.versions[inRun{l.Key, l.Rebuild}]; ok && l.Version != nil && *l.Version <= last {
 		o.counts.OutOfOrder++
 		log.Printf("out of order: %s version %d after %d", e.Key, *l.Version, last)
 	}
@@ -170,9 +188,13 @@ func (o *orders) handle(e event) error {
 }
 
 func (o *orders) remember(l line) {
-	o.handled[l.IdempotencyKey] = true
+	if latest := o.runs[l.Key]; latest != l.Rebuild {
+		o.replaced[inRun{l.Key, latest}] = true
+		o.runs[l.Key] = l.Rebuild
+	}
+	o.handled[inRun{l.IdempotencyKey, l.Rebuild}] = true
 	if l.Version != nil {
-		o.versions[l.Key] = *l.Version
+		o.versions[inRun{l.Key, l.Rebuild}] = *l.Version
 	}
 	o.counts.Handled++
 }
@@ -271,7 +293,7 @@ func (r *receiver) receiveOne(e event) error {
 	key := r.orders.oneAtATime(e.Key)
 	key.Lock()
 	defer key.Unlock()
-	if !r.orders.isNew(e.IdempotencyKey) {
+	if !r.orders.isNew(e) {
 		return nil
 	}
 	return r.orders.handle(e)

@@ -7,11 +7,12 @@ What a receiver has to do is in four functions, in the order in which they are c
 
 1. verify     is it from us, and not an old request that somebody plays again?
 2. one_at_a_time    a request that timed out may still be worked on here when it comes again
-3. is_new     was it handled before? Strandline delivers at least once
+3. is_new     was it handled since its key was last rebuilt? Strandline delivers at least once
 4. handle     the effect, and the record that it has taken place, in one step
 
 This one's effect is a line in a journal. In a service of yours it is a transaction of your database: insert the
-idempotency key into a table where it is unique, do what the event says, commit.
+idempotency key into a table where it is unique, do what the event says, commit. The first event of a rebuild also
+clears its key there, as in worker.py. In the journal, the lines of a key's latest rebuild replace its earlier ones.
 """
 
 import argparse
@@ -66,6 +67,8 @@ class Orders:
         self._locks = defaultdict(threading.Lock)
         self._handled = set()
         self._versions = {}
+        # The runs of each key's rebuilds, oldest first.
+        self._runs = {}
         self.counts = {"handled": 0, "duplicates": 0, "refused": 0, "outOfOrder": 0}
         self._journal = open(path, "a+", encoding="utf-8")
         self._journal.seek(0)
@@ -77,22 +80,27 @@ class Orders:
         with self._lock:
             return self._locks[key]
 
-    def is_new(self, idempotency_key):
+    def is_new(self, event):
         with self._lock:
-            if idempotency_key not in self._handled:
+            run = self._run_of(event)
+            is_replaced = run in self._runs.get(event["key"], [])[:-1]
+            if not is_replaced and (event["idempotencyKey"], run) not in self._handled:
                 return True
             self.counts["duplicates"] += 1
             return False
 
     def handle(self, event):
-        """The effect. Called once for each event, and in order for each key."""
+        """The effect. Called once for each event and rebuild, and in order for each key."""
         data = event["data"]
         # A version that your own application counts for each key says whether one is missing or comes too late. You
         # need not check it: the sender keeps the order. It is the way to see that it does.
         version = data.get("version") if isinstance(data, dict) else None
         line = {"idempotencyKey": event["idempotencyKey"], "key": event["key"], "version": version}
         with self._lock:
-            last = self._versions.get(event["key"])
+            run = self._run_of(event)
+            if run:
+                line["rebuild"] = run
+            last = self._versions.get((event["key"], run))
             if version is not None and last is not None and version <= last:
                 self.counts["outOfOrder"] += 1
                 print(f"out of order: {event['key']} version {version} after {last}", file=sys.stderr)
@@ -104,10 +112,17 @@ class Orders:
         with self._lock:
             self.counts["refused"] += 1
 
+    def _run_of(self, event):
+        """An event without a run of its own belongs to the latest rebuild of its key, if there was one."""
+        return event.get("rebuild") or self._runs.get(event["key"], [None])[-1]
+
     def _remember(self, line):
-        self._handled.add(line["idempotencyKey"])
+        run = line.get("rebuild")
+        if run and run not in self._runs.setdefault(line["key"], []):
+            self._runs[line["key"]].append(run)
+        self._handled.add((line["idempotencyKey"], run))
         if line["version"] is not None:
-            self._versions[line["key"]] = line["version"]
+            self._versions[line["key"], run] = line["version"]
         self.counts["handled"] += 1
 
 
@@ -161,7 +176,7 @@ class Receiver(BaseHTTPRequestHandler):
         events = message if isinstance(message, list) else [message]
         for event in events:
             with orders.one_at_a_time(event["key"]):
-                if orders.is_new(event["idempotencyKey"]):
+                if orders.is_new(event):
                     orders.handle(event)
         return self.drop() if how == "drop after" else self.answer(204)
 

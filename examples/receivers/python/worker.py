@@ -19,7 +19,9 @@ from receiver import LARGEST, Refused, Server, verify
 
 SCHEMA = """
 create table if not exists handled (idempotency_key text primary key);
-create table if not exists effects (number integer primary key, key text, data text, worker integer);
+create table if not exists rebuilds (number integer primary key, key text, run text, unique (key, run));
+create table if not exists effects (number integer primary key autoincrement, key text, data text, worker integer);
+create index if not exists effects_key on effects (key);
 """
 
 
@@ -46,9 +48,27 @@ class Worker(BaseHTTPRequestHandler):
     def apply_once(self, event):
         """A request that timed out may still be running on another worker. The primary key lets only one of them commit."""
         with closing(sqlite3.connect(self.server.database, timeout=30)) as db, db:
-            recorded = db.execute("insert into handled values (?) on conflict do nothing", [event["idempotencyKey"]])
-            if recorded.rowcount == 1:
+            # This locks all of SQLite. On a database server, lock the event's key.
+            db.execute("begin immediate")
+            if self.record_if_new(db, event):
                 self.apply(db, event)
+
+    def record_if_new(self, db, event):
+        """An event takes effect once, and once more after each rebuild has cleared its key."""
+        key, rebuild = event["key"], event.get("rebuild")
+        runs = [run for (run,) in db.execute("select run from rebuilds where key = ? order by number", [key])]
+        if rebuild and rebuild not in runs:
+            self.clear(db, key)
+            db.execute("insert into rebuilds (key, run) values (?, ?)", [key, rebuild])
+            runs.append(rebuild)
+        if rebuild and rebuild != runs[-1]:
+            return False  # A later rebuild has replaced this one.
+        record = " ".join([event["idempotencyKey"], *runs[-1:]])
+        return db.execute("insert into handled values (?) on conflict do nothing", [record]).rowcount == 1
+
+    def clear(self, db, key):
+        """Remove your effects of the key here. Its whole sequence follows."""
+        db.execute("delete from effects where key = ?", [key])
 
     def apply(self, db, event):
         """Your effect goes here, in the same transaction."""

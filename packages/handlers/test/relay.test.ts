@@ -86,6 +86,36 @@ test('a rebuild warns once that consumers may drop it', async () => {
   expect(warn).toHaveBeenCalledExactlyOnceWith(expect.anything(), expect.stringContaining('drops it'));
 });
 
+test('a rebuild marks only the events that it repeats, and fits wherever a replay does', async () => {
+  const sent = async (id: string, replay: boolean, own: object = {}): Promise<Record<string, unknown>> => {
+    const entries: object[] = [];
+    const respond = ({ Entries }: Request): object => {
+      entries.push(...Entries.map((entry) => ({ ...entry, ...entry.MessageAttributes })));
+      return { Successful: Entries };
+    };
+    const replayRun = { id, rebuilds: 'orders', isRebuild: true } as const;
+    await relayWith(respond, { headers: () => own })(event, testContext({ replay, replayRun }));
+    return { ...entries[0] };
+  };
+  const event = testEvent({ type: 'placed', payload: {} });
+  expect(await sent('r1', true)).toMatchObject({
+    replay: { StringValue: 'r1' },
+    rebuild: { StringValue: 'r1' },
+  });
+  expect(await sent('r1', true, { replay: null })).not.toHaveProperty('rebuild');
+  const full = await sent('r1', true, { a: '1', b: '2', c: '3', d: '4', e: '5' });
+  expect([full['replay'], full['rebuild']]).toMatchObject([{ StringValue: 'rebuild:r1' }, undefined]);
+
+  const [pending, retried, restarted] = [
+    await sent('r1', false),
+    await sent('r1', false),
+    await sent('r2', false),
+  ];
+  expect(pending).not.toHaveProperty('rebuild');
+  expect(retried).toEqual(pending);
+  expect(restarted['MessageDeduplicationId']).not.toBe(pending['MessageDeduplicationId']);
+});
+
 test('throttling slows the pipeline down', async () => {
   const throttled = Object.assign(new Error(), {
     name: 'RequestThrottled',

@@ -39,7 +39,7 @@ class StallingWorker(Worker):
 
     def do_GET(self):
         with closing(sqlite3.connect(self.server.database, timeout=30)) as db:
-            rows = db.execute("select key, data, worker from effects order by number").fetchall()
+            rows = db.execute("select key, data, worker, number from effects order by number").fetchall()
         self.answer(200)
         self.wfile.write(json.dumps(rows).encode())
 

@@ -8,13 +8,16 @@ import { TestLog, waitUntil } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, webhook } from 'strandline';
 import { memorySource } from 'strandline/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { expectWebhookRebuilds } from '../shared/remote-rebuilds.js';
 import { CommandFolder } from '../shared/strandline-command.js';
 
 const SECRET = `whsec_${Buffer.alloc(32, 1).toString('base64')}`;
 const KEYS = ['a', 'b', 'c', 'd'];
 const VERSIONS = [1, 2, 3, 4, 5];
 
-async function effectsAt({ port }: RunningTool): Promise<[key: string, data: string, worker: number][]> {
+async function effectsAt({
+  port,
+}: RunningTool): Promise<[key: string, data: string, worker: number, row: number][]> {
   return (await (await fetch(`http://127.0.0.1:${String(port)}/`)).json()) as never;
 }
 
@@ -92,5 +95,20 @@ test.each(['before the transaction', 'in the transaction'])(
       );
     expect(KEYS.map(versionsOf)).toEqual(KEYS.map(() => VERSIONS));
     expect(new Set(effects.map(([, , worker]) => worker)).size).toBeGreaterThan(1);
+  },
+);
+
+test(
+  'a pool of Python workers applies each rebuild once, and drops a plain replay',
+  { timeout: 480_000 },
+  async () => {
+    await using folder = new CommandFolder();
+    const database = folder.file('orders.db');
+    const workers = await Promise.all([startWorker(database), startWorker(database)]);
+    await expectWebhookRebuilds(await startBalancer(workers), SECRET, async (key) =>
+      (await effectsAt(workers[0])).flatMap(([own, data, , mark]) =>
+        own === key ? { ...(JSON.parse(data) as { version: number }), mark } : [],
+      ),
+    );
   },
 );

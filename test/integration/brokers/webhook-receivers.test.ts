@@ -17,6 +17,7 @@ import {
   type Source,
 } from 'strandline';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { expectWebhookRebuilds } from '../shared/remote-rebuilds.js';
 import { receiverCommand, type Handled, type ReceiverKind } from '../shared/webhook-receiver.js';
 
 const SECRET = `whsec_${Buffer.alloc(32, 1).toString('base64')}`;
@@ -100,6 +101,16 @@ describe.each<ReceiverKind>(['python', 'go'])('a receiver in %s', (kind) => {
     expect(taken).toBeGreaterThan(0);
     expect(after.handled).toBe(300);
     expect(after.duplicates).toBeGreaterThanOrEqual(counts.duplicates + taken);
+  });
+
+  test('applies each rebuild once, and drops a plain replay', { timeout: 480_000 }, async () => {
+    await using receiver = await start(SECRET, []);
+    await expectWebhookRebuilds(receiver.url, SECRET, async (key) => {
+      const lines = (await receiver.journal()).filter((line) => line.key === key);
+      const latest = lines.at(-1)?.rebuild;
+      return lines.flatMap(({ rebuild, version }, mark) => (rebuild === latest ? { version, mark } : []));
+    });
+    expect(await receiver.counts()).toMatchObject({ refused: 0, outOfOrder: 0 });
   });
 
   // How batches are posted is the same for every receiver: one of them proves it.

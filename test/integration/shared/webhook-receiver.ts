@@ -18,6 +18,7 @@ export interface Handled {
   readonly idempotencyKey: string;
   readonly key: string;
   readonly version: number | null;
+  readonly rebuild?: string;
 }
 
 const EXAMPLES = path.resolve(import.meta.dirname, '..', '..', '..', 'examples', 'receivers');
@@ -25,18 +26,18 @@ const EXAMPLES = path.resolve(import.meta.dirname, '..', '..', '..', 'examples',
 /** Finds or compiles what a receiver runs on. The first time that takes as long as the compiler does. */
 export async function receiverCommand(
   kind: ReceiverKind,
-): Promise<(secret: string) => Promise<ReceiverProcess>> {
+): Promise<(secret: string, flags?: readonly string[]) => Promise<ReceiverProcess>> {
   if (kind === 'go') {
     const file = await buildGoProgram(path.join(EXAMPLES, 'go'));
-    return (secret) =>
-      ReceiverProcess.start(kind, { env: {}, program: (args) => ({ file, args }) }, [], secret);
+    return (secret, flags = ['--flaky']) =>
+      ReceiverProcess.start(kind, { env: {}, program: (args) => ({ file, args }) }, flags, secret);
   }
   const python = await pythonTool();
   const script = path.join(EXAMPLES, 'python', 'receiver.py');
-  return (secret) => ReceiverProcess.start(kind, python, [script], secret);
+  return (secret, flags = ['--flaky']) => ReceiverProcess.start(kind, python, [script, ...flags], secret);
 }
 
-/** A receiver as a process of its own, which fails now and then. */
+/** A receiver as a process of its own, which by default fails now and then. */
 export class ReceiverProcess implements AsyncDisposable {
   static async start(
     kind: ReceiverKind,
@@ -46,7 +47,7 @@ export class ReceiverProcess implements AsyncDisposable {
   ): Promise<ReceiverProcess> {
     const running = await startTool(
       `receiver-${kind}`,
-      (port) => tool.program([...first, '--port', String(port), '--flaky']),
+      (port) => tool.program([...first, '--port', String(port)]),
       { ...tool.env, WEBHOOK_SECRET: secret },
     );
     const receiver = new ReceiverProcess(running);

@@ -1,4 +1,5 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { rebuildRunOf, type ReplayContext } from '../rebuild.js';
 import { envelopeOf } from './envelope.js';
 import { forwardedOf } from './forward.js';
 import type { ValidOptions } from './options.js';
@@ -35,11 +36,11 @@ const FRAME = 2;
 export function itemOf(
   event: OutboxEvent,
   options: Pick<ValidOptions, 'url' | 'urlOf' | 'origins' | 'forward'>,
-  ctx: Pick<HandlerContext, 'idempotencyKeyOf'>,
+  ctx: Pick<HandlerContext, 'idempotencyKeyOf'> & ReplayContext,
 ): BatchItem {
   const url = targetOf(event, options);
   const idempotencyKey = ctx.idempotencyKeyOf(event);
-  const envelope = envelopeOf(event, idempotencyKey, forwardedOf(event, options.forward));
+  const envelope = envelopeOf(event, idempotencyKey, forwardedOf(event, options.forward), rebuildRunOf(ctx));
   return new BatchItem(event, url, idempotencyKey, envelope);
 }
 

@@ -7,6 +7,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { ownHandler } from '@strandline/core/mistakes';
+import { RebuildWarnings } from '../rebuild.js';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
 import { givenBatchError } from './errors.js';
@@ -38,8 +39,10 @@ export type BatchWebhookHandler = ((events: readonly OutboxEvent[], ctx: Handler
 export function webhook(options: WebhookOptions): WebhookHandler {
   const valid = validate(options);
   const sender = new Sender(valid);
+  const warnings = warningsOf(valid);
   const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     if (Array.isArray(event)) throw givenBatchError();
+    warnings.beforeSending(event, ctx);
     await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
   };
   return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, sender));
@@ -52,9 +55,21 @@ export function webhook(options: WebhookOptions): WebhookHandler {
 export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler {
   const valid = validateBatch(options);
   const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
-  const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-    new BatchDelivery(shared, ctx).send(eventsIn(events));
+  const warnings = warningsOf(valid);
+  const handle = (given: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
+    const events = eventsIn(given);
+    for (const event of events) warnings.beforeSending(event, ctx);
+    return new BatchDelivery(shared, ctx).send(events);
+  };
   return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, shared.sender));
+}
+
+function warningsOf({ body }: ValidOptions): RebuildWarnings {
+  const place = body === 'envelope' ? "envelope's field rebuild" : 'header strandline-rebuild';
+  return new RebuildWarnings(
+    'This rebuild only reaches the webhook. A receiver that deduplicates by idempotencyKey or webhook-id alone drops it, and its cleared keys stay empty.',
+    `If the receiver ignores the ${place}, change it as docs/guides/webhooks.md describes, and rebuild again.`,
+  );
 }
 
 /** The logs that have the warning about an unused proxy. The handlers of a pipeline share one. */

@@ -9,18 +9,22 @@ const ESCAPED = /["\\\u0000-\u001f\ud800-\udfff]/;
  * Serializes an event: `type`, `timestamp` and `data` as in Standard Webhooks, plus the fields that identify and order
  * it. The payload is embedded as the database printed it, so numbers keep all their digits. The text is the same for
  * every attempt.
+ *
+ * @param rebuild the run id of the rebuild that repeats the event
  */
 export function envelopeOf(
   event: OutboxEvent,
   idempotencyKey: string,
   forwarded: Forwarded = NOTHING_FORWARDED,
+  rebuild?: string,
 ): string {
   const { id, type, key, position, transaction } = event;
   const { commitTime } = transaction;
   const data = dataOf(event);
   const needsNoEscapes =
     isPlain(id) && isPlain(idempotencyKey) && isPlain(commitTime) && isPlain(key) && isPlain(position);
-  if (forwarded === NOTHING_FORWARDED && needsNoEscapes && (type === null || isPlain(type))) {
+  const hasOnlyFixedFields = forwarded === NOTHING_FORWARDED && rebuild === undefined;
+  if (hasOnlyFixedFields && needsNoEscapes && (type === null || isPlain(type))) {
     // `join` makes one flat string. Concatenation would make a tree that takes twice the memory, and then flatten it.
     return [
       `{"id":"`,
@@ -42,7 +46,17 @@ export function envelopeOf(
   }
   const headers = envelopeMembers(forwarded.headers);
   const columns = envelopeMembers(forwarded.columns);
-  const fields = { id, idempotencyKey, type, timestamp: commitTime, key, position, headers, columns };
+  const fields = {
+    id,
+    idempotencyKey,
+    type,
+    timestamp: commitTime,
+    key,
+    position,
+    rebuild,
+    headers,
+    columns,
+  };
   return `${JSON.stringify(fields).slice(0, -1)},"data":${data}}`;
 }
 

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { rebuildRunOf, type ReplayContext } from '../rebuild.js';
 import { headersOf, traceContext } from '../trace-context.js';
 import type { BatchItem } from './batches.js';
 import { checkedJson, envelopeOf } from './envelope.js';
@@ -33,17 +34,19 @@ export function messageOf(
   event: OutboxEvent,
   url: URL,
   options: Pick<ValidOptions, 'body' | 'forward'>,
-  ctx: Pick<HandlerContext, 'idempotencyKeyOf'>,
+  ctx: Pick<HandlerContext, 'idempotencyKeyOf'> & ReplayContext,
 ): Message {
   const idempotencyKey = ctx.idempotencyKeyOf(event);
   const id = messageId([idempotencyKey]);
   const forwarded = forwardedOf(event, options.forward);
   const headers: Record<string, string> = { 'content-type': JSON_TYPE, 'idempotency-key': idempotencyKey };
   Object.assign(headers, traceContext(headersOf(event)), httpHeadersOf(forwarded, event.id));
+  const rebuild = rebuildRunOf(ctx);
   if (options.body === 'envelope')
-    return { url, id, headers, body: Buffer.from(envelopeOf(event, idempotencyKey, forwarded)) };
+    return { url, id, headers, body: Buffer.from(envelopeOf(event, idempotencyKey, forwarded, rebuild)) };
   const { type, body } = payloadOf(event);
   Object.assign(headers, { 'content-type': type }, metadataOf(event, idempotencyKey));
+  if (rebuild !== undefined) headers['strandline-rebuild'] = headerText(rebuild);
   return { url, id, headers, body };
 }
 

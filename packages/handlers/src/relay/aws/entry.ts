@@ -32,6 +32,11 @@ export function entryOf({ event, id, headers, body: payload }: Message, maxBytes
   let attributes = Object.entries({ ...headers, payloadEncoding }).filter(([, value]) => value !== '');
   for (const name of DISPENSABLE)
     if (attributes.length > MAX_ATTRIBUTES) attributes = attributes.filter(([other]) => other !== name);
+  // An event that fits in a replay must fit in a rebuild, so `replay` then stands for both attributes.
+  if (attributes.length > MAX_ATTRIBUTES && 'rebuild' in headers && headers['rebuild'] === headers['replay'])
+    attributes = attributes
+      .filter(([name]) => name !== 'rebuild')
+      .map(([name, value]) => [name, name === 'replay' ? `rebuild:${value}` : value]);
   if (attributes.length > MAX_ATTRIBUTES)
     throw new BrokerRefusedError(
       'BROKER_MESSAGE',

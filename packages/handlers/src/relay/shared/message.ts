@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { identityOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { parse, stringify } from 'lossless-json';
+import { rebuildRunOf } from '../../rebuild.js';
 import { headersOf, traceContext } from '../../trace-context.js';
 import { BrokerRefusedError } from './errors.js';
 import { HEADER_NAME, HEADER_NAME_RULE, type CommonOptions } from './options.js';
@@ -45,6 +46,8 @@ export function messageOf(
   };
   if (event.type !== null) headers['eventType'] = text(event.type);
   if (run !== null) headers['replay'] = text(run);
+  const rebuild = rebuildRunOf(ctx);
+  if (rebuild !== undefined) headers['rebuild'] = text(rebuild);
   if (event.payloadText === null) headers['payloadEncoding'] = 'null';
   const hasHeaders = event.headersText !== null && event.headersText !== '{}';
   if (hasHeaders) headers['headers'] = asciiJson(event.headersText);
@@ -59,8 +62,13 @@ export function messageOf(
       if (value === null) Reflect.deleteProperty(headers, name);
       else headers[name] = text(value);
     }
+  // `rebuild` qualifies `replay`, so a `headers` function that removes or replaces that one removes this one too.
+  if (rebuild !== undefined && headers['rebuild'] === text(rebuild) && headers['replay'] !== text(rebuild))
+    delete headers['rebuild'];
   const body = event.payloadFormat === 'bytes' ? (event.payload as Buffer | null) : event.payloadText;
-  return { event, id: deduplicationId(event, ctx.pipeline, run), headers, body };
+  // A rebuild that starts over clears the key again, so the broker must also pass a pending event that it has had before.
+  const id = deduplicationId(event, ctx.pipeline, ctx.replayRun?.id ?? run);
+  return { event, id, headers, body };
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { ownHandler } from '@strandline/core/mistakes';
+import { RebuildWarnings } from '../../rebuild.js';
 import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
 import { messageOf, type Message } from './message.js';
@@ -50,7 +51,10 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   let publisher: Publisher | null = null;
   let unacknowledged = 0;
   let isClosing = false;
-  let hasWarned = false;
+  const warnings = new RebuildWarnings(
+    'This rebuild only reaches the broker. A consumer that deduplicates by idempotencyKey alone drops it, and its cleared keys stay empty.',
+    'If the consumer ignores the headers rebuild and replay, change it as docs/guides/brokers.md describes, and rebuild again.',
+  );
 
   /** Pipelines can share a handler, and one that stops must not fail the messages of another. */
   const closeIfIdle = (): void => {
@@ -62,13 +66,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
 
   const publish = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     publisher ??= broker.createPublisher();
-    if (ctx.replayRun?.isRebuild === true && !hasWarned) {
-      hasWarned = true;
-      ctx.log.warn(
-        { remedy: 'Have it record the header replay with the idempotency key, and rebuild again.' },
-        'This rebuild only reaches the broker. A consumer that deduplicates by idempotencyKey alone drops it, and its cleared keys stay empty.',
-      );
-    }
+    warnings.beforeSending(event, ctx);
     unacknowledged += 1;
     try {
       await publisher.publish(messageOf(event, ctx, options, broker.unsafe), ctx);
