@@ -49,18 +49,26 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
   const written = new WeakSet<OutboxEvent>();
   /** The calls that have passed a part of their one-key batch to this relay. */
   const begun = new WeakSet<object>();
+  let hasWarned = false;
   let library: { readonly Producer: typeof Producer } | null = null;
 
   /**
    * Each pipeline has its own producer, so that the pending requests of one that stops cannot delay another, or the
    * reverse.
    */
-  const producerFor = (
-    { pipeline, replay }: HandlerContext,
-    { Producer }: NonNullable<typeof library>,
-  ): Producer => {
+  const producerFor = (ctx: HandlerContext, { Producer }: NonNullable<typeof library>): Producer => {
+    const { pipeline, replayRun } = ctx;
+    if (replayRun?.isRebuild === true && !hasWarned) {
+      hasWarned = true;
+      ctx.log.warn(
+        { remedy: "Have onReplayStart delete the consumer's records of those ids too, and rebuild again." },
+        'This rebuild only reaches Kafka. A consumer that deduplicates by the header id drops it, and its cleared keys stay empty.',
+      );
+    }
     const known = producers.get(pipeline);
     if (known !== undefined) return known;
+    // `ctx.replay` is false for the pending events of a rebuild.
+    const replay = ctx.replay || (replayRun?.rebuilds ?? pipeline) !== pipeline;
     // A replay runs beside its pipeline. With the same transactional id, the two would fence each other.
     const transactionalId =
       replay || valid.transactionalId === false ? null : (valid.transactionalId ?? `strandline-${pipeline}`);

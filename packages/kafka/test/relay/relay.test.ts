@@ -88,6 +88,19 @@ test('a replay does not take the transactional id of its running pipeline', asyn
   expect(broker.count('findCoordinator')).toBe(1);
 });
 
+test('a rebuild warns once, and its pending events do not take the transactional id either', async () => {
+  await using broker = await ScriptedBroker.start();
+  const relay = relayKafka({ brokers: broker.address, topic: broker.topic, transactionalId: 'mine' });
+  relays.push(relay);
+  const [log, replayRun] = [testLog(), { id: 'run', rebuilds: 'shop', isRebuild: true } as const];
+  for (const replay of [false, true])
+    await publish(relay, 'again', context({ pipeline: 'shop-replay', replay, replayRun, log }));
+  expect(log.lines).toEqual([expect.stringContaining('drops it')]);
+  expect(broker.count('findCoordinator')).toBe(0);
+  await publish(relay, 'left to the live pipeline', context({ replayRun }));
+  expect(broker.count('findCoordinator')).toBe(1);
+});
+
 test('a missing leader is logged once, and so is the recovery', async () => {
   await using broker = await ScriptedBroker.start();
   const relay = relayTo(broker);
