@@ -45,6 +45,7 @@ const NAMES = [
   'on Postgres 17 a failover',
   'release eaeb910 on mysql its checkpoint replaces a lost offset',
   'checks of release eaeb910 on mariadb a lost log is repaired beside its table mark',
+  'rebuilds of release eaeb910 on mysql its killed rebuild of all keys starts over',
 ];
 
 test.each(NAMES)('in every file, exactly one run has a test named "%s"', (name) => {

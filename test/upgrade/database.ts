@@ -11,6 +11,11 @@ export type Kind = 'postgres' | 'mysql' | 'mariadb';
 /** On MySQL the database name is part of `event.table`, and so of idempotency keys and inbox records. */
 export const DATABASE = 'strandline_golden';
 
+interface Connection {
+  query(sql: string): Promise<unknown>;
+  release(): void;
+}
+
 /** One database, as the generator and the tests use it. */
 export class GoldenDatabase implements AsyncDisposable {
   readonly #pool: pg.Pool | mysql.Pool;
@@ -72,6 +77,32 @@ export class GoldenDatabase implements AsyncDisposable {
     return this.#pool instanceof pg.Pool
       ? this.library.inbox(this.#pool, effect)
       : this.library.inbox(this.#pool, effect);
+  }
+
+  /** Where an inbox on an ORM keeps its table. */
+  get ormSchema(): string {
+    return this.kind === 'postgres' ? 'strandline' : `strandline_${DATABASE}`;
+  }
+
+  /** An inbox stores the same through this as through an ORM. */
+  adapter(): Strandline.InboxAdapter<Connection> {
+    const pool = this.#pool;
+    return {
+      async transaction(work) {
+        const tx: Connection = await (pool instanceof pg.Pool ? pool.connect() : pool.getConnection());
+        try {
+          await tx.query('begin');
+          await work(tx);
+          await tx.query('commit');
+        } catch (error) {
+          await tx.query('rollback');
+          throw error;
+        } finally {
+          tx.release();
+        }
+      },
+      runSql: (tx, sql) => tx.query(sql),
+    };
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -133,10 +133,23 @@ export interface RebuildsFixture {
 export interface ChecksFixture {
   readonly converting: StoredPipeline & { readonly entries: readonly HistoryEntry[] };
   readonly reused: StoredPipeline & { readonly applied: readonly EventRecord[] };
-  readonly tableMark: StoredPipeline;
+  /** Only eaeb910 wrote one. */
+  readonly tableMark?: StoredPipeline;
   readonly checking: StoredPipeline;
   /** Only on MariaDB. */
   readonly refuted?: StoredPipeline;
+  /** Only on MariaDB, since 2775013. */
+  readonly newServer?: StoredPipeline & { readonly positions: Readonly<Record<string, string>> };
+}
+
+/** `generate/ids.ts` describes these pipelines. */
+export interface IdsFixture {
+  readonly remembered: StoredPipeline;
+  readonly corrected: StoredPipeline;
+  readonly ormInbox: StoredPipeline & {
+    readonly events: readonly EventRecord[];
+    readonly inboxDump: readonly string[];
+  };
 }
 
 export interface RelaysFixture {
@@ -178,6 +191,9 @@ export interface Fixtures {
   readonly 'postgres-checks': ChecksFixture;
   readonly 'mysql-checks': ChecksFixture;
   readonly 'mariadb-checks': ChecksFixture;
+  readonly 'postgres-ids': IdsFixture;
+  readonly 'mysql-ids': IdsFixture;
+  readonly 'mariadb-ids': IdsFixture;
   readonly relays: RelaysFixture;
   readonly yaml: YamlFixture;
 }

@@ -86,6 +86,24 @@ const nats: Capture = async (library, send) => {
   return sent;
 };
 
+const pubsub: Capture = async (library, send) => {
+  const sent: unknown[] = [];
+  class PublisherClient {
+    initialize = (): Promise<void> => Promise.resolve();
+    close = (): Promise<void> => Promise.resolve();
+    publish({ topic, messages }: { topic: string; messages: { data: Buffer }[] }): Promise<object[]> {
+      const messageIds = messages.map((one) => sent.push({ topic, ...one, data: textOf(one.data) }));
+      return Promise.resolve([{ messageIds }]);
+    }
+  }
+  class PubSub {
+    readonly options = {};
+  }
+  const client = { PubSub, v1: { PublisherClient } };
+  await send(library.relayPubsub({ topic: 'projects/shop/topics/orders', client, copyHeaders }));
+  return sent;
+};
+
 /** This relay takes no client, so its records are read from the wire. */
 function kafka(options: Partial<RelayKafkaOptions>): Capture {
   return async (library, send) => {
@@ -112,6 +130,7 @@ export const RELAYS: Readonly<Record<string, Capture>> = {
   sns,
   rabbitmq,
   nats,
+  pubsub,
   kafka: kafka({}),
   'kafka with JSON converters': kafka({
     keyConverter: 'json',

@@ -10,7 +10,10 @@ const restored = restorer();
 
 describe.each(releases('postgres-checks'))('checks of release %s', (release) => {
   describe.each(databaseKinds)('on %s', (kind) => {
-    const { converting, reused, tableMark, checking, refuted } = fixture(release, `${kind}-checks`);
+    const { converting, reused, tableMark, checking, refuted, newServer } = fixture(
+      release,
+      `${kind}-checks`,
+    );
 
     test('its half converted history is read whole, and a start converts the rest', async () => {
       const golden = await restored(kind, converting);
@@ -47,20 +50,21 @@ describe.each(releases('postgres-checks'))('checks of release %s', (release) => 
       expect(effects).toEqual(['another']);
     });
 
-    test('a lost log is repaired beside its table mark', async () => {
-      const golden = await restored(kind, tableMark);
-      await expectWhole(golden, tableMark);
-      await golden.insert({ 11: 'a', 12: 'a' });
-      await golden.db.loseLog();
-      {
-        await using pipeline = golden.define({ onGap: 'repair' });
-        await pipeline.start();
-        await golden.insert({ 13: 'a' });
-        await golden.untilHandled(13);
-      }
-      expect(golden.live).toEqual(['11', '12', '13']);
-      expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 5, delivered: 5 });
-    });
+    if (tableMark !== undefined)
+      test('a lost log is repaired beside its table mark', async () => {
+        const golden = await restored(kind, tableMark);
+        await expectWhole(golden, tableMark);
+        await golden.insert({ 11: 'a', 12: 'a' });
+        await golden.db.loseLog();
+        {
+          await using pipeline = golden.define({ onGap: 'repair' });
+          await pipeline.start();
+          await golden.insert({ 13: 'a' });
+          await golden.untilHandled(13);
+        }
+        expect(golden.live).toEqual(['11', '12', '13']);
+        expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 5, delivered: 5 });
+      });
 
     test('a damaged note of a gap is reported, and counts again once it is restored', async () => {
       const golden = await restored(kind, reused);
@@ -72,7 +76,7 @@ describe.each(releases('postgres-checks'))('checks of release %s', (release) => 
       expect(await verified(golden)).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'reused-ids' }] });
     });
 
-    test('its unfinished comparison continues beside a violated table mark', async () => {
+    test('its unfinished comparison continues, also beside a violated table mark', async () => {
       const golden = await restored(kind, checking);
       await expectWhole(golden, checking);
       // Otherwise the progress would expire as the fixture ages.
@@ -87,6 +91,16 @@ describe.each(releases('postgres-checks'))('checks of release %s', (release) => 
       expect((await golden.notes()).has('check')).toBe(false);
       expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 5, delivered: 5 });
     });
+
+    if (newServer !== undefined)
+      test('a replay that may lack the rows of its repair on a new server is not complete', async () => {
+        const golden = await restored(kind, newServer);
+        await expectWhole(golden, newServer);
+        await using pipeline = golden.define();
+        const isCompleteAfter = async (id: string): Promise<boolean | undefined> =>
+          (await pipeline.previewReplay({ from: { position: newServer.positions[id] ?? '' } })).complete;
+        expect([await isCompleteAfter('3'), await isCompleteAfter('5')]).toEqual([false, true]);
+      });
 
     if (refuted !== undefined)
       test('the rows that its refuted log omits are replayed in order', async () => {

@@ -2,8 +2,9 @@ import { recordOf, type EventRecord, type Source } from '@strandline/core';
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { waitUntil } from '../../kit/src/wait-until.js';
+import { continueBinlog } from '../continue-log.js';
 import { fixture, PIPELINE, type ChecksFixture, type StoredPipeline } from '../fixtures.js';
-import { insertOf, OUTBOX_DDL, type RecoveryPipeline } from '../recovery-pipeline.js';
+import { insertOf, OUTBOX_DDL, RecoveryPipeline } from '../recovery-pipeline.js';
 import { restore } from '../restore.js';
 import { assertContains, deliver, skip, stored, type Stage } from './stage.js';
 
@@ -16,8 +17,11 @@ export async function checksFixture(stage: Stage): Promise<ChecksFixture> {
   return {
     converting: await stage.play(converting, []),
     reused: await stage.play(reused),
-    ...(await stage.play(marks, [OUTBOX_DDL.replace('bigint', `bigint ${counter}`)])),
-    ...(stage.kind === 'mariadb' && { refuted: await stage.play(refuted) }),
+    checking: await stage.play(checking, [OUTBOX_DDL.replace('bigint', `bigint ${counter}`)]),
+    ...(stage.kind === 'mariadb' && {
+      refuted: await stage.play(refuted),
+      newServer: await stage.play(newServer),
+    }),
   };
 }
 
@@ -58,45 +62,20 @@ async function reused(golden: RecoveryPipeline): Promise<ChecksFixture['reused']
 }
 
 /**
- * Two states of one pipeline.
+ * Rows 1, 10 and 5 were delivered, and an operator has moved the offset past 11. The log has delivered 12. The stores are copied when a
+ * repair has saved the progress of its comparison, and has planned nothing yet.
  *
- * - `tableMark`: rows 1 and 10 were delivered, and the table mark is at 10.
- * - `checking`: row 5 has arrived below the mark, and an operator has moved the offset past 11. The log has delivered 12. The stores are copied when a repair
- *   has saved the progress of its comparison, and has planned nothing yet.
+ * The fixture of eaeb910 also has a table mark at 10, which row 5 has violated. Its `tableMark` is the state before that row.
  */
-async function marks(golden: RecoveryPipeline): Promise<Pick<ChecksFixture, 'tableMark' | 'checking'>> {
-  const untilNoted = (name: string, text: string): Promise<unknown> =>
-    waitUntil(`the ${name} is noted`, async () => (await golden.notes()).get(name)?.includes(text), {
-      deadlineMs: 150_000,
-      everyMs: 200,
-    });
-  const untilMarked = async (): Promise<void> => {
-    await golden.withStore((store) => store.idLists?.().remove(PIPELINE, 'table mark'));
-    await untilNoted('table mark', '"id":"10"');
-  };
-  if (golden.db.kind === 'postgres') await golden.db.run("select setval('outbox_id_seq', 10)");
+async function checking(golden: RecoveryPipeline): Promise<StoredPipeline> {
   await deliver(golden, { 1: 'a', 10: 'a' });
-  {
-    await using pipeline = golden.define();
-    await pipeline.start();
-    await untilMarked();
-  }
-  const tableMark = await stored(golden);
-  {
-    // An owner watches only a mark that it has set itself.
-    await using pipeline = golden.define();
-    await pipeline.start();
-    await untilMarked();
-    await golden.insert({ 5: 'a' });
-    await untilNoted('table mark violated', '"id":"5"');
-  }
+  await deliver(golden, { 5: 'a' });
   await skip(golden, { 11: 'b' });
   await deliver(golden, { 12: 'a' });
   const copies: StoredPipeline[] = [];
   await using pipeline = golden.define({ source: withSlowRows(golden.source()) });
   await pipeline.repair({ review: async () => copies.push(await stored(golden)) });
-  const checking = copies[0] ?? assert.fail('no review');
-  return { tableMark, checking: assertContains(checking, /counts:\{entries:3/, /table mark violated/) };
+  return assertContains(copies[0] ?? assert.fail('no review'), /counts:\{entries:3/);
 }
 
 /** The first rows that it reads by their ids arrive only when a comparison is due to save its progress. */
@@ -122,4 +101,27 @@ async function refuted(golden: RecoveryPipeline): Promise<StoredPipeline> {
   await deliver(golden, { 4: 'a' }, { onGap: 'repair' });
   assert.deepEqual(golden.live, ['1', '2', '3', '4']);
   return assertContains(await stored(golden), /'refuted'/, /'servers'/);
+}
+
+/**
+ * After row 1 the server has changed, and its binlog begins after row 2. It had 3 and 4 when an automatic repair delivered 2, which can
+ * therefore have committed as late as 4. Rows 5 and 6 followed.
+ */
+async function newServer(
+  first: RecoveryPipeline,
+  stage: Stage,
+): Promise<NonNullable<ChecksFixture['newServer']>> {
+  await deliver(first, { 1: 'a' });
+  const { dump, offsets } = await stored(first);
+  const { watermark } = offsets[PIPELINE] ?? assert.fail('no offset');
+  return stage.play(async ({ db }) => {
+    await continueBinlog(db, { after: watermark, events: [], through: watermark });
+    const golden = new RecoveryPipeline(db, first.storage);
+    await golden.insert({ 2: 'a' });
+    await db.loseLog();
+    await golden.insert({ 3: 'a', 4: 'a' });
+    await deliver(golden, { 5: 'a', 6: 'a' }, { onGap: 'repair' });
+    const positions = Object.fromEntries(golden.events.map(({ id, position }) => [id, position]));
+    return { positions, ...assertContains(await stored(golden), /'server since'/, /reaches:/) };
+  }, dump);
 }

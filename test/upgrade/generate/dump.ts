@@ -13,7 +13,8 @@ async function dumpMysql(db: GoldenDatabase, table: string): Promise<string[]> {
   const [created] = await db.run(`show create table ${table}`);
   const rows = await db.run(`select * from ${table}`);
   return [
-    String(created?.['Create Table']),
+    // The server leaves out the table's database.
+    String(created?.['Create Table']).replace(/`\w+`/, `\`${table.replace('.', '`.`')}\``),
     ...rows.map(
       (row) =>
         `insert into ${table} values (${Object.values(row)

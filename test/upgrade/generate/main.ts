@@ -7,6 +7,7 @@ import {
   FIXTURES,
   type ChecksFixture,
   type Fixtures,
+  type IdsFixture,
   type PlansFixture,
   type ProgressFixture,
   type RebuildsFixture,
@@ -14,6 +15,7 @@ import {
 } from '../fixtures.js';
 import { checksFixture } from './checks.js';
 import { databaseFixture } from './databases.js';
+import { idsFixture } from './ids.js';
 import { kafkaFixture } from './kafka.js';
 import { storeFixtures } from './offset-stores.js';
 import { plansFixture } from './plans.js';
@@ -62,6 +64,9 @@ const fixtures: Fixtures = {
   'postgres-checks': postgres.checks,
   'mysql-checks': mysql.checks,
   'mariadb-checks': mariadb.checks,
+  'postgres-ids': postgres.ids,
+  'mysql-ids': mysql.ids,
+  'mariadb-ids': mariadb.ids,
   relays: await relaysFixture(checkout),
   yaml,
   kafka: await kafkaFixture(checkout),
@@ -77,6 +82,7 @@ async function pipelineFixtures(kind: Kind): Promise<{
   plans: PlansFixture;
   rebuilds: RebuildsFixture;
   checks: ChecksFixture;
+  ids: IdsFixture;
 }> {
   const stage = new Stage(library, kind);
   return {
@@ -85,5 +91,6 @@ async function pipelineFixtures(kind: Kind): Promise<{
     plans: await plansFixture(stage),
     rebuilds: await rebuildsFixture(stage),
     checks: await checksFixture(stage),
+    ids: await idsFixture(stage),
   };
 }

@@ -19,6 +19,7 @@ const VARIANTS: readonly Partial<Core.EventRecord>[] = [
   { payloadText: 'not XML: \u0001', payloadFormat: 'text' },
   { payloadText: '\\x00ff10', payloadFormat: 'bytes' },
   { position: 'snapshot:["repair","0123456789abcdef","1","0/5071880:0"]' },
+  { key: 'k'.repeat(1_025) },
 ];
 
 function recordOf(variant: Partial<Core.EventRecord>, n: number): Core.EventRecord {

@@ -55,7 +55,8 @@ export const CI = {
   deferred: [
     '^(?:on |after a )?mariadb',
     '^on Postgres 17',
-    '^release eaeb910 on m',
+    '^release (?:eaeb910|2775013) on m',
+    '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
     '^\\w+ of release \\w+ on mariadb',
   ],
 };

@@ -1,0 +1,62 @@
+import { restoreEvent } from '@strandline/core';
+import { databaseKinds } from '@strandline/test-kit';
+import { inbox } from 'strandline';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { fixture, PIPELINE, releases } from '../../upgrade/fixtures.js';
+import { context } from '../shared/inbox-database.js';
+import { expectWhole, restorer, verified } from './upgrade-stage.js';
+
+const restored = restorer();
+
+describe.each(releases('postgres-ids'))('ids of release %s', (release) => {
+  describe.each(databaseKinds)('on %s', (kind) => {
+    const { remembered, corrected, ormInbox } = fixture(release, `${kind}-ids`);
+
+    test('a repair repeats none of its expired events, and leaves no doubt', async () => {
+      const golden = await restored(kind, remembered);
+      await expectWhole(golden, remembered);
+      await golden.insert({ 4: 'a', 5: 'z' });
+      await golden.db.loseLog();
+      {
+        await using pipeline = golden.define({ onGap: 'repair' });
+        await pipeline.start();
+        await golden.untilHandled(4, 5);
+      }
+      expect(golden.live.toSorted()).toEqual(['4', '5']);
+      expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 5, delivered: 5 });
+    });
+
+    test('a rebuild has its reformatted row, and the row that replaced a discarded one', async () => {
+      const golden = await restored(kind, corrected);
+      await expectWhole(golden, corrected);
+      await using pipeline = golden.rebuildable({ history: { payloads: true } });
+      expect(await (await pipeline.rebuild({ key: 'a' })).finished).toMatchObject({ complete: true });
+      expect(golden.events).toMatchObject([
+        { id: '1', payloadText: '{"n": 1e0}' },
+        { id: '2', type: 'corrected' },
+      ]);
+    });
+
+    test("its ORM inbox's table is found, and a half applied event stays reported", async () => {
+      const golden = await restored(kind, ormInbox);
+      const { db } = golden;
+      if (kind !== 'postgres') onTestFinished(async () => void (await db.run(`drop schema ${db.ormSchema}`)));
+      for (const statement of ormInbox.inboxDump) await db.run(statement);
+      await expectWhole(golden, ormInbox);
+      const effects: string[] = [];
+      const handle = inbox(db.adapter(), (_, { id }) => effects.push(id));
+      const deliver = async (): Promise<void> => {
+        for (const event of ormInbox.events)
+          await handle(restoreEvent(event), context({ pipeline: PIPELINE }));
+      };
+      if (kind !== 'postgres') {
+        const error = await deliver().catch((thrown: unknown) => thrown);
+        expect([error, effects]).toMatchObject([{ code: 'INBOX_ENDED' }, []]);
+        await db.run(/DELETE FROM [^;]+/.exec(String(error))?.[0] ?? expect.fail('no remedy'));
+      }
+      await deliver();
+      await deliver();
+      expect(effects).toEqual(['2']);
+    });
+  });
+});
