@@ -104,7 +104,7 @@ describe('whether a pipeline has settled everything before the end', () => {
     const now = point(`${A}:1-12`);
     expect(notSettled(now, offset, onMysql, now, false)).toBeNull();
     expect(notSettled(now, offset, onMysql, now, true)).toMatch(
-      /another replication topology.*Reset its offset/,
+      /another replication topology.*verify --repair/,
     );
   });
 

@@ -68,8 +68,8 @@ export function notSettled(
 
 const FOREIGN =
   'its offset belongs to another replication topology: ' +
-  'this server has executed none of its transactions. Reset its offset and start ' +
-  'it on this server';
+  'this server has executed none of its transactions. If it reads this outbox, ' +
+  'point it at this server and run strandline verify --repair for it, or retire it with strandline destroy';
 const AHEAD =
   'its offset is past the end of the binlog, so it belongs to another server or predates a binlog reset';
 
