@@ -102,3 +102,34 @@ test('the history tells a skipped or discarded event from a later row with its i
   );
   expect(await statesOf(next, 'a')).toBe('skipped,delivered');
 });
+
+test.each(['mysql', 'mariadb'] as const)(
+  '%s: a replay passes over the insert of a skipped snapshot row that was updated, and not over a new row with its id',
+  async (kind) => {
+    await using stage = await HistoryStage.create(kind);
+    const options = { source: stage.source('snapshot'), history: undefined, onFailure: 'skip' } as const;
+    await stage.deliver(['before'], { name: `${stage.name}-0`, history: undefined });
+    const from = { position: stage.handled[0]?.position ?? '' };
+    const [id = ''] = await stage.insert('a', 'b');
+    await stage.sql(`update outbox set payload = '{"tries": 1}' where id = ${id}`);
+    const failing = (event: OutboxEvent): void => {
+      if (event.id === id) throw new PermanentError('poison');
+      stage.handled.push(event);
+    };
+    await stage.deliver(['a'], { ...options, handle: failing });
+    const replay = async (): Promise<unknown> => {
+      await using pipeline = stage.define({ ...options, handle: failing });
+      return await (
+        await pipeline.replay({ from })
+      ).finished;
+    };
+    expect(await replay()).toMatchObject({ state: 'completed', events: 2, passedOver: 1 });
+
+    await stage.sql(`delete from outbox where id = ${id}`);
+    await stage.sql(
+      `insert into outbox (id, \`key\`, token, place, payload) values (${id}, 'a', 'new', 0, '{"new": true}')`,
+    );
+    await stage.deliver(['a'], options);
+    await expect(replay()).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+  },
+);

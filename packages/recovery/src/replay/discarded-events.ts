@@ -2,6 +2,7 @@ import {
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type DiscardedEvent,
+  type HistoryEntry,
   type OutboxEvent,
   type RecordedId,
 } from '@strandline/core';
@@ -16,12 +17,16 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { entryOf, hasChecksum, pairOf } from '../history/entries.js';
+import { isSnapshotRow, SnapshotInserts } from './snapshot-inserts.js';
 
 /** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
 export class DiscardedEvents {
   readonly #config: PipelineConfig;
   /** The marks that the dead letters will get. */
   readonly #coming = new Set<string>();
+  /** Those of the dead letters that the start snapshot has read, by `nameOf`. */
+  readonly #ofSnapshot = new Map<string, HistoryEntry>();
+  readonly #inserts = new SnapshotInserts();
 
   constructor(config: PipelineConfig) {
     this.#config = config;
@@ -29,6 +34,7 @@ export class DiscardedEvents {
 
   add(letter: DeadLetter): void {
     for (const mark of discardMarksOf(letter.event, letter)) this.#coming.add(nameOf(mark));
+    if (isSnapshotRow(letter.event)) this.#ofSnapshot.set(nameOf(letter.event), entryOf(letter.event, false));
   }
 
   async without(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
@@ -44,18 +50,23 @@ export class DiscardedEvents {
     const accepted = await history?.store.accepted?.(name, ids);
     const candidates = marked.flatMap(({ id, key, event }) => {
       const entry = { ...entryOf(event, false), key, event };
-      return [
-        entry,
-        ...recordsOf(event, recorded?.get(id), accepted?.get(id)).map((record) => ({
-          ...entry,
-          ...record,
-          key,
-        })),
-      ];
+      const own = recordsOf(event, recorded?.get(id), accepted?.get(id));
+      const records = own.length > 0 ? own : this.#snapshotRowsOf(event, key, recorded?.get(id));
+      return [entry, ...records.map((record) => ({ ...entry, ...record, key }))];
     });
     const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
     const discarded = new Set(found.map(({ event }) => event));
     return events.filter((event) => !discarded.has(event));
+  }
+
+  /** How the start snapshot read the row of an insert that the live pipeline never saw. */
+  #snapshotRowsOf(
+    event: OutboxEvent,
+    key: string,
+    recorded: RecordedId | undefined,
+  ): Partial<HistoryEntry>[] {
+    const rows = [this.#ofSnapshot.get(nameOf({ id: event.id, key })) ?? [], recorded?.entries ?? []].flat();
+    return rows.filter((row) => row.key === key && this.#inserts.isInsertOf(row, event));
   }
 
   readonly #marked = async <Mark extends DiscardedEvent>(

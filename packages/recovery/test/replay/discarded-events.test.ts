@@ -69,3 +69,16 @@ describe.each(['a mark', 'a dead letter'])('when only %s is left of a discarded 
 test('a mark of 0.4.0 still leaves its event out', async () => {
   expect(await historyWith([{ id: '7', key: 'a' }], null).without([event('5', 1)])).toEqual([]);
 });
+
+describe('a discarded row that was updated before it was read from the table', () => {
+  test.each<[string, string, OutboxEvent[], string[]]>([
+    ['stands for its insert before a snapshot', TABLE, [event('1', 2), event('2', 6)], ['2']],
+    ['stands for one insert in the second of the snapshot', TABLE, [event('1', 5), event('2', 5)], ['2']],
+    ['stands for no later insert', TABLE, [event('2', 6)], ['2']],
+    ['stands for no insert before a repair, which may have been delivered', REPAIR, [event('1', 2)], ['1']],
+  ])('%s', async (_, position, read, delivered) => {
+    const discarded = historyWith([], null);
+    discarded.add({ ...FAILED, event: event(position, 5.5, 2) });
+    expect((await discarded.without(read)).map((one) => one.position)).toEqual(delivered);
+  });
+});
