@@ -127,6 +127,22 @@ export type DiscardedEvent = Pick<HistoryEntry, 'id' | 'key'>;
 
 export type IdChecksum = Pick<HistoryEntry, 'id' | 'checksum'>;
 
+/** The key of an expired entry, in a few bytes. It tells the entry's row from a new one with the same id, type and payload. */
+export interface KeyStamp {
+  /** The 32-bit FNV-1a hash of the key's UTF-16 code units; 0 for a key that begins with `unordered:`. */
+  readonly keyChecksum: number;
+  /** The entry's commit time in Unix milliseconds, which shows under which mapping it was recorded. */
+  readonly committedAt: number;
+}
+
+/** An id whose row has outlived its entries, with the traits of the latest one. */
+export interface RememberedId {
+  readonly id: string;
+  readonly checksum: number | null;
+  /** Absent if a release before 0.6.0 expired the entry. A store may leave it out, and needs none for a UUID. */
+  readonly stamp?: KeyStamp | undefined;
+}
+
 /** What is known about an event id. */
 export interface RecordedId {
   /** Recorded, but not settled when the history was last written. */
@@ -138,12 +154,14 @@ export interface RecordedId {
   /** Only on request: those entries, and the checksum of the latest one that has expired, if that is known. */
   readonly entries?: readonly RecordedEntry[];
   readonly expiredChecksum?: number | null;
+  /** The stamp of that entry, if it has one. */
+  readonly expiredStamp?: KeyStamp | undefined;
 }
 
 export interface ExpiredSegment extends HistorySegment {
   readonly ids: readonly string[];
   /** The checksums of its entries, and those that are remembered for the same ids. */
-  readonly checksums?: readonly { readonly id: string; readonly checksum: number | null }[];
+  readonly checksums?: readonly RememberedId[];
 }
 
 /** A store written for an earlier release omits `transaction` and `checksum`. Repairs are then slower, and reused ids go unnoticed. */
@@ -198,9 +216,7 @@ export interface HistoryStore {
   /** Remembered ids, in a stable order. `after` is the last id of the previous page. */
   remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]>;
   /** All remembered ids in pages, each with the checksum of its latest expired entry. Null if an earlier release expired it. */
-  rememberedChecksums(
-    pipeline: string,
-  ): AsyncIterable<readonly { readonly id: string; readonly checksum: number | null }[]>;
+  rememberedChecksums(pipeline: string): AsyncIterable<readonly RememberedId[]>;
   /** Records events whose discarded dead letters are about to be deleted. A mark lasts as long as its entry or remembered id. */
   markDiscarded(fence: HistoryFence, events: readonly DiscardedEvent[]): Promise<'stored' | 'fenced'>;
   /** Those of the events that are marked as discarded. */

@@ -88,10 +88,13 @@ export type {
   HistoryStore,
   HistoryWrite,
   IdChecksum,
+  KeyStamp,
   RecordedEntry,
   RecordedId,
+  RememberedId,
 } from './history.js';
 export { UNDELIVERABLE_CHECKSUM } from './history.js';
+export { keyChecksumOf, keyStampOf } from './key-stamp.js';
 export { isPermanent, withoutEventText } from './invalid-json.js';
 export type { IdListStore } from './id-lists.js';
 export { canonicalJson, hasSpelling } from './json-spellings.js';

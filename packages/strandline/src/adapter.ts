@@ -165,6 +165,8 @@ export type {
   RecordedEntry,
   MergePoint,
   RecordedId,
+  RememberedId,
+  KeyStamp,
 } from '@strandline/core';
 
 // Handlers

@@ -57,7 +57,7 @@ test.each(databaseKinds)('expiry keeps checksums, and notes the first deleted ro
   };
   await stage.untilHandled(await stage.insert('a'));
   await waitUntil('the entry has expired', async () => (await remembered()).length === 1);
-  expect(await remembered()).toEqual(
+  expect(await remembered()).toMatchObject(
     stage.handled.map((event) => ({ id: event.id, checksum: checksumOf(event) })),
   );
   expect(await deletedAt()).toBeUndefined();

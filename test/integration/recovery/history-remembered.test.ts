@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { HistoryStore } from '@strandline/core';
+import { isReusableId, keyStampOf, type HistoryStore, type KeyStamp } from '@strandline/core';
 import { deadLetters } from '@strandline/stores/sql';
 import { databaseKinds, Random, testSeed, type DatabaseKind } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
@@ -14,10 +14,10 @@ function uuid(n: number, start = ''): string {
   return hex.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
-/** The nth id of each kind, and the most bytes that it may take with its checksum. */
+/** The nth id of each kind, and the most bytes that it may take with its checksum and its stamp. */
 const SHAPES = {
-  integers: [(n) => String(9_990_000 + n), 9],
-  'ids of several tables': [(n) => `tenant_${String(n % 5)}.outbox:${String(Math.floor(n / 5))}`, 9],
+  integers: [(n) => String(9_990_000 + n), 15],
+  'ids of several tables': [(n) => `tenant_${String(n % 5)}.outbox:${String(Math.floor(n / 5))}`, 15],
   UUIDv7: [(n) => uuid(n, `${(1.8e12 + 10 * n).toString(16).padStart(12, '0')}7`), 22],
   'random UUIDs': [(n) => uuid(n), 22],
   'random UUIDs of several tables': [(n) => `tenant_${String(n % 2)}.outbox:${uuid(n)}`, 24],
@@ -41,6 +41,7 @@ const ODD = [
 
 /** A history, and the checksums that it must remember. */
 class Remembering implements AsyncDisposable {
+  readonly stamps = new Map<string, KeyStamp>();
   readonly expected = new Map<string, number | null>();
   readonly random = new Random(testSeed);
   readonly store;
@@ -63,11 +64,13 @@ class Remembering implements AsyncDisposable {
   async remember(ids: readonly string[]): Promise<void> {
     const { history } = this;
     const after = String(this.#position);
-    const transaction = { id: '1', ordinal: 1, commitTime: '2026-01-31T12:00:00.000000Z' };
     const entries = ids.map((id) => {
       const [position, checksum] = [String((this.#position += 1)), this.random.between(0, 2 ** 32 - 1)];
       this.expected.set(id, checksum);
-      return { id, key: 'a', position, table: 'outbox', transaction, checksum, content: null };
+      const commitTime = new Date(1.8e12 + this.random.between(0, 5_000)).toISOString().replace('Z', '000Z');
+      const [key, transaction] = [`key-${position}`, { id: '1', ordinal: 1, commitTime }];
+      if (isReusableId(id)) this.stamps.set(id, keyStampOf({ key, transaction }));
+      return { id, key, position, table: 'outbox', transaction, checksum, content: null };
     });
     const span = {
       id: 1,
@@ -110,6 +113,7 @@ class Remembering implements AsyncDisposable {
 
   async forget(ids: readonly string[]): Promise<void> {
     for (const id of ids) this.expected.delete(id);
+    for (const id of ids) this.stamps.delete(id);
     await this.history.forget(fence, ids);
   }
 
@@ -135,6 +139,7 @@ class Remembering implements AsyncDisposable {
     const { history, expected } = this;
     const found = await history.lookUp('shop', asked, { entries: true });
     expect(asked.map((id) => found.get(id)?.expiredChecksum)).toEqual(asked.map((id) => expected.get(id)));
+    expect(asked.map((id) => found.get(id)?.expiredStamp)).toEqual(asked.map((id) => this.stamps.get(id)));
     const [listed, settled, swept]: [string[], string[], string[]] = [[], [], []];
     for await (const page of history.rememberedChecksums('shop'))
       listed.push(...page.map(({ id, checksum }) => `${id} ${String(checksum)}`));
@@ -184,6 +189,19 @@ describe.each(databaseKinds)('remembered ids on %s', (kind) => {
       else await (one.random.chance(0.5) ? one.remember([...ODD, ...some(), ...some()]) : one.forget(some()));
       await one.expectAnswers(ids);
     }
+  });
+
+  test('lose their stamps if an earlier release rewrites their page', async () => {
+    await using one = await Remembering.on(kind);
+    await one.remember(['1', '2', '3']);
+    // That release leaves the row of the stamps as it is.
+    await one.db.run('update strandline_history_ids set pending = 99 where pending = 5');
+    await one.forget(['1']);
+    await one.db.run('update strandline_history_ids set pending = 5 where pending = 99');
+    one.stamps.clear();
+    await one.expectAnswers(['1', '2', '3']);
+    await one.remember(['3', '4']);
+    await one.expectAnswers(['1', '2', '3', '4']);
   });
 
   test('that an earlier release wrote are packed, and a later version is refused', async () => {

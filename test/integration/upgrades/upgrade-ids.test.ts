@@ -26,6 +26,28 @@ describe.each(releases('postgres-ids'))('ids of release %s', (release) => {
       expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 5, delivered: 5 });
     });
 
+    test('rows of other keys with its expired ids are doubted, kept, and not delivered', async () => {
+      const golden = await restored(kind, remembered);
+      await golden.db.run('truncate table outbox');
+      await golden.insert({ 1: 'b', 2: 'v', 3: 'a', 4: 'v' });
+      await golden.db.loseLog();
+      await using automatic = golden.define({ onGap: 'repair' });
+      await expect(automatic.start()).rejects.toThrow('cannot be told from the earlier events');
+      await using repairing = golden.define();
+      const doubtful = { verdict: 'unknown', doubts: [{ code: 'reused-ids' }] };
+      expect(await repairing.repair({ review: () => undefined })).toMatchObject(doubtful);
+      expect(await verified(golden)).toMatchObject(doubtful);
+
+      await using pipeline = golden.define();
+      await pipeline.start();
+      expect((await pipeline.prune({ keep: 0, patience: 30_000 })).figures.rowsDeleted).toBe(0);
+      await golden.db.run('insert into outbox select id + 4, k, type, payload from outbox where id < 4');
+      await golden.untilHandled(5, 6, 7);
+      await pipeline.verify({ accept: true });
+      expect(await pipeline.verify()).toMatchObject({ verdict: 'complete' });
+      expect(golden.live.toSorted()).toEqual(['4', '5', '6', '7']);
+    });
+
     test('a rebuild has its reformatted row, and the row that replaced a discarded one', async () => {
       const golden = await restored(kind, corrected);
       await expectWhole(golden, corrected);

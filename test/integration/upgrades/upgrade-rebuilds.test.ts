@@ -85,6 +85,15 @@ describe.each(releases('postgres-rebuilds'))('rebuilds of release %s', (release)
       expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 6, delivered: 6 });
     });
 
+    test('its expired keys show that a row of another key has taken an expired id', async () => {
+      const golden = await restored(kind, stopped);
+      await golden.insert({ 6: 'a' });
+      await golden.db.loseLog();
+      expect(await verified(golden)).toMatchObject({ missing: 1, doubts: [] });
+      await golden.db.run("update outbox set k = 'v' where id = 2");
+      expect(await verified(golden)).toMatchObject({ missing: 1, doubts: [{ code: 'reused-ids' }] });
+    });
+
     test('its expired keys and its checksums of JSON decide which keys can be rebuilt', async () => {
       const golden = await restored(kind, expired);
       expect(await golden.historyVersion()).toBe(4);

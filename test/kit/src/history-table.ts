@@ -1,4 +1,5 @@
 import {
+  keyStampOf,
   UNDELIVERABLE_CHECKSUM,
   type HistoryEntry,
   type HistoryHold,
@@ -7,6 +8,7 @@ import {
   type HistoryState,
   type HistoryWrite,
   type RecordedId,
+  type RememberedId,
 } from '@strandline/core';
 
 /** Far fewer than in SQL, so that a few events already fill several segments. */
@@ -30,8 +32,8 @@ export class HistoryTable {
   /** Ordered by id. */
   segments: readonly StoredSegment[] = [];
   pending = new Set<string>();
-  /** The checksum of each id's latest expired entry. */
-  remembered = new Map<string, number | null>();
+  /** Each id's latest expired entry. */
+  remembered = new Map<string, RememberedId>();
   /** The keys of each discarded id. */
   discarded = new Map<string, readonly string[]>();
   accepted = new Map<string, number>();
@@ -98,16 +100,17 @@ export class HistoryTable {
         ...(filtered && { filtered }),
       }),
     );
-    return { ...recorded, entries, expiredChecksum: this.remembered.get(id) ?? null };
+    const { checksum = null, stamp } = this.remembered.get(id) ?? {};
+    return { ...recorded, entries, expiredChecksum: checksum, ...(stamp && { expiredStamp: stamp }) };
   }
 
   expire(segment: HistorySegment, remember: readonly string[], open: number | undefined, now: number): void {
     const current = this.segments.find(({ id }) => id === segment.id);
     if (current?.last !== segment.last || current.writtenAt >= this.cutoff(now)) return;
-    const checksums = new Map(current.entries.map(({ id, checksum }) => [id, checksum]));
-    for (const id of remember) this.remembered.set(id, checksums.get(id) ?? null);
+    const latest = new Map(current.entries.map((entry) => [entry.id, rememberedOf(entry)]));
+    for (const id of remember) this.remembered.set(id, latest.get(id) ?? { id, checksum: null });
     this.segments = this.segments.filter(({ id }) => id !== segment.id);
-    for (const id of checksums.keys()) if (!remember.includes(id)) this.unmark(id);
+    for (const id of latest.keys()) if (!remember.includes(id)) this.unmark(id);
     const stored = this.#spans.get(segment.span);
     if (stored !== undefined) {
       const span = { ...stored.span, after: segment.last, since: justAfter(segment.latest) };
@@ -171,4 +174,8 @@ function justAfter(time: string): string {
   const micros = Date.parse(time) * 1_000 + Number(time.slice(23, 26)) + 1;
   const rest = String(micros % 1_000).padStart(3, '0');
   return new Date(Math.floor(micros / 1_000)).toISOString().replace('Z', `${rest}Z`);
+}
+
+export function rememberedOf(entry: HistoryEntry): RememberedId {
+  return { id: entry.id, checksum: entry.checksum, stamp: keyStampOf(entry) };
 }

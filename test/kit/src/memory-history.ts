@@ -1,9 +1,11 @@
 import type { HistoryEntry, HistoryFence, HistorySpan, HistoryStore, RecordedId } from '@strandline/core';
 import { done } from './done.js';
-import { HistoryTable } from './history-table.js';
+import { HistoryTable, rememberedOf } from './history-table.js';
 
 /** History tables in memory. As in SQL, a change is atomic, and each page of a read sees the tables as they are then. */
 export class MemoryHistory {
+  /** False expires ids as releases before 0.6.0 did. */
+  keepsStamps = true;
   #tables = new Map<string, HistoryTable>();
   readonly #now: () => number;
 
@@ -104,12 +106,14 @@ export class MemoryHistory {
           if (table === undefined || first === undefined) return null;
           if (first.writtenAt >= table.cutoff(this.#now())) return null;
           const ids = first.entries.map(({ id }) => id);
-          const remembered = ids.map((id) => ({ id, checksum: table.remembered.get(id) ?? null }));
-          return { ...first, ids, checksums: [...first.entries, ...remembered] };
+          const remembered = ids.flatMap((id) => table.remembered.get(id) ?? []);
+          return { ...first, ids, checksums: [...first.entries.map(rememberedOf), ...remembered] };
         }),
       expire: (fence, segment, remember, open) =>
         this.#change(fence, (table) => {
           table.expire(segment, remember, open, this.#now());
+          if (!this.keepsStamps)
+            for (const [id, { checksum }] of table.remembered) table.remembered.set(id, { id, checksum });
           return 'stored';
         }),
       hold: (pipeline, hold) => done(() => void tableOf(pipeline)?.holds.set(hold.holder, hold)),
@@ -133,8 +137,8 @@ export class MemoryHistory {
           return 'stored';
         }),
       async *rememberedChecksums(pipeline) {
-        const remembered = await done(() => [...(tableOf(pipeline)?.remembered ?? [])]);
-        if (remembered.length > 0) yield remembered.map(([id, checksum]) => ({ id, checksum }));
+        const remembered = await done(() => [...(tableOf(pipeline)?.remembered.values() ?? [])]);
+        if (remembered.length > 0) yield remembered;
       },
       markDiscarded: (fence, events) =>
         this.#change(fence, (table) => {

@@ -117,7 +117,7 @@ export const EXEMPTIONS = {
   disguisedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'Of a row that is older than the history, or was undeliverable and has expired, only the id is kept, so a new row that takes this id can pass for the old one.',
+      'A new row can pass for an old one with its id if that is older than the history, or was undeliverable, has expired, and had the same key or none.',
   },
   takenForSkipped: {
     page: 'docs/reference/rare-faults.md',

@@ -755,6 +755,18 @@ const recovery: readonly Mutation[] = [
     becomes: 'const isSame = true;',
   },
   {
+    name: 'an expired id matches a row of any key',
+    file: 'recovery/history/row-matcher.js',
+    line: 'recorded === keyChecksumOf(key)',
+    becomes: 'true',
+  },
+  {
+    name: 'an expired id without a key leaves no doubt',
+    file: 'recovery/verify/findings.js',
+    line: 'check.unsure !== null',
+    becomes: 'false',
+  },
+  {
     name: 'a dead letter that the history lacks accounts for its row',
     file: 'recovery/verify/row-check.js',
     line: "if (config.onUndeliverable !== 'stop')",

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { UNDELIVERABLE_CHECKSUM } from '@strandline/core';
+import { keyStampOf, UNDELIVERABLE_CHECKSUM } from '@strandline/core';
 import { assertFields, assertOrder } from '../assertions.js';
 import { assertAnswers } from './answers.js';
 import { CONTENT, entry } from './entries.js';
@@ -100,10 +100,15 @@ export function expiryCases(each: Each): void {
     const found = async (): Promise<unknown> =>
       (await store.lookUp(pipeline, ['x'], { entries: true })).get('x');
     assertFields(await found(), { spans: [3], entries: [{ checksum: 3 }], expiredChecksum: 2 });
-    await owner.append(3, [entry(4, { id: 'x' }), entry(5, { id: 'x' })]);
+    await owner.append(3, [entry(4, { id: 'x' }), entry(5, { id: 'x', key: 'latest' })]);
     await owner.expireAll();
     assertFields(await found(), { pending: false, needsRow: false, spans: [], expiredChecksum: 5 });
-    assert.deepEqual(await all(store.rememberedChecksums(pipeline)), [{ id: 'x', checksum: 5 }]);
+    // A store need not keep stamps.
+    const stamp = (await store.lookUp(pipeline, ['x'], { entries: true })).get('x')?.expiredStamp;
+    if (stamp !== undefined) assert.deepEqual(stamp, keyStampOf(entry(5, { key: 'latest' })));
+    assert.deepEqual(await all(store.rememberedChecksums(pipeline)), [
+      { id: 'x', checksum: 5, ...(stamp && { stamp }) },
+    ]);
   });
 
   each('remembered ids are listed in a stable order until they are forgotten', async (owner) => {

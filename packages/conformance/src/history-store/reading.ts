@@ -23,7 +23,10 @@ export function readingCases(each: Each, { entries: count = 70_000, seed = 1 }: 
     assertList(await owner.read(1, { content: false }), entries.map(bare));
     await owner.expireAll();
     const remembered = await all(owner.store.rememberedChecksums(owner.pipeline));
-    assert.deepEqual(new Set(remembered), new Set(entries.map(({ id, checksum }) => ({ id, checksum }))));
+    assert.deepEqual(
+      new Set(remembered.map(({ id, checksum }) => ({ id, checksum }))),
+      new Set(entries.map(({ id, checksum }) => ({ id, checksum }))),
+    );
   });
 
   each('after small and large writes, every answer is that of a plain array', async (owner, backend) => {

@@ -71,7 +71,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     const states =
       config.history &&
       this.deadLetters &&
-      new EventStates(context, config.history.store, this.deadLetters, config.filter);
+      new EventStates(context, config.history.store, this.deadLetters, config);
     this.#waiters = new Waiters(context, states ?? null, handled);
     this.offset = new OffsetOperations(context, config);
     this.bookmarks = new BookmarkOperations(context, config);

@@ -1,7 +1,13 @@
-import type { HistoryEntry, OutboxReader, Position } from '@strandline/core';
+import {
+  keyStampOf,
+  type HistoryEntry,
+  type OutboxReader,
+  type Position,
+  type RememberedId,
+} from '@strandline/core';
 import { recordedRows } from '../history/recorded-rows.js';
-import { hasChecksum } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
+import { RowMatcher } from '../history/row-matcher.js';
 import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf } from './divide.js';
@@ -28,15 +34,17 @@ export async function stateOfOlderRows(
 ): Promise<'unseen' | 'kept' | 'changed' | 'deleted'> {
   const { request, notes } = timeline;
   if (hasLostRows(notes)) return 'deleted';
-  const hasSameMapping = notes.contentsChangedAt(request.source.keyMapping) === '';
+  const address = { lists: listsOf(request), store: request.history.store, pipeline: request.name };
+  const matcher = new RowMatcher(address, notes, request.source.keyMapping);
   let state: 'unseen' | 'kept' | 'changed' = 'unseen';
   const context = { outbox, history: request.history.store, pipeline: request.name };
-  for await (const page of olderRecords(timeline, position)) {
-    for await (const [{ checksum }, row] of recordedRows(context, page)) {
+  for await (const [page, isExpired] of olderRecords(timeline, position)) {
+    for await (const [record, row] of recordedRows(context, page)) {
       if (row === null) return 'deleted';
-      if (hasSameMapping && state !== 'changed' && checksum !== null && !hasChecksum(row, checksum))
-        state = 'changed';
-      else if (state === 'unseen') state = 'kept';
+      if (state === 'changed') continue;
+      const isSame =
+        matcher.matches(record, row) && !(isExpired && (await matcher.lookForReuse(record, row)));
+      state = isSame ? 'kept' : 'changed';
     }
   }
   // The owner may have forgotten the id of a deleted row meanwhile. It notes the deletion first.
@@ -82,7 +90,9 @@ export async function* entriesUpTo(
 async function* olderRecords(
   timeline: Timeline,
   position: Position,
-): AsyncGenerator<readonly { readonly id: string; readonly checksum: number | null }[]> {
-  yield* timeline.request.history.store.rememberedChecksums(timeline.request.name);
-  yield* entriesUpTo(timeline, position);
+): AsyncGenerator<readonly [records: readonly RememberedId[], isExpired: boolean]> {
+  for await (const page of timeline.request.history.store.rememberedChecksums(timeline.request.name))
+    yield [page, true];
+  for await (const page of entriesUpTo(timeline, position))
+    yield [page.map((entry) => ({ ...entry, stamp: keyStampOf(entry) })), false];
 }

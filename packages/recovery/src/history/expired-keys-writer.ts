@@ -1,8 +1,7 @@
-import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader } from '@strandline/core';
+import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader, RememberedId } from '@strandline/core';
 import { discardedAmong, parkable, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { recordedRows } from './recorded-rows.js';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
-import { hasChecksum } from './entries.js';
 import {
   digestOf,
   digestsOf,
@@ -15,6 +14,7 @@ import {
   type ListAddress,
 } from './expired-keys.js';
 import { gapName, HistoryNotes } from './notes.js';
+import { RowMatcher } from './row-matcher.js';
 import { sequenceOf } from './sequence.js';
 import { entriesOfSegment } from './spans.js';
 
@@ -114,15 +114,15 @@ export class ExpiredKeysWriter {
 
   /** Null for a row that is gone, or may be another one with the same id. */
   async #presentKeys(
-    records: readonly { readonly id: string; readonly checksum: number | null }[],
+    records: readonly RememberedId[],
     notes: HistoryNotes,
   ): Promise<readonly (string | null)[]> {
     const outbox = records.length === 0 ? null : await this.#options.outbox();
     const { store, pipeline } = this.#options;
-    const isRemapped = notes.contentsChangedAt(undefined) !== '';
+    const matcher = new RowMatcher(this.#options, notes, undefined);
     const keys: (string | null)[] = [];
-    for await (const [{ checksum }, row] of recordedRows({ outbox, history: store, pipeline }, records)) {
-      const isSame = row !== null && (checksum === null || isRemapped || hasChecksum(row, checksum));
+    for await (const [record, row] of recordedRows({ outbox, history: store, pipeline }, records)) {
+      const isSame = row !== null && matcher.matches(record, row);
       keys.push(isSame ? parkable(row).key : null);
     }
     return keys;

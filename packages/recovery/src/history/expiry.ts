@@ -1,4 +1,9 @@
-import { UNDELIVERABLE_CHECKSUM, type ExpiredSegment, type OutboxReader } from '@strandline/core';
+import {
+  UNDELIVERABLE_CHECKSUM,
+  type ExpiredSegment,
+  type OutboxReader,
+  type RememberedId,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, type SessionContext } from '@strandline/delivery';
 import { isUnexpired } from './expired-keys.js';
@@ -7,6 +12,7 @@ import { isVoid } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
+import { recordedKeyOf } from './row-matcher.js';
 import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
@@ -88,9 +94,11 @@ export class Expiry {
       if (segment === null) break;
       const ids = new Set(await this.#committedIds(segment));
       const existing = await this.#existing([...ids]);
+      const records = (segment.checksums ?? []).filter(({ id }) => ids.has(id));
       if (
         existing.length < ids.size ||
-        hasReusedId((segment.checksums ?? []).filter(({ id }) => ids.has(id)))
+        // The notes are read only if two records differ.
+        (hasReusedId(records) && hasReusedId(records, (await this.#notes()).keysChangedAt))
       )
         await this.#noteDeletion();
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
@@ -147,9 +155,13 @@ export class Expiry {
 
   /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
   async #noteDeletion(): Promise<void> {
-    const { config } = this.#context;
     // Not remembered in memory: a restore of the store may have taken the note.
-    await (await HistoryNotes.read(listsOf(config), config.name)).setDeletedRows();
+    await (await this.#notes()).setDeletedRows();
+  }
+
+  #notes(): Promise<HistoryNotes> {
+    const { config } = this.#context;
+    return HistoryNotes.read(listsOf(config), config.name);
   }
 
   async #existing(ids: readonly string[]): Promise<readonly string[]> {
@@ -168,8 +180,17 @@ export class Expiry {
 }
 
 /** An id is remembered once, so an earlier row that had it would leave no trace. */
-function hasReusedId(records: readonly { readonly id: string; readonly checksum: number | null }[]): boolean {
-  const known = records.filter(({ checksum }) => checksum !== null && checksum !== UNDELIVERABLE_CHECKSUM);
-  const latest = new Map(known.map(({ id, checksum }) => [id, checksum]));
-  return known.some(({ id, checksum }) => latest.get(id) !== checksum);
+function hasReusedId(records: readonly RememberedId[], keysChangedAt = ''): boolean {
+  const changedAt = Date.parse(keysChangedAt);
+  const isRemapped = ({ stamp }: RememberedId): boolean => (stamp?.committedAt ?? 0) <= changedAt;
+  const differIn = (traitOf: (record: RememberedId) => number | undefined): boolean => {
+    const known = records.filter((record) => traitOf(record) !== undefined);
+    const latest = new Map(known.map((record) => [record.id, traitOf(record)]));
+    return known.some((record) => latest.get(record.id) !== traitOf(record));
+  };
+  return (
+    differIn(({ checksum }) =>
+      checksum === null || checksum === UNDELIVERABLE_CHECKSUM ? undefined : checksum,
+    ) || differIn((record) => (isRemapped(record) ? undefined : recordedKeyOf(record)))
+  );
 }

@@ -4,6 +4,7 @@ import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
+import { expiredRecordOf, mayHaveKey } from './row-matcher.js';
 import { isLogSpan, planOf, reachesLog } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
@@ -100,7 +101,8 @@ export async function withoutRecorded(
     const isPassed = (repairOf(entry.position)?.row ?? NaN) <= lastRow;
     if (isPassed && known.some(({ key }) => key === entry.key)) continue;
     // A new entry for a row whose first one has expired would follow those of the later events of its key.
-    if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
+    const isAlike = expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry);
+    if (isAlike && mayHaveKey(expiredRecordOf(entry.id, recorded.get(entry.id)), entry.key)) continue;
     if (
       !spans.some((id) => id === span) &&
       !(isRepair && (await isInLog(history, entriesOfKey, entry, types.get(entry.id) ?? null, known)))

@@ -124,6 +124,8 @@ const baseline = z.object({
   mayHaveUnread: z.literal(true).optional(),
   /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. Since 0.3.0. */
   sample: z.record(text, number).optional(),
+  /** The checksums of their keys. Since 0.6.0. */
+  sampleKeys: z.record(text, number).optional(),
 });
 /** By a random id, the ids of rows that `verify` does not judge. The owner's scan, 0.2.0, and an operator's acceptance. */
 export const BASELINE = kind('baseline:', { note: json(baseline), item: TEXT });
@@ -156,6 +158,8 @@ const rowCounts = z.object({
   deleted: number,
   /** Whether a row was matched with the record of an undeliverable one, which has no checksum. */
   hasUnchecked: z.boolean(),
+  /** An expired id that was matched without its key; null if there is none. Absent until expired ids are reached. Since 0.6.0. */
+  withoutKey: text.nullable().optional(),
 });
 const check = z.object({ subject: text, at: number, counts: rowCounts });
 /**

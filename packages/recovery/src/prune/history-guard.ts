@@ -15,6 +15,7 @@ import type {
 import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
 import { isPinned, whileDeleting } from '../history/pin.js';
 import { isLogSpan } from '../history/spans.js';
+import type { GapRows } from './gap-rows.js';
 import type { PipelineRegistry } from './registry.js';
 
 export interface HistoryGuardOptions {
@@ -26,12 +27,15 @@ export interface HistoryGuardOptions {
   readonly pipeline: string;
   readonly isRecording: boolean;
   readonly controls: ControlStore;
+  readonly gapRows?: GapRows | undefined;
 }
 
 interface Recording {
   readonly pipeline: string;
   /** The history has never had a gap, so any settled row that it lacks predates it. */
   readonly isContinuous: boolean;
+  /** Its offset has changed since its owner last ran. */
+  readonly isMoved: boolean;
   /** Translates an event id of the pruning pipeline into this pipeline's id for the same row. */
   readonly idOf: (id: string) => string;
 }
@@ -77,7 +81,13 @@ export class HistoryGuard {
       if (!records && decodeProgress(offset).isCommitted) continue;
       const state = (await store?.state(pipeline)) ?? null;
       const idOf = (id: string): string => idFor(identity, own?.identity ?? identity, id);
-      if (state !== null) recordings.push({ pipeline, idOf, isContinuous: isContinuous(state, offset) });
+      if (state !== null)
+        recordings.push({
+          pipeline,
+          idOf,
+          isContinuous: isContinuous(state, offset),
+          isMoved: state.epoch !== offset.epoch,
+        });
       else if (records) unreadable.push(pipeline);
     }
     this.#recordings = recordings;
@@ -181,6 +191,21 @@ export class HistoryGuard {
     return (this.#hasKeptRows = this.#pinned.length > 0);
   }
 
+  /** The rows are read by the pruning pipeline's mapping, so they cannot be compared with a history that has other keys. */
+  async #gapRows(ids: readonly string[]): Promise<ReadonlySet<string>> {
+    const { gapRows, registry, pipeline: own } = this.#options;
+    const found = new Set<string>();
+    for (const { pipeline, isContinuous, isMoved } of this.#recordings) {
+      if (gapRows === undefined || isContinuous || ids.length === 0) continue;
+      if (pipeline !== own) {
+        const mapping = await registry.keyMappingOf(pipeline);
+        if (mapping === null || mapping !== (await registry.keyMappingOf(own))) continue;
+      }
+      for (const id of await gapRows.among(pipeline, isMoved, ids)) found.add(id);
+    }
+    return found;
+  }
+
   /** An id is undefined if the pruner cannot name it. */
   async #classify(ids: readonly (string | undefined)[]): Promise<Verdict[]> {
     if (ids.length > 0 && this.#keepsAll()) return ids.map(() => 'needed');
@@ -191,8 +216,10 @@ export class HistoryGuard {
         ...recording,
         known: await this.#options.store?.lookUp(recording.pipeline, named.map(recording.idOf)),
       });
+    const ofGaps = await this.#gapRows(named);
     return ids.map((id) => {
       if (id === undefined || this.#unreadable.length > 0) return 'needed';
+      if (ofGaps.has(id)) return 'unrecorded';
       const records = histories.map(({ known, idOf }) => known?.get(idOf(id)));
       const isMissed = histories.some(({ isContinuous }, index) =>
         records[index] === undefined ? !isContinuous : records[index].pending,

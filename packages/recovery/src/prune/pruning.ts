@@ -17,6 +17,7 @@ import {
   type PruneStatus,
 } from '@strandline/delivery';
 import { Candidates } from './candidates.js';
+import { GapRows } from './gap-rows.js';
 import { HistoryGuard } from './history-guard.js';
 import { PartitionBackoff } from './throttle.js';
 import { PipelineRegistry } from './registry.js';
@@ -93,7 +94,7 @@ export class Pruning {
       const { old, oldest } = await pruner.survey();
       this.#tracker.setState('looking', { outbox: pruner.outbox, oldest, candidates: old });
       await this.#settlement(pruner, timeout, signal).until(await pruner.end());
-      const history = this.#guard(pruner);
+      const history = this.#guard(pruner, signal);
       await history.refresh();
       const partitions: string[] = [];
       for (const partition of await pruner.partitions())
@@ -145,7 +146,7 @@ export class Pruning {
         signal,
         log,
         candidates: this.#candidates,
-        history: this.#guard(pruner),
+        history: this.#guard(pruner, signal),
         backoff: this.#backoff,
       }).run();
     } finally {
@@ -173,10 +174,15 @@ export class Pruning {
     return source.pruner({ pipeline, signal, log, keep, createdAt, ignoreSlots, replicas, dryRun });
   }
 
-  #guard(pruner: OutboxPruner): HistoryGuard {
-    const { pipeline, history, offsets } = this.#options;
+  #guard(pruner: OutboxPruner, signal: AbortSignal): HistoryGuard {
+    const { pipeline, history, offsets, source, deadLetters, log } = this.#options;
+    const lists = history && deadLetters?.idLists?.();
+    const gapRows =
+      history &&
+      lists &&
+      new GapRows({ source, opening: { pipeline, signal, log }, store: history.store, lists });
     const options = { pruner, registry: this.#registry, store: this.#history, controls: offsets.controls };
-    return new HistoryGuard({ ...options, pipeline, isRecording: history !== undefined });
+    return new HistoryGuard({ ...options, gapRows, pipeline, isRecording: history !== undefined });
   }
 
   #settlement(pruner: OutboxPruner, timeout: number, signal: AbortSignal): Settlement {

@@ -1,5 +1,14 @@
 import { randomBytes } from 'node:crypto';
-import type { HistoryStore, IdListStore, Logger, Offset, OutboxReader, Position } from '@strandline/core';
+import {
+  isUndeliverable,
+  keyChecksumOf,
+  type HistoryStore,
+  type IdListStore,
+  type Logger,
+  type Offset,
+  type OutboxReader,
+  type Position,
+} from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import {
   decodeProgress,
@@ -31,6 +40,7 @@ const RETRY_DELAY = 5_000;
 /** One stored list of rows that `verify` does not judge, with its id. */
 export type BaselineList = NoteOf<typeof BASELINE> & { readonly list: string };
 type StoredList = ListOf<typeof BASELINE>;
+type Sample = Pick<BaselineList, 'sample' | 'sampleKeys'>;
 type ScannedScope = 'all' | 'filtered-out';
 
 interface BaselineRequest {
@@ -63,19 +73,28 @@ export async function acceptRows(
 /** Whether new rows have taken the ids of a list's first rows. */
 export async function hasReusedIds(
   context: { outbox: OutboxReader; history: HistoryStore; pipeline: string },
-  { sample = {} }: BaselineList,
+  { sample = {}, sampleKeys = {}, takenAt }: BaselineList,
+  keysChangedAt: string,
 ): Promise<boolean> {
   const records = Object.entries(sample).map(([id, checksum]) => ({ id, checksum }));
-  for await (const [{ checksum }, row] of recordedRows(context, records))
-    if (row !== null && !hasChecksum(row, checksum)) return true;
+  const keys = new Map((takenAt ?? '') > keysChangedAt ? Object.entries(sampleKeys) : []);
+  for await (const [{ id, checksum }, row] of recordedRows(context, records))
+    if (
+      row !== null &&
+      (!hasChecksum(row, checksum) || (keys.has(id) && keys.get(id) !== keyChecksumOf(row.key)))
+    )
+      return true;
   return false;
 }
 
-async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Record<string, number>> {
-  const found = new Map<string, number>();
+async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Sample> {
+  const [checksums, keys] = [new Map<string, number>(), new Map<string, number>()];
   for await (const [rows] of rowsWithIds(outbox, ids))
-    for (const row of rows) if (row !== null) found.set(row.id, checksumOf(row));
-  return Object.fromEntries(found);
+    for (const row of rows.filter((one) => one !== null)) {
+      checksums.set(row.id, checksumOf(row));
+      if (!isUndeliverable(row)) keys.set(row.id, keyChecksumOf(row.key));
+    }
+  return { sample: Object.fromEntries(checksums), sampleKeys: Object.fromEntries(keys) };
 }
 
 /** By default a new one. */
@@ -162,13 +181,13 @@ export class Baseline {
     const join = new IdJoin();
     try {
       let first: readonly string[] = [];
-      const note: { sample?: Record<string, number>; mayHaveUnread?: true } = {};
+      const note: Sample & { mayHaveUnread?: true } = {};
       if (outbox)
         await searchRows({ outbox, signal }, join, {
           rows: outbox.scan(scope),
           onRows: (ids) => (first = join.rows === 0 ? ids.slice(0, SAMPLE) : first),
           log: async (logEnd) => {
-            if (first.length > 0) note.sample = await fingerprints(outbox, first);
+            if (first.length > 0) Object.assign(note, await fingerprints(outbox, first));
             if (scope !== 'all' || join.rows === 0) return;
             if (!(await this.#leaveOutUnread(join, await logEnd(), signal))) note.mayHaveUnread = true;
           },

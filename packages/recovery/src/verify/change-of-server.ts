@@ -21,6 +21,7 @@ import {
   type SavedProgress,
 } from '@strandline/delivery';
 import { hasChecksum, wasUndeliverable } from '../history/entries.js';
+import { mayHaveKey, recordsOfId } from '../history/row-matcher.js';
 import { hasExpired, planOf } from '../history/spans.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
@@ -114,7 +115,7 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
   if (first.followsGap && first.events.size === 0) return null;
   const comparison = new Comparison(context, { isStrict: true });
   try {
-    const { report, gaps } = await comparison.run(undefined);
+    const { report, gaps, serverDoubt } = await comparison.run(undefined);
     // The rows of a covered gap are in a snapshot or in the running repair, so it explains no missing row.
     const hasOpenGap = gaps.some(({ isCovered }) => !isCovered);
     // An operator who has set the offset on this server has passed over the missing rows.
@@ -139,6 +140,10 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       unexplained += rows.length;
     }
     if (report.gap !== null) return null;
+    if (serverDoubt !== null) {
+      log.warn({}, serverDoubt.problem);
+      await timeline.notes.setDoubt('reused ids', serverDoubt, { isAccepted: false });
+    }
     // `isBounded` is a released field.
     if (unexplained === 0)
       log.info(
@@ -291,8 +296,15 @@ async function findShifted(
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
   const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));
+  const isRecorded = ({ id, key, transaction }: OutboxEvent): boolean => {
+    const known = recorded.get(id);
+    const isRemapped = transaction.commitTime < timeline.notes.keysChangedAt;
+    return (
+      known !== undefined && (isRemapped || recordsOfId(id, known).some((record) => mayHaveKey(record, key)))
+    );
+  };
   const isPassedOver = (event: OutboxEvent): boolean =>
-    !recorded.has(event.id) && !isUndeliverable(event) && ranges.every((one) => one.covers(event.position));
+    !isRecorded(event) && !isUndeliverable(event) && ranges.every((one) => one.covers(event.position));
   return (
     others.find((event) => isRepeated(event) || isExpiredRepeat(event) || isPassedOver(event))?.id ?? null
   );

@@ -19,16 +19,19 @@ import { verdictOf } from '../coverage/coverage.js';
 import { RowOrder } from '../coverage/row-order.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
-import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
+import { CHANGED_IDS, gapDoubts, risksOf, unsureRows, type Findings } from './findings.js';
 import { IdTypes } from './id-types.js';
 import { LateRows } from './late-rows.js';
 import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
+import { findRestartedId } from './restarted-ids.js';
 import { RowCheck } from './row-check.js';
 import { unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
 
 const REPORTED_ROWS = 100;
+/** The rows that `findRestartedId` reads. */
+const FIRST_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */
 const PROGRESS_INTERVAL = 5_000;
 
@@ -47,6 +50,8 @@ export interface Compared {
   readonly gaps: readonly OpenGap[];
   /** The losses that a repair of the gaps cannot rule out. */
   readonly gapDoubts: readonly Doubt[];
+  /** Why a new server's log may omit rows although it has no gap, and none is missing. */
+  readonly serverDoubt: Doubt | null;
   /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
   readonly orderProblem: string | null;
 }
@@ -57,6 +62,7 @@ export type Restarted = RemainingLog & { readonly resume: OffsetChange };
 interface Read extends Pick<Compared, 'log' | 'gaps'> {
   /** Whether there is a gap, after the saved offset or before it. */
   readonly hasGap: boolean;
+  readonly isStrict: boolean;
   readonly baseline: readonly BaselineList[];
   readonly isRetyped: boolean;
   readonly late: LateRows;
@@ -74,6 +80,7 @@ export class Comparison {
   #join = new IdJoin();
   #knownTypes = new IdTypes();
   #check: RowCheck | null = null;
+  #firstIds: readonly string[] | undefined;
   #records = 0;
   #loggedAt = performance.now();
 
@@ -132,6 +139,7 @@ export class Comparison {
       onRows: (ids) => {
         this.#count(ids.length, 'table');
         rowTypes.add(ids);
+        this.#firstIds ??= ids.slice(0, FIRST_ROWS);
       },
       log: async () => {
         if (restarted !== undefined) await readAfter(context, restarted.resume, onIds);
@@ -181,7 +189,7 @@ export class Comparison {
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();
     const late = new LateRows(context, gaps, gap !== null, timeline, log.offset.watermark);
-    return { log, gaps, hasGap, baseline, late };
+    return { log, gaps, hasGap, isStrict, baseline, late };
   }
 
   async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
@@ -204,7 +212,7 @@ export class Comparison {
   }
 
   async #judge(
-    { log, gaps, hasGap, baseline, isRetyped, late, counts }: Read,
+    { log, gaps, hasGap, isStrict, baseline, isRetyped, late, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
   ): Promise<Omit<Compared, 'orderProblem'>> {
     const context = this.#context;
@@ -222,7 +230,7 @@ export class Comparison {
       gap,
       isKept: log.kept !== undefined,
       gaps,
-      isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
+      isBaselineUnsure: hasGap && (await this.#isUnsure(baseline, notes)),
       isRetyped,
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
@@ -239,8 +247,10 @@ export class Comparison {
     const isWhole = log.kept?.isComplete === true && gaps.length === 0 && listed.missing === 0;
     const ofGaps = isWhole ? [] : gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
+    const serverDoubt = isStrict && !hasGap ? await this.#serverDoubt() : null;
     const doubts = distinct([
       ...notes.openDoubts,
+      ...(serverDoubt === null ? [] : [serverDoubt]),
       ...(isAccepted ? [] : ofGaps),
       ...(missing.unknown > 0 ? [CHANGED_IDS] : []),
       ...(hidden === null ? [] : [{ code: 'hidden-tables', problem: hidden } as const]),
@@ -262,7 +272,13 @@ export class Comparison {
       gap,
       risks: risksOf(findings, missing.missing),
     };
-    return { report, log, gaps, gapDoubts: ofGaps };
+    return { report, log, gaps, gapDoubts: ofGaps, serverDoubt };
+  }
+
+  async #serverDoubt(): Promise<Doubt | null> {
+    const id =
+      this.#check === null ? await findRestartedId(this.#context, this.#firstIds ?? []) : this.#check.unsure;
+    return id === null ? null : unsureRows(id);
   }
 
   /** After `run`: the missing rows as they are now, in the order of the scan. */
@@ -357,9 +373,10 @@ export class Comparison {
     return baseline;
   }
 
-  async #isUnsure(baseline: readonly BaselineList[]): Promise<boolean> {
+  async #isUnsure(baseline: readonly BaselineList[], { keysChangedAt }: HistoryNotes): Promise<boolean> {
     for (const list of baseline)
-      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context, list))) return true;
+      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context, list, keysChangedAt)))
+        return true;
     return false;
   }
 

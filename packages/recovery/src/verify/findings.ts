@@ -33,6 +33,16 @@ export const CHANGED_IDS: Doubt = {
     'The type of the id column has changed, so the rows that existed then cannot be matched with the history.',
 };
 
+/** No repair delivers such rows, because it would repeat the old ones among them. */
+export function unsureRows(example: string): Doubt {
+  return {
+    code: 'reused-ids',
+    problem:
+      `Ids seem to have been reused, and rows such as ${example} cannot be told from the earlier events that had their ids. They count as delivered, so a repair leaves them out. ` +
+      'Insert those that were never handled again with new ids, and run `strandline verify --accept`.',
+  };
+}
+
 /** The doubts that describe the present. An operator cannot accept them, only remove their cause. */
 export function standingDoubts(doubts: readonly Doubt[]): readonly Doubt[] {
   return doubts.filter(({ code }) => code === 'hidden-tables');
@@ -66,6 +76,7 @@ export function gapDoubts({
         'Part of the log was never read, and ids were reused. A new row cannot be told from an undeliverable one that had its id.',
     });
   }
+  if (check !== null && check.unsure !== null) doubts.push(unsureRows(check.unsure));
   if (isBaselineUnsure || gaps.some(({ isHidden }) => isHidden)) {
     doubts.push({
       code: 'unrecorded',

@@ -5,6 +5,7 @@ import {
   type HistoryEntry,
   type OutboxEvent,
   type RecordedId,
+  type RememberedId,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
 import {
@@ -16,8 +17,9 @@ import {
   UNKNOWN_KEY,
 } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
-import { checksumOf, hasChecksum, wasUndeliverable, withAccepted } from '../history/entries.js';
+import { checksumOf, wasUndeliverable, withAccepted } from '../history/entries.js';
 import { isRowOf } from '../history/restore.js';
+import { RowMatcher } from '../history/row-matcher.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -51,6 +53,7 @@ export class RowCheck {
   readonly #contentsChangedAt: string;
   readonly #context: VerifyContext;
   readonly #timeline: Timeline;
+  readonly #matcher: RowMatcher;
   readonly #lost: LostLog | null;
   /** The keys with a recorded event that a repair will repeat. */
   readonly #repairedKeys = new Set<string>();
@@ -62,6 +65,17 @@ export class RowCheck {
     this.#contentsChangedAt = timeline.notes.contentsChangedAt(context.config.source.keyMapping);
     this.#context = context;
     this.#timeline = timeline;
+    const { history: store, lists, pipeline, config } = context;
+    this.#matcher = new RowMatcher({ store, lists, pipeline }, timeline.notes, config.source.keyMapping);
+  }
+
+  /** The id of a row that counts as delivered and may be a new one: ids were reused, and its event expired without its key. */
+  get unsure(): string | null {
+    return this.#showsReuse ? (this.counts.withoutKey ?? null) : null;
+  }
+
+  get #showsReuse(): boolean {
+    return this.reused.size > 0 || this.#matcher.hasFoundReuse;
   }
 
   /** Whether a job that deletes rows by age may have reached those of a gap. Pruning spares them. */
@@ -122,7 +136,7 @@ export class RowCheck {
       const found = await read();
       this.counts.entries = this.#passed;
       if (span < this.#firstGap) this.counts.keptBeforeGaps += found.length;
-      if (this.reused.size === 0) await progress?.saveIfDue(this.counts);
+      if (!this.#showsReuse) await progress?.saveIfDue(this.counts);
       return found;
     };
     const settled = (records: readonly { readonly id: string }[]): string[] =>
@@ -137,21 +151,14 @@ export class RowCheck {
         yield settled(found.filter((entry) => !owed.has(entry)));
       }
     }
+    // The progress of an earlier release counts only up to here, because it did not compare the keys of expired ids.
+    if (this.counts.withoutKey === undefined)
+      this.counts = { ...this.counts, entries: this.#passed, withoutKey: null };
     // Last, because expiry moves ids from the entries to here.
     for await (const page of history.rememberedChecksums(pipeline)) {
       onRecorded(page.map(({ id }) => id));
-      for (const marks of chunksOf(page)) {
-        const read = async (): Promise<typeof marks> => {
-          const found: (typeof marks)[number][] = [];
-          for await (const [{ id, checksum }, current] of recordedRows(this.#context, marks)) {
-            const matches = (row: OutboxEvent): boolean =>
-              checksum === null || this.#contentsChangedAt !== '' || hasChecksum(row, checksum);
-            if (this.#judge({ id, checksum }, current, matches)) found.push({ id, checksum });
-          }
-          return found;
-        };
-        yield settled(await kept(marks, 0, read));
-      }
+      for (const records of chunksOf(page))
+        yield settled(await kept(records, 0, () => this.#matchingExpired(records)));
     }
   }
 
@@ -253,6 +260,22 @@ export class RowCheck {
           isRowOf(checked[index] ?? entry, row, keysChangedAt, this.#contentsChangedAt),
       ),
     );
+  }
+
+  async #matchingExpired(records: readonly RememberedId[]): Promise<readonly RememberedId[]> {
+    const [{ history, pipeline }, matcher] = [this.#context, this.#matcher];
+    const found: RememberedId[] = [];
+    for await (const [record, current] of recordedRows(this.#context, records)) {
+      if (this.#judge(record, current, (row) => matcher.matches(record, row))) found.push(record);
+      if (current !== null) await matcher.lookForReuse(record, current);
+    }
+    const ids = found.filter((record) => matcher.lacksKey(record)).map(({ id }) => id);
+    if (ids.length === 0 || this.counts.withoutKey !== null) return found;
+    // A row that matches a newer entry is known by its key.
+    const known = await history.lookUp(pipeline, ids);
+    this.counts.withoutKey =
+      ids.find((id) => known.get(id)?.spans.length === 0 || this.reused.has(id)) ?? null;
+    return found;
   }
 
   #judge(

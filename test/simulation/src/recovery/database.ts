@@ -7,6 +7,8 @@ export interface Row extends PlannedRow {
   /** Counts all rows of the schedule in commit order. Unlike ids and positions, it is never reused. */
   readonly n: number;
   readonly id: string;
+  /** The number of earlier rows with its id and key. */
+  readonly twins: number;
   readonly system: number;
   /** On the present server. */
   point: number;
@@ -64,6 +66,7 @@ export class Database {
   /** The last point of each former timeline that its successor has. */
   readonly #forks = new Map<number, number>();
   readonly #listeners = new Set<() => void>();
+  readonly #uses = new Map<string, number>();
   #rows = 0;
   #lastTime = 0;
 
@@ -129,10 +132,14 @@ export class Database {
     const transaction = String(1_000 + this.#rows);
     const rows = planned.map((row, index): Row => {
       const point = contents.lastCommit * COMMIT + index + 1;
+      const id = String(taken?.id ?? contents.nextId++);
+      const twins = this.#uses.get(`${id} ${row.key}`) ?? 0;
+      this.#uses.set(`${id} ${row.key}`, twins + 1);
       return {
         ...row,
         n: this.#rows++,
-        id: String(taken?.id ?? contents.nextId++),
+        id,
+        twins,
         system,
         point,
         transaction,

@@ -16,14 +16,14 @@ export function isDamaged({ fate }: Row): boolean {
 }
 
 /**
- * The type names the row, because ids and positions can be reused.
+ * A column names the row, because ids and positions can be reused. No checksum covers it.
  *
  * @param isCorrected whether a damaged row can be mapped
  * @param isReformatted gives the value a text from which the earlier one cannot be guessed
  */
 export function eventOf(
   row: Row,
-  { samePayloads }: Setup,
+  { samePayloads, sameTypes }: Setup,
   isCorrected: boolean,
   reference: RowReference = inLog(row),
   isReformatted = false,
@@ -33,11 +33,11 @@ export function eventOf(
   const event = restoreEvent({
     ...reference,
     key: isUndeliverable && row.fate === 'keyless' ? `unordered:${reference.position}` : row.key,
-    type: `row-${String(row.n)}`,
+    type: sameTypes === true ? `use-${String(row.twins)}` : `row-${String(row.n)}`,
     payloadText: isUndeliverable ? null : payloadText,
     payloadFormat: 'json',
     headersText: null,
-    columns: {},
+    columns: { n: String(row.n) },
     table: TABLE,
     bytes: 1,
   });
@@ -46,8 +46,8 @@ export function eventOf(
 }
 
 /** The `n` of an event's row. */
-export function rowNumberOf({ type }: OutboxEvent): number {
-  return Number(type?.slice('row-'.length));
+export function rowNumberOf({ columns }: OutboxEvent): number {
+  return Number(columns['n']);
 }
 
 function inLog({ id, point, transaction, time }: Row): RowReference {

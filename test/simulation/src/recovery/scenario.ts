@@ -95,6 +95,10 @@ export interface Setup {
   readonly deletesRows: boolean;
   /** All rows have one payload, so that only key and type tell two rows with one id apart. */
   readonly samePayloads: boolean;
+  /** With `samePayloads`, only the key tells two rows with one id apart. Their types differ only if they have one key too. */
+  readonly sameTypes?: boolean;
+  /** Ids expire without their keys, as before 0.6.0. */
+  readonly forgetsKeys?: boolean;
   /** Rows in the table before the first start. */
   readonly oldRows: number;
   readonly onFailure: 'park' | 'skip';
@@ -198,7 +202,35 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     faults: inOrder([...faults, ...purge.faults]),
     commands: inOrder([...commands, ...purge.commands]),
   };
-  return withOldValues(values, setup.checks ? withChecks(checks, scenario) : scenario);
+  const drawn = withOldValues(values, setup.checks ? withChecks(checks, scenario) : scenario);
+  return withExpiredIds(new Random(seed ^ 0xe1d5), drawn);
+}
+
+/** After the first events have expired, rows of other keys take their ids, and the pipeline misses them. */
+function withExpiredIds(random: Random, scenario: RecoveryScenario): RecoveryScenario {
+  const { setup, commits, faults, commands } = scenario;
+  if (!setup.expires || setup.checks) return scenario;
+  if (random.chance(0.5)) return { ...scenario, setup: { ...setup, forgetsKeys: random.chance(0.5) } };
+  const at = SPAN + random.pick([0, SHORT_RETENTION, 2 * SHORT_RETENTION]);
+  const rows = times(random.between(1, 30), (): PlannedRow => ({
+    key: random.pick([...KEYS, 'v']),
+    fate: 'ok',
+  }));
+  const later = times(random.between(0, 2), () => ({
+    at: at + random.between(100, 3_000),
+    ...drawCommand(random),
+  }));
+  return {
+    ...scenario,
+    setup: { ...setup, samePayloads: true, sameTypes: true },
+    commits: inOrder([...commits, { at: at + 50, rows }]),
+    faults: inOrder([
+      ...faults,
+      { at, kind: 'reuse ids', down: 0 },
+      { at: at + 100, kind: random.pick(['lose log', 'lose log', 'move', 'crash']), down: 150 },
+    ]),
+    commands: inOrder([...commands, ...later]),
+  };
 }
 
 /** Adds rows whose id or time is older than that of every delivered row, where a fault is most likely to hide them. */

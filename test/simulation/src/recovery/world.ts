@@ -109,6 +109,7 @@ export class World implements Facts {
     const random = new Random(~scenario.seed);
     this.chance = () => random.unit();
     this.database = new Database(scenario.setup);
+    this.store.history.keepsStamps = scenario.setup.forgetsKeys !== true;
     this.#hasHistory = scenario.setup.history;
     this.wasHistoryOff = !this.#hasHistory;
     this.oracle.unrecordedBelow = this.#hasHistory ? 0 : Infinity;
@@ -343,14 +344,16 @@ export class World implements Facts {
     return expires && !sharedStore && this.faults.undeleted.has(row);
   }
 
-  isDisguised({ id, n }: Row): boolean {
+  isDisguised({ id, key, n }: Row): boolean {
     const older = this.rows.slice(
       0,
       Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow)),
     );
     // The expired entry of an undeliverable row has no checksum.
     const damaged = this.scenario.setup.expires ? this.rows.slice(0, n).filter(isDamaged) : [];
-    return [...older, ...damaged].some((row) => row.id === id);
+    const { forgetsKeys = false } = this.scenario.setup;
+    const alike = damaged.filter((row) => forgetsKeys || row.fate === 'keyless' || row.key === key);
+    return [...older, ...alike].some((row) => row.id === id);
   }
 
   isSuperseded(row: Row): boolean {

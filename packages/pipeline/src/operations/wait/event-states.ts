@@ -21,7 +21,15 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { hasChecksum, isCut, isVoid, recordedRows } from '@strandline/recovery';
+import {
+  expiredRecordOf,
+  hasChecksum,
+  isCut,
+  isVoid,
+  listsOf,
+  recordedRows,
+  RowMatcher,
+} from '@strandline/recovery';
 import { inspect } from '../locate.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
@@ -33,7 +41,7 @@ export class EventStates {
   readonly #context: OperationsContext;
   readonly #store: HistoryStore;
   readonly #deadLetters: DeadLetterOperations;
-  readonly #filter: PipelineConfig['filter'];
+  readonly #config: PipelineConfig;
   /** Only for its order of positions. */
   #log: LogState | undefined;
 
@@ -41,12 +49,12 @@ export class EventStates {
     context: OperationsContext,
     store: HistoryStore,
     deadLetters: DeadLetterOperations,
-    filter: PipelineConfig['filter'],
+    config: PipelineConfig,
   ) {
     this.#context = context;
     this.#store = store;
     this.#deadLetters = deadLetters;
-    this.#filter = filter;
+    this.#config = config;
   }
 
   /** Leaves out the events that are unknown or still on their way. */
@@ -81,7 +89,7 @@ export class EventStates {
       } else if (recorded.spans.length === 0) expired.push(event);
     }
     for await (const [event, row] of this.#rowsOf(expired, known)) {
-      states.set(event, this.#filter?.rejects(row) === true ? 'skipped' : 'delivered');
+      states.set(event, this.#config.filter?.rejects(row) === true ? 'skipped' : 'delivered');
       const { id, key, position, transaction } = row;
       for (const checksum of [checksumOf(row), known.get(id)?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM])
         entries.push({ id, key, position, transaction, checksum });
@@ -138,19 +146,29 @@ export class EventStates {
     return undefined;
   }
 
-  /** Only the id and checksum remain of an expired entry, so its row must show the key, and whether it was filtered. */
+  /** Only the id and checksums remain of an expired entry, so its row must show the key, and whether it was filtered. */
   async *#rowsOf<Event extends EventName>(
     events: readonly Event[],
     known: ReadonlyMap<string, RecordedId>,
   ): AsyncGenerator<readonly [Event, OutboxEvent]> {
     const { name: pipeline, source, signal, log } = this.#context;
-    const outbox = events.length === 0 ? null : ((await source.outbox?.({ pipeline, signal, log })) ?? null);
-    const checksumOf = ({ id }: Event): number | null => known.get(id)?.expiredChecksum ?? null;
-    const records = events.map((event) => ({ event, id: event.id, checksum: checksumOf(event) }));
+    if (events.length === 0) return;
+    const matcher = await RowMatcher.read(
+      { store: this.#store, lists: listsOf(this.#config), pipeline },
+      source.keyMapping,
+    );
+    const outbox = (await source.outbox?.({ pipeline, signal, log })) ?? null;
+    const records = events.map((event) => ({ ...expiredRecordOf(event.id, known.get(event.id)), event }));
     const context = { outbox, history: this.#store, pipeline };
     try {
-      for await (const [{ event, checksum }, row] of recordedRows(context, records))
-        if (row?.key === event.key && (checksum === null || hasChecksum(row, checksum))) yield [event, row];
+      for await (const [record, row] of recordedRows(context, records)) {
+        const { event, checksum } = record;
+        if (row?.key !== event.key || (checksum !== null && !hasChecksum(row, checksum))) continue;
+        const isNew = matcher.lacksKey(record)
+          ? await matcher.lookForReuse(record, row)
+          : !matcher.matchesKey(record, row);
+        if (!isNew) yield [event, row];
+      }
     } finally {
       await outbox?.close();
     }

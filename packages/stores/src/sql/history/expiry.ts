@@ -30,9 +30,9 @@ export async function expire(
   // A replay may have pinned the history since the segment was found.
   if (current?.last !== segment.last || current.writtenAt >= (await cutoffOf(scope))) return;
   const entries = await marksIn(scope, current);
-  // Segments expire in order, so of the entries with one id the latest supplies the checksum.
-  const checksums = new Map(entries.map(({ id, checksum }) => [id, checksum]));
-  await new RememberedIds(scope).add(remember.map((id) => ({ id, checksum: checksums.get(id) ?? null })));
+  // Segments expire in order, so of the entries with one id the latest is remembered.
+  const latest = new Map(entries.map((entry) => [entry.id, entry]));
+  await new RememberedIds(scope).add(remember.map((id) => latest.get(id) ?? { id, checksum: null }));
   await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   // A row that still exists can be replayed from the table, so it keeps its mark until its id is forgotten.
   const kept = new Set(remember);

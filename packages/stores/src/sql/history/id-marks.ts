@@ -19,8 +19,8 @@ type Stored = [id: string, checksums: number[]];
 
 export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
-/** The values of the column `pending`. Version 0.2.0 reads only the first two. A page has many ids: see `RememberedIds`. */
-export const KINDS = { remembered: 0, pending: 1, discarded: 2, page: 3, accepted: 4 } as const;
+/** The values of the column `pending`. Version 0.2.0 reads only the first two. A page and its stamps have many ids: see `RememberedIds`. */
+export const KINDS = { remembered: 0, pending: 1, discarded: 2, page: 3, accepted: 4, stamps: 5 } as const;
 
 /** A set of one pipeline's event ids, with a row for each: pending, discarded or accepted by an operator, or remembered by an earlier release. */
 export class IdMarks {
@@ -28,7 +28,7 @@ export class IdMarks {
   /** The values of `pipeline` and `pending`. */
   readonly #set: readonly [number, number];
 
-  constructor(scope: Scope, kind: Exclude<keyof typeof KINDS, 'page'>) {
+  constructor(scope: Scope, kind: Exclude<keyof typeof KINDS, 'page' | 'stamps'>) {
     this.#scope = scope;
     this.#set = [scope.pipeline, KINDS[kind]];
   }

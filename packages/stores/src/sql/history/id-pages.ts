@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
+import type { RememberedId } from '@strandline/core';
 import { ByteReader, ByteWriter, isCompact } from './bytes.js';
-import type { IdMark } from './id-marks.js';
+import { withStamps, writeStamps } from './page-stamps.js';
 
 /** Postgres keeps a value of this size in its row. Adding one id rewrites a page, so larger ones would cost more. */
 export const PAGE_BYTES = 1_900;
@@ -12,6 +13,7 @@ export const LAST_SLOT = 2 ** 52 - 1;
 export interface Page {
   readonly bound: number;
   readonly data: Buffer;
+  readonly stamps: Buffer | null;
 }
 
 /**
@@ -27,20 +29,22 @@ export function slotOf(id: string): number {
 }
 
 /** The marks with their slots, in the order of slots and then ids. */
-export function bySlot(marks: readonly IdMark[]): (IdMark & { readonly slot: number })[] {
+export function bySlot(marks: readonly RememberedId[]): (RememberedId & { readonly slot: number })[] {
   return marks
-    .map(({ id, checksum }) => ({ id, checksum, slot: slotOf(id) }))
+    .map(({ id, checksum, stamp }) => ({ id, checksum, stamp, slot: slotOf(id) }))
     .sort((a, b) => a.slot - b.slot || byId(a, b));
 }
 
 /** As many pages as the marks need. The last one has this bound. */
-export function pagesOf(marks: readonly IdMark[], bound: number): Page[] {
-  const data = writePage(marks);
-  if (data.length <= PAGE_BYTES || marks.length <= PAGE_IDS) return [{ bound, data }];
+export function pagesOf(marks: readonly RememberedId[], bound: number): Page[] {
+  const inOrder = marks.toSorted(byId);
+  const data = writePage(inOrder);
+  const whole = (): Page[] => [{ bound, data, stamps: writeStamps(data, inOrder) }];
+  if (data.length <= PAGE_BYTES || marks.length <= PAGE_IDS) return whole();
   const sorted = bySlot(marks);
   const middle = sorted[sorted.length >> 1]?.slot ?? bound;
   const upper = sorted.findIndex(({ slot }) => slot > middle);
-  if (upper === -1) return [{ bound, data }];
+  if (upper === -1) return whole();
   return [...pagesOf(sorted.slice(0, upper), middle), ...pagesOf(sorted.slice(upper), bound)];
 }
 
@@ -48,10 +52,10 @@ export function pagesOf(marks: readonly IdMark[], bound: number): Page[] {
  * For each id, in sorted order: twice the number of characters that it shares with the one before, plus 1 if it has a checksum;
  * the rest of the id; and the checksum.
  */
-function writePage(marks: readonly IdMark[]): Buffer {
+function writePage(marks: readonly RememberedId[]): Buffer {
   const out = new ByteWriter();
   let previous = '';
-  for (const { id, checksum } of marks.toSorted(byId)) {
+  for (const { id, checksum } of marks) {
     // A whole UUID takes 16 bytes, which is less than most of its text.
     const most = isCompact(id.slice(startOf(id))) ? startOf(id) : id.length;
     let shared = 0;
@@ -64,15 +68,15 @@ function writePage(marks: readonly IdMark[]): Buffer {
   return out.bytes;
 }
 
-export function readPage(data: Buffer): IdMark[] {
+export function readPage({ data, stamps }: Page): RememberedId[] {
   const input = new ByteReader(data);
-  const marks: IdMark[] = [];
+  const marks: RememberedId[] = [];
   for (let id = ''; !input.isDone;) {
     const head = input.varint();
     id = id.slice(0, head >> 1) + input.text();
     marks.push({ id, checksum: head % 2 === 1 ? input.uint32() : null });
   }
-  return marks;
+  return withStamps(data, marks, stamps);
 }
 
 /** Where the row's own id begins, after the name of its table. */
@@ -80,6 +84,6 @@ function startOf(id: string): number {
   return id.lastIndexOf(':') + 1;
 }
 
-function byId(a: IdMark, b: IdMark): number {
+function byId(a: RememberedId, b: RememberedId): number {
   return a.id < b.id ? -1 : Number(a.id > b.id);
 }

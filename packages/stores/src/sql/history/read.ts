@@ -81,8 +81,10 @@ export async function lookUp(
     }
   }
   // Read after the entries, because expiry moves ids from the entries to the marks.
-  for (const { id, checksum } of await new RememberedIds(scope).among(ids))
-    note(id, (known) => (withEntries ? { ...known, expiredChecksum: checksum } : known));
+  for (const { id, checksum, stamp } of await new RememberedIds(scope).among(ids))
+    note(id, (known) =>
+      withEntries ? { ...known, expiredChecksum: checksum, ...(stamp && { expiredStamp: stamp }) } : known,
+    );
   for (const { id } of await new IdMarks(scope, 'pending').among(ids))
     note(id, (known) => ({ ...known, pending: true }));
   return found;

@@ -1,5 +1,11 @@
 import { inflateRawSync } from 'node:zlib';
-import type { EventContent, HistoryEntry } from '@strandline/core';
+import {
+  isReusableId,
+  keyStampOf,
+  type EventContent,
+  type HistoryEntry,
+  type RememberedId,
+} from '@strandline/core';
 import type { Row } from '../database/dialect.js';
 import { integerOf } from '../database/row.js';
 import { ChunkReader, type StoredEntry } from './chunk.js';
@@ -86,11 +92,16 @@ export async function entriesIn(scope: Scope, segment: Segment, content: boolean
   );
 }
 
-/** The ids of a segment's entries with their checksums, which is cheaper than whole entries. */
-export async function marksIn(scope: Scope, segment: Segment): Promise<{ id: string; checksum: number }[]> {
-  const marks: { id: string; checksum: number }[] = [];
+/** A segment's entries as they are remembered. No new row takes a UUID, so that needs no stamp. */
+export async function marksIn(scope: Scope, segment: Segment): Promise<RememberedId[]> {
+  const marks: RememberedId[] = [];
   for (const row of await rowsOf(scope, segment, false))
-    row.forEach(({ id, checksum }) => marks.push({ id, checksum }));
+    row.forEach((stored) => {
+      const { id, checksum } = stored;
+      marks.push(
+        isReusableId(id) ? { id, checksum, stamp: keyStampOf(stored.entry(null)) } : { id, checksum },
+      );
+    });
   return marks;
 }
 

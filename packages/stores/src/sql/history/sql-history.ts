@@ -11,6 +11,7 @@ import type {
   HistoryWrite,
   IdChecksum,
   RecordedId,
+  RememberedId,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
 import type { SqlSession } from '../database/dialect.js';
@@ -22,7 +23,7 @@ import { convertSegment } from './convert.js';
 import { discardedAmong, markDiscarded, unmark } from './discarded.js';
 import { expire, expiredSegment } from './expiry.js';
 import { holdersOf, saveHold } from './holds.js';
-import { IdMarks, idsOf, type IdMark } from './id-marks.js';
+import { IdMarks, idsOf } from './id-marks.js';
 import { lookUp, newestOfKey, readSpan } from './read.js';
 import { RememberedIds } from './remembered-ids.js';
 import { rowsOf, type EntryRow } from './rows.js';
@@ -174,7 +175,7 @@ export class SqlHistory implements HistoryStore {
     return scope === null ? [] : new RememberedIds(scope).after(after, limit);
   }
 
-  async *rememberedChecksums(pipeline: string): AsyncGenerator<readonly IdMark[]> {
+  async *rememberedChecksums(pipeline: string): AsyncGenerator<readonly RememberedId[]> {
     const scope = await this.#scope(pipeline);
     if (scope !== null) yield* new RememberedIds(scope).all();
   }

@@ -16,6 +16,20 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  ...[false, true].map((forgetsKeys) => ({
+    name: `rows of other keys take ids that expired ${forgetsKeys ? 'without' : 'with'} their keys`,
+    scenario: scenario(
+      1,
+      { log: 'slot', onGap: 'repair', expires: true, samePayloads: true, sameTypes: true, forgetsKeys },
+      {
+        commits: [commit(100, 'ab'), commit(3900, 'bvc')],
+        faults: [
+          { at: 3800, kind: 'reuse ids', down: 0 },
+          { at: 4000, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  })),
   {
     name: 'the table is truncated during a gap',
     scenario: scenario(

@@ -1,0 +1,105 @@
+import {
+  isReusableId,
+  isUndeliverable,
+  keyChecksumOf,
+  keyStampOf,
+  UNDELIVERABLE_CHECKSUM,
+  type KeyMapping,
+  type OutboxEvent,
+  type RecordedId,
+  type RememberedId,
+} from '@strandline/core';
+import { hasChecksum } from './entries.js';
+import { readKeyFilter, type KeyFilter, type ListAddress } from './expired-keys.js';
+import { HistoryNotes } from './notes.js';
+
+type Address = Omit<ListAddress, 'lists'> & { readonly lists: ListAddress['lists'] | undefined };
+
+/**
+ * Tells the row of an expired event from a new row that has taken its id. The checksum of type and payload is not enough, because many
+ * applications say everything by the key, so the key must match too.
+ *
+ * An id that expired before 0.6.0 has no key stamp, and one from before a change of the key mapping has a useless one. Its row counts
+ * as the old one, so that no repair repeats it. The list of expired keys can still show that ids were reused: if the events of the keys
+ * a, b and c have expired, and row 1 now has the key v, that row is new. Row 2 may then be new too, even if it has the key a.
+ */
+export class RowMatcher {
+  /** Whether `lookForReuse` has found a row whose key has had no event expire. */
+  hasFoundReuse = false;
+  readonly #address: Address;
+  /** Unix milliseconds; -Infinity if that mapping has never changed. */
+  readonly #keysChangedAt: number;
+  readonly #contentsChangedAt: number;
+  #mayHaveExpired: KeyFilter | undefined;
+
+  static async read(address: Address, mapping: KeyMapping | undefined): Promise<RowMatcher> {
+    return new RowMatcher(address, await HistoryNotes.read(address.lists, address.pipeline), mapping);
+  }
+
+  /** @param mapping the one by which the rows are read */
+  constructor(address: Address, notes: HistoryNotes, mapping: KeyMapping | undefined) {
+    this.#address = address;
+    this.#keysChangedAt = Date.parse(notes.keysChangedAt) || -Infinity;
+    this.#contentsChangedAt = Date.parse(notes.contentsChangedAt(mapping)) || -Infinity;
+  }
+
+  /** False if the row is another one than the recorded one, or was updated. */
+  matches(record: RememberedId, row: OutboxEvent): boolean {
+    const { checksum, stamp } = record;
+    const isRemapped = (stamp?.committedAt ?? 0) <= this.#contentsChangedAt;
+    return this.matchesKey(record, row) && (checksum === null || isRemapped || hasChecksum(row, checksum));
+  }
+
+  matchesKey(record: RememberedId, { key }: OutboxEvent): boolean {
+    return !this.#hasStamp(record) || mayHaveKey(record, key);
+  }
+
+  /** Whether a new row of another key would match the record. */
+  lacksKey(record: RememberedId): boolean {
+    return !this.#hasStamp(record) && isReusableId(record.id);
+  }
+
+  /** Takes an expired id with its present row, and returns `hasFoundReuse`. */
+  async lookForReuse(record: RememberedId, row: OutboxEvent): Promise<boolean> {
+    const { lists } = this.#address;
+    if (this.hasFoundReuse || lists === undefined || !this.lacksKey(record)) return this.hasFoundReuse;
+    // The list has no unordered keys, and an undeliverable row may have got its key since.
+    if (record.checksum === UNDELIVERABLE_CHECKSUM || isUndeliverable(row) || keyChecksumOf(row.key) === 0)
+      return false;
+    if (this.#mayHaveExpired?.(row.key) === true) return false;
+    // The id may have expired since the list was last read.
+    this.#mayHaveExpired = await readKeyFilter({ ...this.#address, lists });
+    return (this.hasFoundReuse = !this.#mayHaveExpired(row.key));
+  }
+
+  #hasStamp({ stamp }: RememberedId): boolean {
+    return stamp !== undefined && stamp.committedAt > this.#keysChangedAt;
+  }
+}
+
+/** Undefined if it is not stored, or if the event was undeliverable and its key could not be read. */
+export function recordedKeyOf({ checksum, stamp }: RememberedId): number | undefined {
+  return checksum === UNDELIVERABLE_CHECKSUM && stamp?.keyChecksum === 0 ? undefined : stamp?.keyChecksum;
+}
+
+/** It takes no account of a change of the mapping. */
+export function mayHaveKey(record: RememberedId, key: string): boolean {
+  const recorded = recordedKeyOf(record);
+  return recorded === undefined || recorded === keyChecksumOf(key);
+}
+
+/** The latest expired event with an id, from a look-up with `entries`. */
+export function expiredRecordOf(id: string, recorded: RecordedId | undefined): RememberedId {
+  return { id, checksum: recorded?.expiredChecksum ?? null, stamp: recorded?.expiredStamp };
+}
+
+/** The entries of an id as they will be remembered, and its expired event if it has one. */
+export function recordsOfId(id: string, recorded: RecordedId): readonly RememberedId[] {
+  const records = (recorded.entries ?? []).map(({ key, transaction, checksum = null }) => ({
+    id,
+    checksum,
+    stamp: transaction && keyStampOf({ key, transaction }),
+  }));
+  const expired = expiredRecordOf(id, recorded);
+  return records.length > 0 && expired.checksum === null ? records : [...records, expired];
+}
