@@ -755,6 +755,12 @@ const recovery: readonly Mutation[] = [
     becomes: 'const isSame = true;',
   },
   {
+    name: 'a start in the expired part of the history takes all rows for older than it',
+    file: 'recovery/history/open-history.js',
+    line: ' || wasRecorded',
+    becomes: '',
+  },
+  {
     name: 'an expired id matches a row of any key',
     file: 'recovery/history/row-matcher.js',
     line: 'recorded === keyChecksumOf(key)',

@@ -25,6 +25,7 @@ import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
 import { sequenceOf } from './sequence.js';
 import {
+  beforeExpiry,
   furthestSpan,
   isCut,
   markOf,
@@ -40,7 +41,7 @@ import { TableWriter } from './table-writer.js';
 export interface OpenedHistory {
   readonly owned: OwnedHistory;
   readonly writer: LogWriter | TableWriter;
-  /** Whether the history reached the watermark already. Otherwise a new span has begun. */
+  /** Whether the history reached the watermark already, even if that part has expired. */
   readonly continues: boolean;
   /** For an offset at that watermark. */
   readonly historyMark: string;
@@ -101,6 +102,9 @@ export async function openHistory(
     at.kind === 'log'
       ? around(owned.spans, watermark, compare)
       : tableSpan(owned.spans, watermark, isCommitted);
+  // A held key can keep the watermark back until the entries after it have expired. No event is unrecorded then.
+  const wasRecorded =
+    at.kind === 'log' && around(owned.spans.map(beforeExpiry), watermark, compare) !== undefined;
   const span = found ?? {
     ...owned.newSpan(watermark),
     ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
@@ -115,7 +119,7 @@ export async function openHistory(
       ? new LogWriter(owned, watermark, compare, notes.serverSince(stream.identity))
       : new TableWriter(owned, span, compare);
   const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
-  return { owned, writer, historyMark, continues: found !== undefined };
+  return { owned, writer, historyMark, continues: found !== undefined || wasRecorded };
 }
 
 /** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */

@@ -119,6 +119,11 @@ export function hasExpired({ identity, after }: HistorySpan): boolean {
   return (identity[BEGINS_FIELD] ?? after) !== after;
 }
 
+/** The span as it was before any of its entries expired. */
+export function beforeExpiry(span: HistorySpan): HistorySpan {
+  return { ...span, after: span.identity[BEGINS_FIELD] ?? span.after };
+}
+
 /** The span with the source's present identity. */
 export function withSource(span: HistorySpan, identity: SourceIdentity): HistorySpan {
   const { [GENERATION_FIELD]: generation, [FORK_FIELD]: fork } = span.identity;

@@ -31,6 +31,25 @@ export const deletedRows: readonly Found[] = [
     ),
   })),
   {
+    name: 'ids are reused after a start at a watermark that the history has expired',
+    scenario: scenario(
+      6990,
+      { log: 'binlog', expires: true },
+      {
+        commits: [commit(173, 'b'), commit(904, 'AC'), commit(4050, 'bacab')],
+        faults: [
+          { at: 3510, kind: 'crash', down: 50 },
+          { at: 4000, kind: 'reuse ids', down: 0 },
+          { at: 4100, kind: 'lose log', down: 150 },
+        ],
+        commands: [
+          { at: 174, kind: 'hold', key: 'a', lasts: 2500 },
+          { at: 265, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'the table is truncated during a gap',
     scenario: scenario(
       1,
