@@ -16,6 +16,10 @@ export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
   readonly runBound?: (tx: Tx, sql: string, values: readonly string[]) => PromiseLike<unknown>;
   /** Whether `tx.commit()` and `tx.rollback()` return the connection to the pool at once. */
   readonly endsOnCall?: true;
+  /** Whether it can write between the end of `work` and its COMMIT, as a flush or a subscriber does. */
+  readonly mayWriteAtCommit?: true;
+  /** Whether it can end the transaction while `work` is pending, as at a timeout of its own. */
+  readonly mayEndUnasked?: true;
   /**
    * How the pool gets its connection back from an effect that has timed out, so that no further statement of it commits.
    *

@@ -9,9 +9,15 @@ export type InboxErrorCode =
   | 'INBOX_CONFIG'
   /** The table is missing and cannot be created, or has the wrong definition. Run the DDL in the message as a privileged user. */
   | 'INBOX_SCHEMA'
-  /** The connection was lost during the commit. No action is needed: the retry runs the effect only if it did not commit. */
+  /**
+   * The connection was lost during the commit, or an ORM's commit failed. The retry runs the effect only if it did not commit. If
+   * the error repeats, correct its cause.
+   */
   | 'INBOX_COMMIT'
-  /** The server rolled the transaction back, and the effect swallowed the error. Let the error propagate, or use a savepoint. */
+  /**
+   * The transaction was rolled back, and the effect or adapter swallowed the error. Let the error propagate, or use a savepoint. If
+   * an adapter has a timeout of its own, raise it.
+   */
   | 'INBOX_ROLLED_BACK'
   /**
    * The effect timed out while its pool had no free connection. Run the effect's queries on `tx` or on a second pool, or
@@ -101,6 +107,24 @@ export function commitError(cause: unknown): InboxError {
     'The connection was lost during COMMIT of an inbox transaction.',
     'No action is needed: the retry runs the effect only if the transaction did not commit.',
     { cause },
+  );
+}
+
+/** An ORM's commit also runs the application's hooks, whose errors look like those of a lost connection. */
+export function ormCommitError(cause: unknown): InboxError {
+  return new InboxError(
+    'INBOX_COMMIT',
+    "The ORM's commit of an inbox transaction failed, or its connection was lost.",
+    "The retry runs the effect only if the transaction did not commit. If the cause is not a lost connection, correct it: it may be in one of the ORM's hooks.",
+    { cause },
+  );
+}
+
+export function uncommittedError(): InboxError {
+  return new InboxError(
+    'INBOX_ROLLED_BACK',
+    'The ORM, the adapter or the effect ended the inbox transaction without a COMMIT.',
+    "The event will be retried. Set the ORM's timeout above handlerTimeout, rethrow errors in the adapter and the effect, and let nested transactions end before the effect does.",
   );
 }
 

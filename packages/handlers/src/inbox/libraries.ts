@@ -85,6 +85,7 @@ function typeorm(source: Typeorm): Library<TxOf<typeof typeormExecutor>> {
     transaction: (work) => beginOnTypeorm(source, work),
     runSql: (manager, sql) => typeormExecutor(manager, ANY).run(sql, []),
     outside: source,
+    mayWriteAtCommit: true,
     atTimeout: 'disconnect',
     connections: extra?.max ?? extra?.connectionLimit ?? poolSize,
   };
@@ -258,5 +259,10 @@ export function libraryOf(client: object): Library | null {
 
 /** A copy, so that no other member of the user's object is taken for one of `Library`. */
 function adapted(adapter: InboxAdapter<unknown>): Library {
-  return { transaction: (work) => adapter.transaction(work), runSql: (tx, sql) => adapter.runSql(tx, sql) };
+  return {
+    transaction: (work) => adapter.transaction(work),
+    runSql: (tx, sql) => adapter.runSql(tx, sql),
+    mayWriteAtCommit: true,
+    mayEndUnasked: true,
+  };
 }

@@ -7,7 +7,8 @@ import type { Sql } from './sql.js';
  * be committed with the first half of the effect, and after a failure or a crash the retry would skip the event.
  *
  * So the transaction holds a mark while the effect runs, and deletes it just before its own commit. A mark that others can see
- * was committed by the effect. It is a row of the inbox table, which earlier releases take for the record of some other event:
+ * was committed by the effect, or by a `TwoStepSession` that has not finished. It is a row of the inbox table, which earlier
+ * releases take for the record of some other event:
  *
  *     event         8 zero bytes, and the rest of the digest of the first record of an INSERT
  *     recorded_at   that record's time, which all records of that INSERT share
@@ -40,10 +41,11 @@ export async function selectMarks(sql: Sql, table: string, inbox: string): Promi
 }
 
 /** @param at the time of the mark and its records */
-export function halfAppliedError(table: string, inbox: string, at: string): InboxEndedError {
+export function halfAppliedError(table: string, inbox: string, at: string, cause?: unknown): InboxEndedError {
   const statement = `DELETE FROM ${table} WHERE inbox = ${literal(inbox)} AND recorded_at = '${at}'`;
   return new InboxEndedError(
-    undefined,
-    `If you undo that part, run this and retry: ${statement}; If you complete it by hand, run this instead: ${statement} AND ${IS_MARK};`,
+    cause,
+    'If the inbox has warned that it commits in two steps, the second may have failed: then the effect is committed, without what the adapter writes after it. ' +
+      `If you undo that part, run this and retry: ${statement}; If you complete it by hand, run this instead: ${statement} AND ${IS_MARK};`,
   );
 }

@@ -88,11 +88,11 @@ export async function selectExisting(
 }
 
 /** @throws `INBOX_ENDED` if one of the records was committed with its mark */
-export async function refuseMarked(session: RecordSession, records: Records): Promise<void> {
+export async function refuseMarked(session: RecordSession, records: Records, cause?: unknown): Promise<void> {
   const { sql, table } = session;
   for (const at of await selectMarks(sql, table, records.inbox))
     if ((await selectExisting(session, records, `AND recorded_at = '${at}'`)).length > 0)
-      throw halfAppliedError(table, records.inbox, at);
+      throw halfAppliedError(table, records.inbox, at, cause);
 }
 
 /** The records that share an id with these. */

@@ -32,6 +32,8 @@ export interface OrmParts<Tx> {
   readonly address: OrmAddress | null;
   /** Null if the dialect needs none. */
   readonly confirmations: Confirmations | null;
+  /** Those that have not been logged yet. */
+  readonly warnings: string[];
 }
 
 interface Open<Tx> extends OrmTransaction<Tx> {
@@ -69,10 +71,11 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   }
 
   async #record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
-    const { transactions, dialect, table, address } = this.#parts;
+    const { transactions, dialect, table, address, warnings } = this.#parts;
+    for (const warning of warnings.splice(0)) ctx.log.warn({}, warning);
     for (let ended = 0; ; ended += 1) {
       const transaction = await transactions.begin();
-      const session = dialect.session(transaction.sql, table.name);
+      const session = dialect.session(transaction, table.name);
       this.#open = Object.assign(transaction, { session });
       if (this.#isAbandoned) throw rolledBackError();
       const found = await session.record(records, also);
@@ -123,6 +126,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     if (this.#endedBy !== null) throw this.#endedBy === 'commit' ? new InboxEndedError() : rolledBackError();
     await session.beforeCommit();
     this.#open = null;
+    await session.beforeEnd?.('commit');
     await end('commit').catch((error: unknown) => {
       throw session.commitFailure(error);
     });
@@ -154,6 +158,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   async restore(): Promise<void> {
     const open = this.#open;
     this.#open = null;
+    await open?.session.beforeEnd?.('rollback');
     await open?.end('rollback');
   }
 

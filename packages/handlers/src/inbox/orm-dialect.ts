@@ -1,7 +1,7 @@
 import type { Found, Records } from './database.js';
 import { twoTablesError } from './errors.js';
 import type { TableName } from './options.js';
-import type { BoundSql } from './orm-transactions.js';
+import type { OrmTransaction } from './orm-transactions.js';
 import type { Script, Sql } from './sql.js';
 import { InboxTable, type TableDialect } from './table.js';
 
@@ -9,12 +9,13 @@ import { InboxTable, type TableDialect } from './table.js';
 export interface OrmDialect {
   readonly kind: 'postgres' | 'mysql';
   readonly table: TableDialect;
-  isInTransaction(sql: Sql): Promise<boolean>;
+  /** Logged once, at the first event. */
+  readonly warning?: string;
   schemas(sql: Sql, table: TableName): Promise<Schemas>;
   /** The statements that let `user` use the table. */
   grants(table: TableName, user: string): string[];
   move(from: TableName, to: TableName): string;
-  session(sql: BoundSql, table: string): OrmSession;
+  session(transaction: OrmTransaction<unknown>, table: string): OrmSession;
 }
 
 /** Where a table of this name is, and could be. */
@@ -45,6 +46,8 @@ export interface OrmSession {
   commitFailure(error: unknown): unknown;
   /** Leaves the connection as it was, apart from the ORM's own ROLLBACK. Returns as `InboxConnection.rollback`. */
   beforeRollback(): Promise<boolean>;
+  /** Precedes `OrmTransaction.end`, which would otherwise wait for a call that the session holds. Never rejects. */
+  beforeEnd?(how: 'commit' | 'rollback'): Promise<void>;
   /** After `beforeRollback`. */
   isReadOnly(): Promise<boolean>;
   /** Rolls back, and makes further writes on the connection fail until `beforeRollback`. */

@@ -2,6 +2,7 @@ import { codeOf, POSTGRES_INSTANCE, postgresLiteral, quoteName, quoteTable } fro
 import { ignore, without, type Found, type Records } from './database.js';
 import { PRIVILEGES } from './diagnose.js';
 import { unwrapped } from './driver-errors.js';
+import { ormCommitError } from './errors.js';
 import type { OrmDialect, OrmSession } from './orm-dialect.js';
 import type { BoundSql } from './orm-transactions.js';
 import {
@@ -24,18 +25,19 @@ const DISCONNECT = 'SELECT pg_catalog.pg_terminate_backend(pg_catalog.pg_backend
 /** Leaves a failed transaction. The new one keeps a pooler from passing the connection on, and the effect from committing. */
 const RESTART = 'ROLLBACK AND CHAIN';
 
+export function isInPostgresTransaction(sql: Sql): Promise<boolean> {
+  return sql('SAVEPOINT strandline_inbox').then(
+    () => true,
+    (error: unknown) => {
+      if (codeOf(error) === NO_TRANSACTION) return false;
+      throw error;
+    },
+  );
+}
+
 export const ORM_POSTGRES: OrmDialect = {
   kind: 'postgres',
   table: POSTGRES_TABLE,
-
-  isInTransaction: (sql) =>
-    sql('SAVEPOINT strandline_inbox').then(
-      () => true,
-      (error: unknown) => {
-        if (codeOf(error) === NO_TRANSACTION) return false;
-        throw error;
-      },
-    ),
 
   async schemas(sql, { schema, name }) {
     const target = schema ?? OWN_SCHEMA;
@@ -64,7 +66,7 @@ export const ORM_POSTGRES: OrmDialect = {
 
   move: (from, { schema }) => `ALTER TABLE ${quoteTable(from)} SET SCHEMA ${quoteName(schema ?? '')}`,
 
-  session: (sql, table) => new PostgresSession(sql, table),
+  session: ({ sql }, table) => new PostgresSession(sql, table),
 };
 
 /** The digests of `records` that are committed. */
@@ -132,7 +134,7 @@ class PostgresSession implements OrmSession {
   }
 
   commitFailure(error: unknown): unknown {
-    return commitFailure(unwrapped(error));
+    return commitFailure(unwrapped(error), ormCommitError);
   }
 
   async beforeRollback(): Promise<boolean> {

@@ -21,6 +21,9 @@ export interface OrmTransaction<Tx> {
   readonly scope: AsyncResource;
   /** Resolves when the ORM has ended the transaction and released its connection. Only a commit can reject. */
   readonly end: (how: 'commit' | 'rollback') => Promise<void>;
+  /** The library's own outcome. With a timeout of its own, it can come before `end`. */
+  readonly ended: Promise<unknown>;
+  readonly hasEnded: () => boolean;
 }
 
 /** Turns a library's "run this in a transaction" into transactions that the inbox begins and ends itself. */
@@ -45,6 +48,7 @@ export class OrmTransactions<Tx> {
   begin(): Promise<OrmTransaction<Tx>> {
     const request = { since: performance.now() };
     this.#beginning.add(request);
+    let hasEnded = false;
     return new Promise((resolve, reject) => {
       const work = (tx: Tx): Promise<void> =>
         new Promise((commit, rollBack) => {
@@ -57,10 +61,12 @@ export class OrmTransactions<Tx> {
             else rollBack(ROLL_BACK);
             await (how === 'commit' ? ended : ended.catch(ignore));
           };
-          resolve({ tx, sql: this.#sqlOn(tx), scope: new AsyncResource('StrandlineInbox'), end });
+          const scope = new AsyncResource('StrandlineInbox');
+          resolve({ tx, sql: this.#sqlOn(tx), scope, end, ended, hasEnded: () => hasEnded });
         });
       const ended = Promise.resolve().then(() => this.#library.transaction(work));
       const finish = (error: unknown): void => {
+        hasEnded = true;
         if (this.#beginning.delete(request)) reject(unwrapped(error));
         else this.#open -= 1;
       };
@@ -90,10 +96,10 @@ export class OrmTransactions<Tx> {
       : this.#sqlOn(outside)(text, ...values);
   };
 
-  async within<T>(work: (sql: BoundSql) => Promise<T>): Promise<T> {
+  async within<T>(work: (sql: BoundSql, transaction: OrmTransaction<Tx>) => Promise<T>): Promise<T> {
     const transaction = await this.begin();
     try {
-      const result = await work(transaction.sql);
+      const result = await work(transaction.sql, transaction);
       await transaction.end('commit');
       return result;
     } catch (error) {

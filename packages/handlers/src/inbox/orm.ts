@@ -6,8 +6,8 @@ import type { OrmAddress } from './orm-address.js';
 import { Confirmations } from './orm-confirmations.js';
 import { OrmConnection, type OrmParts } from './orm-connection.js';
 import { placeTable, type OrmDialect } from './orm-dialect.js';
-import { ormMysql } from './orm-mysql.js';
-import { ORM_POSTGRES, selectCommitted } from './orm-postgres.js';
+import { isInMysqlTransaction, ormMysql } from './orm-mysql.js';
+import { isInPostgresTransaction, ORM_POSTGRES, selectCommitted } from './orm-postgres.js';
 import { OrmTransactions } from './orm-transactions.js';
 import type { InboxTable } from './table.js';
 
@@ -64,16 +64,26 @@ export class OrmDatabase<Tx> implements Database<Tx> {
       dialect.kind === 'postgres'
         ? new Confirmations((records) => selectCommitted(transactions.query, table.name, records))
         : null;
-    return { library: this.#library, transactions, dialect, table, address: this.#address, confirmations };
+    const warnings = dialect.warning === undefined ? [] : [dialect.warning];
+    return {
+      library: this.#library,
+      transactions,
+      dialect,
+      table,
+      address: this.#address,
+      confirmations,
+      warnings,
+    };
   }
 
   /** Also tries the adapter. One whose statements miss its transaction would commit records without their effects. */
   #dialect(): Promise<OrmDialect> {
-    return this.#transactions.within(async (sql) => {
+    return this.#transactions.within(async (sql, trial) => {
       const [[version = ''] = []] = await sql('SELECT version() AS version');
       if (version === '') throw configError("The adapter's runSql() did not return the rows of a SELECT.");
-      const dialect = version.startsWith('PostgreSQL') ? ORM_POSTGRES : await ormMysql(sql);
-      if (await dialect.isInTransaction(sql)) return dialect;
+      const isPostgres = version.startsWith('PostgreSQL');
+      if (await (isPostgres ? isInPostgresTransaction(sql) : isInMysqlTransaction(sql)))
+        return isPostgres ? ORM_POSTGRES : ormMysql(trial, this.#library, () => this.#transactions.begin());
       throw configError(
         "The adapter's runSql() does not run its statement in the transaction that it is given.",
       );

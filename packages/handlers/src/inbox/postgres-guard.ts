@@ -39,12 +39,15 @@ export function isGuardGone(error: unknown): boolean {
   return codeOf(error) === NO_CURSOR;
 }
 
-/** The error to throw if `CLOSE_GUARD` or the commit behind it has failed. */
-export function commitFailure(error: unknown): unknown {
-  if (!isFromServer(error)) return commitError(error);
+/**
+ * The error to throw if `CLOSE_GUARD` or the commit behind it has failed.
+ * @param inDoubt makes the error for an unknown outcome
+ */
+export function commitFailure(error: unknown, inDoubt: (cause: unknown) => Error = commitError): unknown {
+  if (!isFromServer(error)) return inDoubt(error);
   if (isInFailedTransaction(error)) return rolledBackError(error);
   if (isGuardGone(error)) return new InboxEndedError(error);
   // After these, the commit may have happened. Other errors, such as a deferred constraint's, are a refusal.
   const kind = postgresErrorKind(error);
-  return kind === 'unreachable' || kind === 'server-failure' ? commitError(error) : error;
+  return kind === 'unreachable' || kind === 'server-failure' ? inDoubt(error) : error;
 }

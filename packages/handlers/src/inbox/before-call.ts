@@ -1,0 +1,35 @@
+export type Method = (...args: unknown[]) => unknown;
+/** Returns the promise for which the call must wait, or null. */
+type CallListener = (args: readonly unknown[]) => Promise<void> | null;
+
+/** By the function that stands in for a method. */
+const wrappers = new WeakMap<
+  Method,
+  { readonly listeners: Set<CallListener>; readonly unwrap: () => void }
+>();
+
+/** Replaces the method for as long as it has a listener. Returns the function that removes this one. */
+export function beforeCall(owner: object, name: string, listener: CallListener): () => void {
+  const original = Reflect.get(owner, name) as Method;
+  const wasOwn = Object.hasOwn(owner, name);
+  const { listeners, unwrap } = wrappers.get(original) ?? {
+    listeners: new Set<CallListener>(),
+    unwrap: () => void (wasOwn ? Reflect.set(owner, name, original) : Reflect.deleteProperty(owner, name)),
+  };
+  function wrapper(this: unknown, ...args: unknown[]): unknown {
+    for (const each of listeners) {
+      const wait = each(args);
+      if (wait !== null) return wait.then(() => original.apply(this, args));
+    }
+    return original.apply(this, args);
+  }
+  if (!wrappers.has(original)) {
+    wrappers.set(wrapper, { listeners, unwrap });
+    Reflect.set(owner, name, wrapper);
+  }
+  listeners.add(listener);
+  return () => {
+    listeners.delete(listener);
+    if (listeners.size === 0) unwrap();
+  };
+}
