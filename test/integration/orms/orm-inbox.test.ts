@@ -62,6 +62,7 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
     let db: InboxDatabase;
     let app: OrmApp;
     let count = 0;
+    const isAdapter = orm === 'adapter' || orm === 'mikro';
 
     beforeAll(async () => {
       db = await createDatabase(kind);
@@ -297,7 +298,8 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect(await rowsOf({ key })).toEqual([0, 1, 2, 3]);
     });
 
-    test.runIf(kind !== 'postgres')(
+    // An adapter's connection is closed at the effect's COMMIT.
+    test.runIf(kind !== 'postgres' && !isAdapter)(
       'a connection without autocommit is guarded too, and stays so',
       async () => {
         await using small = await openApp(orm, db.url, { connections: 1 });
@@ -325,7 +327,7 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       await begun.promise;
       timeout.abort(TIMEOUT);
       // An unknown library keeps the connection until the effect ends.
-      await twoSteps(() => undefined, orm === 'adapter' ? app : deaf)(event, retry);
+      await twoSteps(() => undefined, isAdapter ? app : deaf)(event, retry);
       resumed.open();
       expect([await call, await rowsOf(event)]).toEqual([TIMEOUT, [1, 2]]);
     });
@@ -533,13 +535,10 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect(await rowsOf(event)).toEqual([7]);
     });
 
-    test.runIf(orm !== 'adapter' && orm !== 'sequelize')(
-      'a transaction is refused as the client',
-      async () => {
-        const handle = app.inbox((tx) => inbox(tx as never, () => undefined));
-        await expect(handle(next(), context())).rejects.toMatchObject({ code: 'INBOX_CONFIG' });
-      },
-    );
+    test.runIf(!isAdapter && orm !== 'sequelize')('a transaction is refused as the client', async () => {
+      const handle = app.inbox((tx) => inbox(tx as never, () => undefined));
+      await expect(handle(next(), context())).rejects.toMatchObject({ code: 'INBOX_CONFIG' });
+    });
 
     test.runIf(orm === 'prisma')("Prisma's limits on a transaction do not apply", async () => {
       await using small = await openApp(orm, db.url, { connections: 1 });

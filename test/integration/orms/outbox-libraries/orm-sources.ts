@@ -160,6 +160,36 @@ export const close = () => sequelize.close();
 `;
 }
 
+function mikro({ url, kind, connections }: Settings): string {
+  return `${TX}
+import { EntitySchema, MikroORM } from '@mikro-orm/${kind === 'postgres' ? 'postgresql' : 'mysql'}';
+import { knexExecutor } from '@strandline/outbox';
+import type { InboxAdapter } from 'strandline';
+export const Payment = new EntitySchema<{ id: number; orderId: string; cents: number }>({
+  name: 'Payment',
+  tableName: 'payments',
+  properties: { id: { type: 'number', primary: true }, orderId: { type: 'string' }, cents: { type: 'number' } },
+});
+export const orm = await MikroORM.init({
+  clientUrl: '${url}',
+  entities: [Payment],
+  pool: { min: 1, ${sized('max', connections)} },
+  driverOptions: { log: { warn() {} } },
+});
+export const client: InboxAdapter<typeof orm.em> = {
+  transaction: (work) => orm.em.fork().transactional(work),
+  runSql: (em, statement) => em.execute(statement),
+};
+export const pay = (tx: Tx, orderId: string, cents: number) => tx.insert(Payment, { orderId, cents });
+export const run = (tx: Tx, text: string) => tx.execute(text);
+export const runAlone = (text: string) => orm.em.getConnection().execute(text);
+export const nested = (tx: Tx, work: Work) => tx.transactional(work);
+export const executor = (tx: Tx) => knexExecutor(tx.getTransactionContext()!, '${kind}');
+// MikroORM keeps setting this variable, and test files share their process.
+export const close = () => orm.close().then(() => delete process.env['MIKRO_ORM_COLORS']);
+`;
+}
+
 function adapter({ url, connections }: Settings): string {
   return `${TX}
 import type { Executor } from '@strandline/outbox';
@@ -181,6 +211,6 @@ export const close = () => sql.end({ timeout: 0 });
 }
 
 /** The `db.ts` of an application that uses each library with its defaults. */
-export const ORM_SOURCES = { prisma, drizzle, kysely, typeorm, knex, sequelize, adapter };
+export const ORM_SOURCES = { prisma, drizzle, kysely, typeorm, knex, sequelize, mikro, adapter };
 
 export type Orm = keyof typeof ORM_SOURCES;

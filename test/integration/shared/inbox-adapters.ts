@@ -1,0 +1,70 @@
+import type mysql from 'mysql2/promise';
+import type { InboxAdapter } from 'strandline';
+
+export type Run = (sql: string) => Promise<unknown>;
+
+/** The transaction of a library that keeps writes for its commit. */
+export interface UnitOfWork {
+  readonly run: Run;
+  /** They run after the effect, and before the COMMIT. */
+  readonly pending: (() => unknown)[];
+  /** Rolls back under the effect, as a timeout of the library does. Resolves when the connection has been released. */
+  readonly expire: () => Promise<unknown>;
+  /** The library's own transaction, unless the adapter hides it. */
+  readonly inner: unknown;
+}
+
+export const EXPIRED = new Error('The transaction has expired.');
+
+export function unitOfWork<Tx>(
+  library: InboxAdapter<Tx>,
+  { isHidden = false } = {},
+): InboxAdapter<UnitOfWork> {
+  return {
+    runSql: ({ run }, sql) => run(sql),
+    transaction(work) {
+      const ended: PromiseLike<unknown> = library.transaction(async (tx) => {
+        const pending: UnitOfWork['pending'] = [];
+        await new Promise((resolve, reject) => {
+          const expire = (): Promise<unknown> => {
+            reject(EXPIRED);
+            return Promise.allSettled([ended]);
+          };
+          const run: Run = async (sql) => library.runSql(tx, sql);
+          work({ run, pending, expire, inner: isHidden ? null : tx }).then(resolve, reject);
+        });
+        for (const write of pending) await write();
+      });
+      return ended;
+    },
+  };
+}
+
+export function mysql2Adapter(pool: mysql.Pool): InboxAdapter<mysql.PoolConnection> {
+  return {
+    runSql: (connection, sql) => connection.query(sql),
+    async transaction(work) {
+      const connection = await pool.getConnection();
+      try {
+        await connection.beginTransaction();
+        await work(connection);
+        await connection.commit();
+      } catch (error) {
+        await connection.rollback().catch(() => undefined);
+        throw error;
+      } finally {
+        connection.release();
+      }
+    },
+  };
+}
+
+export const DEFAULT_SESSION = 'autocommit 1, NO_CHAIN';
+
+/** The settings of a MySQL pool's only connection. Rejects if that is read-only or in a transaction. */
+export async function sessionOf(run: Run): Promise<string | undefined> {
+  await run(`DELETE FROM counters WHERE k = 'none'`);
+  await run('SET TRANSACTION READ WRITE');
+  const rows = await run("SELECT CONCAT('autocommit ', @@autocommit + 0, ', ', @@completion_type) AS found");
+  return /autocommit \d, \w+/.exec(JSON.stringify(rows))?.[0];
+}
