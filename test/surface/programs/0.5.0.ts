@@ -73,3 +73,7 @@ declare const registry: { registerMetric(metric: 1): void; metrics(): Promise<st
 prometheusMetrics({ pipelines: [], registry }).registry.own;
 prometheusMetrics<typeof registry>(untyped).registry.own;
 prometheusMetrics({ pipelines: [], registry: untyped }).registry.own;
+
+// The form that the upgrade page advises
+(base: Omit<Options, 'batch' | 'threads' | 'handle' | 'handlers' | 'onReplayStart'>) =>
+  definePipeline({ ...base, handle: ({ id }) => id });
