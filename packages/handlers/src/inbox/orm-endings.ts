@@ -24,6 +24,8 @@ interface Site {
   readonly methods: Readonly<Record<string, (...args: unknown[]) => Ending | null>>;
   /** When the library will roll back without any of these calls, on the monotonic clock. */
   readonly expiresAt?: number | undefined;
+  /** Rolls back in place of the library's timer. */
+  readonly expire?: () => void;
 }
 
 interface Kysely {
@@ -70,12 +72,22 @@ function prismaSite(tx: Fields): Site | null {
   );
   const engine = fieldsOf(tx['_engine']);
   if (txId === undefined || !has(engine, 'function', 'transaction')) return null;
+  let isExpiring = false;
   const transaction = (action: unknown, _headers: unknown, info: unknown): Ending | null => {
     const { length: depth = 1 } = fieldsOf(fieldsOf(scopeState)['stack']);
-    const isOwn = fieldsOf(info)['id'] === txId && depth === 1;
+    const isOwn = fieldsOf(info)['id'] === txId && depth === 1 && !isExpiring;
     return isOwn && (action === 'commit' || action === 'rollback') ? action : null;
   };
-  return { owner: engine, methods: { transaction }, expiresAt: prismaExpiries(engine).get(txId) };
+  // The ROLLBACK fails on a connection that was closed. In Prisma 6's timer that is an unhandled rejection, which ends the process.
+  // 7.10 catches it, and keeps its timer because its error names the timeout.
+  const expire = (): void => {
+    if (/^(?:7\.\d\d|[89]\.|\d\d)/.test(String(tx['_clientVersion']))) return;
+    isExpiring = true;
+    Promise.resolve((engine['transaction'] as Method).call(engine, 'rollback', {}, { id: txId })).catch(
+      ignore,
+    );
+  };
+  return { owner: engine, methods: { transaction }, expiresAt: prismaExpiries(engine).get(txId), expire };
 }
 
 const expiriesByEngine = new WeakMap<object, Map<unknown, number>>();
@@ -112,12 +124,15 @@ function siteWithin(tx: unknown): Site | Kysely | null {
  */
 export function watchEnding(tx: unknown, listener: EndingListener): () => void {
   let removals: (() => void)[] | null = [];
-  const watch = ({ owner, methods, expiresAt }: Site): void => {
+  const watch = ({ owner, methods, expiresAt, expire = ignore }: Site): void => {
     if (expiresAt !== undefined) {
       const left = Math.max(0, expiresAt - HEAD_START - performance.now());
-      const timer = setTimeout(() => void listener('release'), left).unref();
+      // The listener's statements are sent between the two timers.
+      const timers = [(): void => void listener('release'), expire].map((step) =>
+        setTimeout(step, left).unref(),
+      );
       removals?.push(() => {
-        clearTimeout(timer);
+        for (const timer of timers) clearTimeout(timer);
       });
     }
     for (const [name, classify] of Object.entries(methods)) {
