@@ -102,6 +102,7 @@ type orders struct {
 	keys     map[string]*sync.Mutex
 	runs     map[string]string // the latest rebuild of each key
 	replaced map[inRun]bool    // the earlier ones
+	begun    map[string]int64  // when the latest began, by its sender's clock. No request outlasts this process.
 	handled  map[inRun]bool
 	versions map[inRun]int64
 	counts   counts
@@ -117,6 +118,7 @@ func openOrders(path string) (*orders, error) {
 		keys:     map[string]*sync.Mutex{},
 		runs:     map[string]string{},
 		replaced: map[inRun]bool{},
+		begun:    map[string]int64{},
 		handled:  map[inRun]bool{},
 		versions: map[inRun]int64{},
 		journal:  journal,
@@ -160,8 +162,11 @@ func (o *orders) isNew(e event) bool {
 	return true
 }
 
+// errOutdated refuses a request that was sent before its key's latest rebuild began. A sender that still waits sends it anew.
+var errOutdated = errors.New("the request precedes a rebuild of its key")
+
 // handle is the effect. It is called once for each event and rebuild, and in order for each key.
-func (o *orders) handle(e event) error {
+func (o *orders) handle(e event, sent int64) error {
 	// A version that your own application counts for each key says whether one is missing or comes too late. You need
 	// not check it: the sender keeps the order. It is the way to see that it does.
 	var data struct {
@@ -171,6 +176,12 @@ func (o *orders) handle(e event) error {
 	_ = json.Unmarshal(e.Data, &data)
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
+	if sent < o.begun[e.Key] {
+		return errOutdated
+	}
+	if o.runOf(e) != o.runs[e.Key] {
+		o.begun[e.Key] = sent
+	}
 	l := line{e.IdempotencyKey, e.Key, data.Version, o.runOf(e)}
 	written, err := json.Marshal(l)
 	if err != nil {
@@ -261,7 +272,12 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
-	if err := r.receive(body); err != nil {
+	// verify has checked it.
+	sent, _ := strconv.ParseInt(request.Header.Get("webhook-timestamp"), 10, 64)
+	if err := r.receive(body, sent); errors.Is(err, errOutdated) {
+		w.WriteHeader(http.StatusConflict)
+		return
+	} else if err != nil {
 		log.Printf("failed: %v", err)
 		w.WriteHeader(http.StatusInternalServerError)
 		return
@@ -273,7 +289,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 }
 
 // receive handles one event, or a batch of events of one key.
-func (r *receiver) receive(body []byte) error {
+func (r *receiver) receive(body []byte, sent int64) error {
 	var events []event
 	if err := json.Unmarshal(body, &events); err != nil {
 		events = make([]event, 1)
@@ -282,21 +298,21 @@ func (r *receiver) receive(body []byte) error {
 		}
 	}
 	for _, e := range events {
-		if err := r.receiveOne(e); err != nil {
+		if err := r.receiveOne(e, sent); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *receiver) receiveOne(e event) error {
+func (r *receiver) receiveOne(e event, sent int64) error {
 	key := r.orders.oneAtATime(e.Key)
 	key.Lock()
 	defer key.Unlock()
 	if !r.orders.isNew(e) {
 		return nil
 	}
-	return r.orders.handle(e)
+	return r.orders.handle(e, sent)
 }
 
 // answerCounts says what was counted, for whoever looks.

@@ -38,6 +38,10 @@ class Refused(Exception):
     """The request is not from us, or not from now."""
 
 
+class Outdated(Exception):
+    """The request was sent before its key's latest rebuild began. A sender that still waits for it sends it anew."""
+
+
 def verify(secrets, headers, body):
     """Checks signature and time as Standard Webhooks has them.
 
@@ -69,6 +73,8 @@ class Orders:
         self._versions = {}
         # The runs of each key's rebuilds, oldest first.
         self._runs = {}
+        # When each key's latest rebuild began, by its sender's clock. No request outlasts this process.
+        self._begun = {}
         self.counts = {"handled": 0, "duplicates": 0, "refused": 0, "outOfOrder": 0}
         self._journal = open(path, "a+", encoding="utf-8")
         self._journal.seek(0)
@@ -80,11 +86,15 @@ class Orders:
         with self._lock:
             return self._locks[key]
 
-    def is_new(self, event):
+    def is_new(self, event, sent):
         with self._lock:
             run = self._run_of(event)
             is_replaced = run in self._runs.get(event["key"], [])[:-1]
             if not is_replaced and (event["idempotencyKey"], run) not in self._handled:
+                if sent < self._begun.get(event["key"], 0):
+                    raise Outdated
+                if run and run not in self._runs.get(event["key"], []):
+                    self._begun[event["key"]] = sent
                 return True
             self.counts["duplicates"] += 1
             return False
@@ -174,10 +184,13 @@ class Receiver(BaseHTTPRequestHandler):
         # One event, or a batch of events of one key.
         message = json.loads(body)
         events = message if isinstance(message, list) else [message]
-        for event in events:
-            with orders.one_at_a_time(event["key"]):
-                if orders.is_new(event):
-                    orders.handle(event)
+        try:
+            for event in events:
+                with orders.one_at_a_time(event["key"]):
+                    if orders.is_new(event, int(self.headers["webhook-timestamp"])):
+                        orders.handle(event)
+        except Outdated:
+            return self.answer(409)
         return self.drop() if how == "drop after" else self.answer(204)
 
     def do_GET(self):

@@ -15,11 +15,11 @@ import sys
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler
 
-from receiver import LARGEST, Refused, Server, verify
+from receiver import LARGEST, Outdated, Refused, Server, verify
 
 SCHEMA = """
 create table if not exists handled (idempotency_key text primary key);
-create table if not exists rebuilds (number integer primary key, key text, run text, unique (key, run));
+create table if not exists rebuilds (number integer primary key, key text, run text, sent integer, unique (key, run));
 create table if not exists effects (number integer primary key autoincrement, key text, data text, worker integer);
 create index if not exists effects_key on effects (key);
 """
@@ -39,6 +39,8 @@ class Worker(BaseHTTPRequestHandler):
         try:
             for event in message if isinstance(message, list) else [message]:
                 self.apply_once(event)
+        except Outdated:
+            return self.answer(409)
         except sqlite3.Error as error:
             print(f"the transaction failed: {error}", file=sys.stderr)
             return self.answer(503)
@@ -57,14 +59,19 @@ class Worker(BaseHTTPRequestHandler):
         """An event takes effect once, and once more after each rebuild has cleared its key."""
         key, rebuild = event["key"], event.get("rebuild")
         runs = [run for (run,) in db.execute("select run from rebuilds where key = ? order by number", [key])]
+        sent = int(self.headers["webhook-timestamp"])
+        is_outdated = db.execute("select 1 from rebuilds where key = ? and sent > ?", [key, sent]).fetchone()
         if rebuild and rebuild not in runs:
             self.clear(db, key)
-            db.execute("insert into rebuilds (key, run) values (?, ?)", [key, rebuild])
+            db.execute("insert into rebuilds (key, run, sent) values (?, ?, ?)", [key, rebuild, sent])
             runs.append(rebuild)
         if rebuild and rebuild != runs[-1]:
             return False  # A later rebuild has replaced this one.
         record = " ".join([event["idempotencyKey"], *runs[-1:]])
-        return db.execute("insert into handled values (?) on conflict do nothing", [record]).rowcount == 1
+        is_new = db.execute("insert into handled values (?) on conflict do nothing", [record]).rowcount == 1
+        if is_new and is_outdated:
+            raise Outdated  # This rolls the transaction back.
+        return is_new
 
     def clear(self, db, key):
         """Remove your effects of the key here. Its whole sequence follows."""

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import { readerOf, testDatabase, waitUntil, type TestDatabase } from '@strandline/test-kit';
+import { Webhook } from 'standardwebhooks';
 import { expect } from 'vitest';
 import { CommandFolder, CONFIG } from './strandline-command.js';
 
@@ -114,11 +115,35 @@ export async function expectRebuilds(
   await expectOnce('a plain replay', false);
 }
 
+/** A live request, and the first one of a killed rebuild, arrive after the next rebuild has begun. */
+async function expectStalledRefused(url: string, secret: string, effectsOf: EffectsOf): Promise<void> {
+  const post = async (version: number, age: number, rebuild?: string): Promise<number> => {
+    const [id, seconds] = [`stalled-${String(version)}`, Math.floor(Date.now() / 1_000) - age];
+    const body = JSON.stringify({ idempotencyKey: id, key: 'stalled', rebuild, data: { version } });
+    const signature = new Webhook(secret).sign(id, new Date(seconds * 1_000), body);
+    const headers = {
+      'webhook-id': id,
+      'webhook-timestamp': String(seconds),
+      'webhook-signature': signature,
+    };
+    return (await fetch(url, { method: 'POST', headers, body })).status;
+  };
+  expect([
+    await post(1, 0, 'next'),
+    await post(3, 200),
+    await post(2, 0, 'next'),
+    await post(1, 200, 'killed'),
+    await post(3, 0),
+  ]).toEqual([204, 409, 204, 409, 204]);
+  expect(await effectsOf('stalled')).toMatchObject([1, 2, 3].map((version) => ({ version })));
+}
+
 export async function expectWebhookRebuilds(
   url: string,
   secret: string,
   effectsOf: EffectsOf,
 ): Promise<void> {
+  await expectStalledRefused(url, secret, effectsOf);
   await using db = await testDatabase();
   await using folder = new CommandFolder();
   const own = ['--url', db.url, '--name', db.name, '--role', readerOf(db.name), '--out', CONFIG];
