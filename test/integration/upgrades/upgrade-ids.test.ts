@@ -48,6 +48,18 @@ describe.each(releases('postgres-ids'))('ids of release %s', (release) => {
       expect(golden.live.toSorted()).toEqual(['4', '5', '6', '7']);
     });
 
+    test('the printed remedy delivers such rows once and in order', async () => {
+      const golden = await restored(kind, remembered);
+      await golden.db.run('truncate table outbox');
+      await golden.insert({ 1: 'v', 2: 'v', 3: 'v', 4: 'v' });
+      await golden.db.loseLog();
+      await using pipeline = golden.define();
+      await expect(pipeline.repair()).rejects.toThrow('before earlier ones of their keys');
+      await golden.db.run('update outbox set id = id + 4');
+      expect(await pipeline.repair({ accept: true })).toMatchObject({ verdict: 'complete' });
+      expect(golden.live).toEqual(['5', '6', '7', '8']);
+    });
+
     test('a rebuild has its reformatted row, and the row that replaced a discarded one', async () => {
       const golden = await restored(kind, corrected);
       await expectWhole(golden, corrected);

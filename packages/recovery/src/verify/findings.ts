@@ -39,7 +39,7 @@ export function unsureRows(example: string): Doubt {
     code: 'reused-ids',
     problem:
       `Ids seem to have been reused, and rows such as ${example} cannot be told from the earlier events that had their ids. They count as delivered, so a repair leaves them out. ` +
-      'Insert those that were never handled again with new ids, and run `strandline verify --accept`.',
+      'If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run `strandline verify --repair --accept`.',
   };
 }
 
@@ -95,7 +95,7 @@ export function gapDoubts({
 }
 
 export function risksOf(
-  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart }: Findings,
+  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart, check }: Findings,
   missing: number,
 ): readonly string[] {
   const risks: readonly (string | false)[] = [
@@ -107,6 +107,9 @@ export function risksOf(
       'It gives up the rest of the startFrom history, and with it the commit order and the events whose rows are gone. To keep both, clear the projection and start the pipeline under a new name instead.',
     hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,
     late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
+    typeof check?.unsure === 'string' &&
+      missing > 0 &&
+      `It may deliver rows before earlier ones of their keys, which it leaves out. ${unsureRows(check.unsure).problem}`,
     reused !== null &&
       `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated or reformatted. It delivers them as new events: a receiver that deduplicates will drop them, and an inbox will apply them. If the payload column's type has changed, first see docs/runbooks/schema-change.md#changing-the-payloads-type.`,
     isRetyped &&
