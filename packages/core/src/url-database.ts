@@ -1,4 +1,5 @@
 import type { LogReaderRequest } from './log-reader.js';
+import type { OffsetSeed } from './offset.js';
 
 /**
  * The database in a source's URL, on a server whose databases share one log. A table name such as `shop.outbox` reaches the same
@@ -11,6 +12,8 @@ export interface UrlDatabase {
   readonly foreignTable: string | null;
   /** Called only if there is a `foreignTable`. Changes nothing. */
   inspect(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<UrlDatabaseFacts>;
+  /** Whether this user still sees the outbox that a position was saved for, on the server that it was saved on or its replica. */
+  seesOutboxOf(saved: OffsetSeed, signal: AbortSignal): Promise<boolean>;
 }
 
 export interface UrlDatabaseFacts {

@@ -16,6 +16,7 @@ export function mysql(options: MysqlSourceOptions): Source {
     name,
     foreignTable: foreignTableOf(config, name),
     inspect: async (request) => (await load()).inspectUrlDatabase(request),
+    seesOutboxOf: async (saved, signal) => (await load()).seesOutboxOf(saved, signal),
   };
   const fold = options.foldKeys === true ? foldKey : undefined;
   return { ...source, urlDatabase, keyMapping: anyKeyMapping(tableKeyMappings(config, fold)) };

@@ -10,6 +10,7 @@ import {
   type LogReaderRequest,
   type LogRecovery,
   type LogState,
+  type OffsetSeed,
   type OpenRequest,
   type OutboxPruner,
   type OutboxReader,
@@ -45,7 +46,7 @@ import { refuseOtherPipeline } from './continuity/other-pipeline.js';
 import { readLogState } from './continuity/log-state.js';
 import { markAt } from './continuity/read-mark.js';
 import { streamError } from './continuity/stream-errors.js';
-import { inspectUrlDatabase } from './continuity/url-database.js';
+import { inspectUrlDatabase, seesOutboxOf } from './continuity/url-database.js';
 import { diagnose } from './diagnose/index.js';
 import { PositionOrder } from './position/position-order.js';
 import type { LiveLogOptions } from './protocol/live-log-options.js';
@@ -152,6 +153,10 @@ export class MysqlSource implements Source {
 
   inspectUrlDatabase(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<UrlDatabaseFacts> {
     return this.#inSession(request, (sql) => inspectUrlDatabase(sql, this.#config, request.pipeline));
+  }
+
+  seesOutboxOf(saved: OffsetSeed, signal: AbortSignal): Promise<boolean> {
+    return this.#inSession({ signal }, (sql) => seesOutboxOf(sql, saved));
   }
 
   diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {

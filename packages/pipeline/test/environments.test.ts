@@ -38,6 +38,7 @@ test('in any schedule, a database with its own outbox reaches the pipeline only 
           const urlDatabase = {
             name,
             foreignTable: name === 'shop' ? null : 'shop.outbox',
+            seesOutboxOf: () => Promise.resolve(true),
             inspect: () => Promise.resolve({ hasOwnTable: name !== 'tools' }),
           };
           const pipeline = definePipeline({

@@ -128,7 +128,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
       text.replace(new RegExp(`(${option}: '\\w*)${e.liveDb.name}`), `$1${e.stagingDb.name}`),
     );
     await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    for (const command of ['pause', 'destroy --yes', 'offsets set now --yes'])
+    for (const command of ['pause', 'destroy --yes', 'offsets set now --yes', 'verify --repair --yes'])
       expect((await e.staging.command(...command.split(' '))).stderr).toContain(REFUSED.code);
     expect(await e.checksums()).toEqual(before);
   });
@@ -157,6 +157,29 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
       expect((await e.staging.command('pause')).stderr).toContain(REFUSED.code);
     },
   );
+
+  test('a repair follows the outbox into another database only once the old table is gone', async () => {
+    await using e = await environments(kind);
+    await e.live.start();
+    for (const db of [e.liveDb, e.stagingDb]) await e.insert(1, db);
+    await e.live.untilHandled(1);
+    await e.live.stop();
+    e.copyConfig((text) =>
+      text.replace(`'${e.liveDb.name}.`, "'").replace(e.staging.offsetsDirectory, e.live.offsetsDirectory),
+    );
+    const before = await e.checksums();
+    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
+    expect((await e.staging.command('verify', '--repair', '--yes')).stderr).toContain('rename the old table');
+    expect(await e.checksums()).toEqual(before);
+
+    await e.liveDb.run('rename table outbox to former_outbox');
+    expect(await e.staging.command('verify', '--repair', '--yes')).toMatchObject({ code: 0 });
+    await e.staging.start();
+    await e.insert(2, e.stagingDb);
+    await e.staging.untilHandled(1);
+    expect(e.staging.handled).toMatchObject([{ id: '2' }]);
+    expect(warnings(e.staging)).not.toContain('last owned');
+  });
 
   test('the start record protects a pipeline whose owner has recorded no database', async () => {
     await using e = await environments(kind);

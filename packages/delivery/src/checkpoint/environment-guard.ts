@@ -59,10 +59,14 @@ export class EnvironmentGuard {
     // `status` must not wait for a store that is down, when the config gives no reason for doubt.
     if (database.foreignTable === null && intent === 'read') return null;
     const stored = known ?? (await unlessAborted(this.#load(), this.#signal));
-    const shared =
-      intent === 'repair' || intent === 'read' ? null : await this.#sharedStore(database, stored);
+    const shared = intent === 'read' ? null : await this.#sharedStore(database, stored, intent);
     if (shared !== null) return shared;
-    if (database.foreignTable === null) return judgeOwnTable(pipeline, database, stored);
+    if (database.foreignTable === null) {
+      const last = stored.owner?.checkpoint ?? stored.saved;
+      const warning = judgeOwnTable(pipeline, database, stored);
+      // The owner of another outbox has taken no event of this one.
+      return warning && last && (await this.#otherDatabase(last)) === null ? warning : null;
+    }
     const mustKnow =
       intent !== 'read' && intent !== 'stop' && (recordedDatabase(stored) ?? database.name) !== database.name;
     const facts: UrlDatabaseFacts | null = await database
@@ -72,30 +76,38 @@ export class EnvironmentGuard {
   }
 
   /**
-   * Two environments with offsets of their own can share a SQL store, as when the table of a config was corrected but not its schema.
-   * The checkpoint and the offset then disagree about the outbox's database, and the checkpoint would win as the newer one.
+   * Two environments can share a SQL store although they read different outboxes, as when the table of a config was corrected but not
+   * its schema. That resembles an outbox that has moved to another database, except that the old one is still there.
    */
-  async #sharedStore(
-    { name, foreignTable }: UrlDatabase,
-    { saved, owner }: Stored,
-  ): Promise<Objection | null> {
+  async #sharedStore(database: UrlDatabase, stored: Stored, intent: Intent): Promise<Objection | null> {
     const { name: pipeline, offsets } = this.#config;
+    const { saved, owner } = stored;
     // A process with its offsets in memory may start over on any table.
     if (!owner?.checkpoint || offsets.isVolatile === true) return null;
     const inStore = await this.#otherDatabase(owner.checkpoint);
     const inOffset = saved && (await this.#otherDatabase(saved));
-    // If both name another database, the source refuses the offset. If only the offset does, it may be from before a move.
-    if (inStore === null ? inOffset === null || foreignTable === null : inOffset !== null) return null;
-    // An operator who sets or resets the offset has decided already.
+    // An offset of another database may only be a restored one from before a move.
+    if (inStore === null && (inOffset === null || database.foreignTable === null)) return null;
+    // An operator who has set or reset the offset for this outbox has decided already.
     const isPlaced =
       saved === null
         ? (await offsets.replaced(pipeline).catch(unknown)) !== null
-        : recordsOf(saved.identity).checkpoint === undefined;
+        : inOffset === null && recordsOf(saved.identity).checkpoint === undefined;
     if (isPlaced) return null;
+    // If the stores disagree, the checkpoint would win as the newer one. If they agree, the source refuses the offset.
+    const storesDisagree = inStore === null || inOffset === null;
+    if (intent === 'repair' || !storesDisagree) {
+      // A pipeline that has kept its URL has only changed its table.
+      const recorded = recordedDatabase(stored);
+      const hasKeptUrl = recorded === undefined ? database.foreignTable !== null : recorded === database.name;
+      if (inStore === null || hasKeptUrl) return null;
+      const isThere = database.seesOutboxOf(owner.checkpoint, this.#signal);
+      if ((await (intent === 'repair' ? isThere : isThere.catch(unknown))) !== true) return null;
+    }
     return {
       refuses: true,
       problem: `The pipeline ${pipeline} in the ${inStore === null ? 'offset' : 'SQL'} store belongs to another database: ${String(inStore ?? inOffset)}.`,
-      remedy: `${separate(name)} If the outbox was moved, run \`strandline verify --repair\`, or without a history \`strandline offsets set\` with --force.`,
+      remedy: `${separate(database.name)} If the outbox was moved, rename the old table if it still exists, and run \`strandline verify --repair\`. Without a history, use \`strandline offsets set\` with --force.`,
     };
   }
 

@@ -1,10 +1,11 @@
-import type { UrlDatabaseFacts } from '@strandline/core';
+import type { OffsetSeed, UrlDatabaseFacts } from '@strandline/core';
 import { mappingsOf, tableNameOf, TablePattern } from '@strandline/source-kit';
 import { ownDatabaseOf, type MysqlClient } from '@strandline/sql';
 import { listMatching, readEntry } from '../catalog/definitions.js';
 import { hasDatabase, STARTS_TABLE } from '../catalog/own-database.js';
-import { readLogin, type Login } from '../catalog/server.js';
+import { readFacts, readLogin, type Login } from '../catalog/server.js';
 import type { MysqlConfig } from '../config/config.js';
+import { sharesHistory } from './compare-identity.js';
 import { isHidden } from './other-pipeline.js';
 import { readStartTime, StartRecord } from './start-record.js';
 
@@ -19,6 +20,13 @@ export async function inspectUrlDatabase(
     hasOwnTable: await hasOwnTable(sql, config, login),
     startedWith: await startedWith(sql, config, login, pipeline),
   };
+}
+
+/** Without `outbox`, the saved table is a pattern for the whole database. */
+export async function seesOutboxOf(sql: MysqlClient, saved: OffsetSeed): Promise<boolean> {
+  const pattern = new TablePattern(saved.identity['table'] ?? '', '');
+  const isThere = (await listMatching(sql, [pattern.like])).some((table) => pattern.matches(table));
+  return isThere && sharesHistory(sql, await readFacts(sql), saved);
 }
 
 async function hasOwnTable(

@@ -306,7 +306,9 @@ test('an owner that finds the plan of another request rebuilds only the held key
   const keys = Array.from({ length: 100 }, (_, n) => `k${String(n)}`);
   const first = await cluster.start({
     handle(_, ctx) {
-      if (ctx.replay) throw ctx.retryAfter(HOUR);
+      if (!ctx.replay) return;
+      ctx.retryAfter(HOUR);
+      throw new Error('not now');
     },
   });
   await cluster.insert(keys);
