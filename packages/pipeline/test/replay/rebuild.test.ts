@@ -329,3 +329,26 @@ test('an owner that finds the plan of another request rebuilds only the held key
     'list of keys is lost',
   );
 });
+
+test('an attempt does not resume a plan that another has finished since it was loaded', async () => {
+  await recordOneEvent();
+  await cluster.start();
+  await cluster.insert(['a', 'b']);
+  await pass(2_000);
+  cluster.rebuild(['a', 'b'], { handle: () => Promise.reject(new PermanentError('refused')) });
+  await pass(5_000);
+  const loaded = gate();
+  const store = cluster.sql.store({ state: false });
+  const ids = store.idLists?.() ?? expect.fail();
+  const page: typeof ids.page = async (...args) =>
+    (await Promise.all([ids.page(...args), loaded.promise]))[0];
+  const slow = cluster.rebuild(['a', 'b'], {
+    deadLetters: overlay(store, { idLists: () => overlay(ids, { page }) }),
+  });
+  await pass(100);
+  const quick = cluster.rebuild(['a', 'b']);
+  await pass(5_000);
+  loaded.open();
+  await pass(5_000);
+  expect([slow(), quick()]).toMatchObject([{ code: 'REPLAY_TAKEN' }, 'completed']);
+});
