@@ -107,7 +107,7 @@ export class EnvironmentGuard {
     return {
       refuses: true,
       problem: `The pipeline ${pipeline} in the ${inStore === null ? 'offset' : 'SQL'} store belongs to another database: ${String(inStore ?? inOffset)}.`,
-      remedy: `${separate(database.name)} If the outbox was moved, rename the old table if it still exists, and run \`strandline verify --repair\`. Without a history, use \`strandline offsets set\` with --force.`,
+      remedy: `${separate(database.name)} Only if the outbox was moved and no application uses the old one, rename the old table if it still exists, and run \`strandline verify --repair\`. Without a history, use \`strandline offsets set\` with --force.`,
     };
   }
 
