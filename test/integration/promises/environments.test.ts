@@ -158,6 +158,50 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
     },
   );
 
+  test.each(['set now', 'reset', 'in memory'])(
+    "production's SQL store is refused with offsets that are %s",
+    async (offsets) => {
+      await using e = await environments(kind);
+      await e.staging.init();
+      for (const service of [e.live, e.staging]) {
+        await service.start();
+        await service.stop();
+      }
+      const file = e.staging.folder.file(CONFIG);
+      let config = readFileSync(file, 'utf8').replace(/schema: '\w+'/, `schema: '${e.store}'`);
+      if (offsets === 'in memory')
+        config = `import { memoryOffsets } from 'strandline';\n${config.replace(/fileOffsets\(.*\)/, 'memoryOffsets()')}`;
+      else await e.staging.command('offsets', ...offsets.split(' '), '--yes');
+      writeFileSync(file, config);
+      const before = await e.checksums();
+      await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
+      expect((await e.staging.command('pause')).stderr).toContain(REFUSED.code);
+      const reader = await e.staging.define();
+      await reader.replay({ from: 'earliest', dryRun: true }).then(
+        ({ finished }) => finished,
+        () => undefined,
+      );
+      await waitUntil('a read warns', () => warnings(e.staging).includes('belongs to another database'));
+      expect(await e.checksums()).toEqual(before);
+    },
+  );
+
+  test.each(['set now', 'reset'])('offsets %s --force moves a pipeline to another outbox', async (move) => {
+    await using e = await environments(kind);
+    await e.live.start();
+    await e.live.stop();
+    e.copyConfig((text) =>
+      text.replace(`'${e.liveDb.name}.`, "'").replace(e.staging.offsetsDirectory, e.live.offsetsDirectory),
+    );
+    expect(await e.staging.command('offsets', ...move.split(' '), '--force', '--yes')).toMatchObject({
+      code: 0,
+    });
+    await e.staging.start();
+    await e.insert(2, e.stagingDb);
+    await e.staging.untilHandled(1);
+    expect(e.staging.handled).toMatchObject([{ id: '2' }]);
+  });
+
   test('a repair follows the outbox into another database only once the old table is gone', async () => {
     await using e = await environments(kind);
     await e.live.start();

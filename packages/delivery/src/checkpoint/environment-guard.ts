@@ -5,7 +5,7 @@ import {
   type UrlDatabase,
   type UrlDatabaseFacts,
 } from '@strandline/core';
-import { unlessAborted } from '@strandline/core/timing';
+import { unlessAborted, within } from '@strandline/core/timing';
 import { PipelineError } from '../support/errors.js';
 import { recordsOf } from '../support/progress.js';
 import { checkpointsOf, type ProgressConfig } from './progress.js';
@@ -23,6 +23,9 @@ import {
  * that may follow the outbox into a database of another name.
  */
 export type Intent = 'read' | 'stop' | 'change' | 'repair';
+
+/** Milliseconds. */
+const PATIENCE = 1_000;
 
 /** Keeps a process of one environment away from another's pipeline, by the rule in `url-database.ts`. It writes nothing. */
 export class EnvironmentGuard {
@@ -43,6 +46,13 @@ export class EnvironmentGuard {
    * @param stored if the caller has just read both stores
    */
   async check(intent: Intent, stored?: Stored): Promise<void> {
+    const checked = this.#enforce(intent, stored);
+    // `status` must not wait long for a store that is down, when the answer can only be a warning.
+    const mayRefuse = intent !== 'read' || this.#config.source.urlDatabase?.foreignTable !== null;
+    await (mayRefuse ? checked : within(PATIENCE, checked));
+  }
+
+  async #enforce(intent: Intent, stored: Stored | undefined): Promise<void> {
     const objection = await this.objection(intent, stored);
     if (objection === null) return;
     const { refuses, problem, remedy } = objection;
@@ -52,15 +62,25 @@ export class EnvironmentGuard {
   }
 
   async objection(intent: Intent, known?: Stored): Promise<Objection | null> {
-    const { name: pipeline, source } = this.#config;
-    const { urlDatabase: database } = source;
+    const { urlDatabase: database } = this.#config.source;
     // A URL without a database does not seem to choose an environment.
     if (database === undefined || database.name === '') return null;
-    // `status` must not wait for a store that is down, when the config gives no reason for doubt.
-    if (database.foreignTable === null && intent === 'read') return null;
+    if (database.foreignTable === null && intent === 'read' && !(await this.#seemsShared())) return null;
     const stored = known ?? (await unlessAborted(this.#load(), this.#signal));
-    const shared = intent === 'read' ? null : await this.#sharedStore(database, stored, intent);
-    if (shared !== null) return shared;
+    const shared = await this.#sharedStore(database, stored, intent);
+    if (shared?.refuses === true) return shared;
+    return (await this.#sharedTable(database, stored, intent)) ?? shared;
+  }
+
+  /** A first look, which needs only the SQL store. */
+  async #seemsShared(): Promise<boolean> {
+    const checkpoint = (await checkpointsOf(this.#config)?.load(this.#config.name).catch(unknown))
+      ?.checkpoint;
+    return checkpoint ? (await this.#otherDatabase(checkpoint)) !== null : false;
+  }
+
+  async #sharedTable(database: UrlDatabase, stored: Stored, intent: Intent): Promise<Objection | null> {
+    const { name: pipeline } = this.#config;
     if (database.foreignTable === null) {
       const last = stored.owner?.checkpoint ?? stored.saved;
       const warning = judgeOwnTable(pipeline, database, stored);
@@ -77,38 +97,54 @@ export class EnvironmentGuard {
 
   /**
    * Two environments can share a SQL store although they read different outboxes, as when the table of a config was corrected but not
-   * its schema. That resembles an outbox that has moved to another database, except that the old one is still there.
+   * its schema. That resembles an outbox that has moved to another database, except that the old one is still there. So while
+   * it is, every change is refused unless an operator has assigned the pipeline. Anything else gets a warning.
    */
   async #sharedStore(database: UrlDatabase, stored: Stored, intent: Intent): Promise<Objection | null> {
     const { name: pipeline, offsets } = this.#config;
     const { saved, owner } = stored;
-    // A process with its offsets in memory may start over on any table.
-    if (!owner?.checkpoint || offsets.isVolatile === true) return null;
+    if (!owner?.checkpoint) return null;
     const inStore = await this.#otherDatabase(owner.checkpoint);
     const inOffset = saved && (await this.#otherDatabase(saved));
     // An offset of another database may only be a restored one from before a move.
     if (inStore === null && (inOffset === null || database.foreignTable === null)) return null;
-    // An operator who has set or reset the offset for this outbox has decided already.
-    const isPlaced =
-      saved === null
-        ? (await offsets.replaced(pipeline).catch(unknown)) !== null
-        : inOffset === null && recordsOf(saved.identity).checkpoint === undefined;
-    if (isPlaced) return null;
+    const placement = inOffset === null ? await this.#placement(database, saved) : null;
+    if (placement === 'assigned') return null;
     // If the stores disagree, the checkpoint would win as the newer one. If they agree, the source refuses the offset.
-    const storesDisagree = inStore === null || inOffset === null;
-    if (intent === 'repair' || !storesDisagree) {
-      // A pipeline that has kept its URL has only changed its table.
-      const recorded = recordedDatabase(stored);
-      const hasKeptUrl = recorded === undefined ? database.foreignTable !== null : recorded === database.name;
-      if (inStore === null || hasKeptUrl) return null;
-      const isThere = database.seesOutboxOf(owner.checkpoint, this.#signal);
-      if ((await (intent === 'repair' ? isThere : isThere.catch(unknown))) !== true) return null;
-    }
+    const resumesElsewhere =
+      (inStore === null || inOffset === null) && placement === null && offsets.isVolatile !== true;
+    const refuses =
+      intent !== 'read' &&
+      ((resumesElsewhere && intent !== 'repair') ||
+        (inStore !== null && (await this.#isStillUsed(database, owner.checkpoint, intent))));
     return {
-      refuses: true,
+      refuses,
       problem: `The pipeline ${pipeline} in the ${inStore === null ? 'offset' : 'SQL'} store belongs to another database: ${String(inStore ?? inOffset)}.`,
       remedy: `${separate(database.name)} Only if the outbox was moved and no application uses the old one, rename the old table if it still exists, and run \`strandline verify --repair\`. Without a history, use \`strandline offsets set\` with --force.`,
     };
+  }
+
+  /**
+   * Null unless an operator has set or reset the offset. That `assigned` the pipeline to this database if it took `--force`, and
+   * otherwise only `moved` this database's own offset, perhaps while the config had another SQL store.
+   */
+  async #placement(database: UrlDatabase, saved: OffsetSeed | null): Promise<'assigned' | 'moved' | null> {
+    const { checkpoint, urlDatabase } = recordsOf(saved?.identity ?? {});
+    if (checkpoint !== undefined) return null;
+    if (urlDatabase === database.name) return 'assigned';
+    // A reset leaves no record, and neither does 0.5.0.
+    const replaced = await this.#config.offsets.replaced(this.#config.name).catch(unknown);
+    if (replaced?.offset && (await this.#otherDatabase(replaced.offset)) !== null) return 'assigned';
+    return (saved ?? replaced) === null ? null : 'moved';
+  }
+
+  /** Whether the checkpoint was saved with another URL, for an outbox that is still there. */
+  async #isStillUsed(database: UrlDatabase, checkpoint: OffsetSeed, intent: Intent): Promise<boolean> {
+    // A pipeline that has kept its URL has only changed its table.
+    const recorded = recordsOf(checkpoint.identity).urlDatabase;
+    if (recorded === undefined ? database.foreignTable !== null : recorded === database.name) return false;
+    const isThere = database.seesOutboxOf(checkpoint, this.#signal);
+    return (await (intent === 'repair' ? isThere : isThere.catch(unknown))) === true;
   }
 
   /** How the outbox of a saved position differs from the configured one; null unless it lies in another database. */
