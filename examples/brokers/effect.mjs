@@ -49,8 +49,8 @@ function decode(all, body) {
   return {
     key: decodeURIComponent(key),
     idempotencyKey,
-    // The second form is that of an AWS message without room for another attribute.
-    rebuild: rebuild === replay ? rebuild : replay?.match(/^rebuild:(.+)/)?.[1],
+    // With one header, it is an AWS message without room for another attribute, or a parked event.
+    rebuild: rebuild === replay ? rebuild : (replay ?? rebuild).match(/^(?:rebuild|parked):(.+)/)?.[1],
     type: eventType === undefined ? null : decodeURIComponent(eventType),
     payload: payloadEncoding in special ? special[payloadEncoding] : bytes,
     // JSON text. With escapeQuotes, relaySns percent-encodes it.

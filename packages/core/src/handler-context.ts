@@ -13,6 +13,8 @@ export interface ReplayRun {
   readonly rebuilds: string | null;
   /** Present if `onReplayStart` has cleared the keys for their whole sequence, so that every effect must be applied again. */
   readonly isRebuild?: true;
+  /** Present for a parked event in a rebuild if replayed events of its key may follow it, as when it was skipped and awaits a retry. */
+  readonly isOvertaken?: true;
 }
 
 /** The second argument of a handler. */

@@ -86,14 +86,19 @@ test('a rebuild warns once that consumers may drop it', async () => {
   expect(warn).toHaveBeenCalledExactlyOnceWith(expect.anything(), expect.stringContaining('drops it'));
 });
 
-test('a rebuild marks only the events that it repeats, and fits wherever a replay does', async () => {
-  const sent = async (id: string, replay: boolean, own: object = {}): Promise<Record<string, unknown>> => {
+test('a rebuild marks only repeated and overtaken events, and fits wherever a replay does', async () => {
+  const sent = async (
+    id: string,
+    replay: boolean,
+    own: object = {},
+    run: object = {},
+  ): Promise<Record<string, unknown>> => {
     const entries: object[] = [];
     const respond = ({ Entries }: Request): object => {
       entries.push(...Entries.map((entry) => ({ ...entry, ...entry.MessageAttributes })));
       return { Successful: Entries };
     };
-    const replayRun = { id, rebuilds: 'orders', isRebuild: true } as const;
+    const replayRun = { id, rebuilds: 'orders', isRebuild: true, ...run } as const;
     await relayWith(respond, { headers: () => own })(event, testContext({ replay, replayRun }));
     return { ...entries[0] };
   };
@@ -105,6 +110,18 @@ test('a rebuild marks only the events that it repeats, and fits wherever a repla
   expect(await sent('r1', true, { replay: null })).not.toHaveProperty('rebuild');
   const full = await sent('r1', true, { a: '1', b: '2', c: '3', d: '4', e: '5' });
   expect([full['replay'], full['rebuild']]).toMatchObject([{ StringValue: 'rebuild:r1' }, undefined]);
+
+  const overtaken = await sent(
+    'r1',
+    false,
+    { a: '1', b: '2', c: '3', d: '4', e: '5' },
+    { isOvertaken: true },
+  );
+  expect([overtaken['replay'], overtaken['rebuild']]).toMatchObject([
+    undefined,
+    { StringValue: 'parked:r1' },
+  ]);
+  expect(await sent('r1', false, { replay: null }, { isOvertaken: true })).not.toHaveProperty('rebuild');
 
   const [pending, retried, restarted] = [
     await sent('r1', false),

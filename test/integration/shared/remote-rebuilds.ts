@@ -13,12 +13,14 @@ const KEY = 'rebuilt ключ';
 
 /**
  * Sends each event of the key twice, as after a lost answer, and writes down its run. `FAULT` names a signal, and the version after which
- * the process gets it. With `STALE`, a message of that earlier run follows.
+ * the process gets it. With `STALE`, a message of that earlier run follows. With `REFUSE`, the first event fails.
  */
 const WRAPPER = `
+import { PermanentError as Refusal } from 'strandline';
 function faulty(send) {
   return Object.assign(async (event, ctx) => {
     if (event.key !== '${KEY}') return;
+    if (process.env.REFUSE && event.payload.version === 1) throw new Refusal('Refused.');
     await send(event, ctx);
     await send(event, ctx);
     const { FAULT = '', STALE } = process.env;
@@ -79,18 +81,26 @@ export async function expectRebuilds(
     firstMark = effects[0]?.mark;
   };
 
-  const first = folder.start(['run'], { env });
+  const first = folder.start(['run'], { env: { ...env, REFUSE: 'true' } });
   await first.says('ready: running');
   await write();
-  await first.says('sent 1');
+  await write();
+  const skip = ['dead-letters', 'skip', '--key', KEY, '--yes'];
+  await waitUntil('the first event is parked', async () => {
+    const { rowCount } = await db.pool.query('select from strandline.strandline_dead_letters');
+    return rowCount === 2;
+  });
+  await command(skip, 0);
+  await first.says('sent 2');
   first.child.kill('SIGTERM');
   await first.exitCode();
-  await expectOnce('live delivery');
+  await command(['dead-letters', 'retry', '--state', 'skipped', '--yes'], 0);
 
   const output = await rebuild(0);
   expect(output.match(/drops it/g)).toHaveLength(1);
-  await expectOnce('a rebuild');
-  await rebuild(0, { STALE: /sent 1 true (\S+)/.exec(output)?.[1] ?? expect.fail(output) });
+  expect(output).toContain('sent 1 false');
+  await expectOnce('a rebuild whose first event was skipped, and awaits its retry');
+  await rebuild(0, { STALE: /sent 2 true (\S+)/.exec(output)?.[1] ?? expect.fail(output) });
   await expectOnce('a second rebuild, with late messages of the first');
 
   await write();

@@ -76,7 +76,7 @@ describe('a call', () => {
       pipeline: 'p-replay',
       eventsOf: 'p',
       settledBefore: null,
-      replayRun: { id: 'r', rebuilds: 'p', isRebuild: true as const },
+      replayRun: { id: 'r', rebuilds: 'p', isRebuild: true as const, isOvertaken: true as const },
     };
     const writer = new CallWriter();
     for (const replay of [true, false, true])

@@ -42,7 +42,7 @@ export function webhook(options: WebhookOptions): WebhookHandler {
   const warnings = warningsOf(valid);
   const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     if (Array.isArray(event)) throw givenBatchError();
-    warnings.beforeSending(event, ctx);
+    warnings.beforeSending(ctx);
     await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
   };
   return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, sender));
@@ -58,7 +58,7 @@ export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler 
   const warnings = warningsOf(valid);
   const handle = (given: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
     const events = eventsIn(given);
-    for (const event of events) warnings.beforeSending(event, ctx);
+    warnings.beforeSending(ctx);
     return new BatchDelivery(shared, ctx).send(events);
   };
   return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, shared.sender));

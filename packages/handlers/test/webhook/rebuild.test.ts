@@ -8,6 +8,7 @@ import { TestReceiver } from './test-receiver.js';
 const replayRun = { id: 'r1', rebuilds: 'shop', isRebuild: true } as const;
 const REBUILD = { replay: true, replayRun };
 const PENDING = { replay: false, replayRun };
+const OVERTAKEN = { replay: false, replayRun: { ...replayRun, isOvertaken: true } } as const;
 const PLAIN = { replay: true, replayRun: { id: 'r2', rebuilds: null } };
 
 describe.each(['envelope', 'batch', 'payload'] as const)('a rebuild with the format %s', (format) => {
@@ -25,13 +26,13 @@ describe.each(['envelope', 'batch', 'payload'] as const)('a rebuild with the for
     return { received: receiver.received, warnings: warn.mock.calls.map(([, message]) => message) };
   }
 
-  it('adds its run only to the events that it repeats, and keeps their ids', async () => {
-    const { received } = await send({}, REBUILD, PENDING, PLAIN);
+  it('adds its run only to the events that it repeats or that those have overtaken, and keeps their ids', async () => {
+    const { received } = await send({}, REBUILD, PENDING, PLAIN, OVERTAKEN);
     const runs = received.map(({ body, headers }) => {
       const [signed] = [new Webhook(SECRET).verify(body, headers as Record<string, string>)].flat();
       return format === 'payload' ? headers['strandline-rebuild'] : (signed as { rebuild?: string }).rebuild;
     });
-    expect(runs).toEqual([undefined, 'r1', undefined, undefined]);
+    expect(runs).toEqual([undefined, 'r1', undefined, undefined, 'r1']);
     const rest = received.map(({ body, headers }) => [
       body.replace('"rebuild":"r1",', ''),
       headers['webhook-id'],
@@ -43,7 +44,6 @@ describe.each(['envelope', 'batch', 'payload'] as const)('a rebuild with the for
   it.each([
     ['live events and a plain replay', [{}, PLAIN], []],
     ['a rebuild', [REBUILD, REBUILD, PENDING], ['drops it']],
-    ['a pending event before a replayed one', [PENDING, REBUILD, REBUILD], ['drops it', 'came before']],
     [
       'a replay that clears keys',
       [{ replay: true, replayRun: { id: 'r3', rebuilds: 'shop' } }],

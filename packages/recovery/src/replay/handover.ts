@@ -84,7 +84,7 @@ export class Handover {
 
   private constructor(options: HandoverOptions, lists: IdListStore) {
     this.#options = options;
-    this.#backlog = new LiveBacklog(options, options.reader);
+    this.#backlog = new LiveBacklog(options, options.reader, options.hold);
     this.#rebuilt = new RebuiltEvents(lists, options.config.name, (a, b) => options.reader.compare(a, b));
   }
 
@@ -117,13 +117,18 @@ export class Handover {
       await this.#forbidResuming();
       if (!(await this.#catchUp(mayBeOwed, ctx.signal))) return NOT_CALLED;
       const owed = new Set(mayBeOwed.filter((event) => this.#standingOf(event) === 'owed'));
+      const run = ctx.replayRun;
       return callInParts(handle, [input, ctx], {
         events: events.filter(this.#isWanted),
-        kindOf: (event) => owed.has(event),
-        begin: (isOwed) => {
-          if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
+        kindOf: (event) => owed.has(event) && (this.#backlog.isOvertaken(event) ? 'overtaken' : 'owed'),
+        begin: (kind) => {
+          if (!(ctx instanceof CallContext)) return;
+          const isOwed = kind !== false;
+          ctx.setReplay(!isOwed);
+          ctx.setReplayRun(kind === 'overtaken' && run ? { ...run, isOvertaken: true } : undefined);
         },
-        succeeded: (event, isOwed) => {
+        succeeded: (event) => {
+          const isOwed = owed.has(event);
           if (isOwed || this.#standingOf(event) !== 'done') this.#mark(event);
         },
       });

@@ -21,6 +21,8 @@ import {
 import { recordedEnd } from '../history/generations.js';
 import { openUpTo } from '../history/open-log.js';
 import { DiscardedEvents, nameOf } from './discarded-events.js';
+import { lastLetters } from './last-letters.js';
+import type { LiveHold } from './live-hold.js';
 import { readThrough } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { plannedIds } from './planned-rows.js';
@@ -41,6 +43,9 @@ export class LiveBacklog {
   readonly #reader: Reader;
   /** By name, the keys of the dead letters that wait. */
   readonly #waiting = new Map<string, string>();
+  /** The names of those that no handled event of their key follows. Null if no handler is told. */
+  readonly #last: Set<string> | null;
+  readonly #hold: LiveHold | null;
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
   /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
@@ -49,7 +54,9 @@ export class LiveBacklog {
   #isUnread: (position: string) => boolean = () => false;
   #isAfterCheckpoint: (position: string) => boolean = () => false;
 
-  constructor({ config, signal, log }: OpenReplayRequest, reader: Reader) {
+  constructor({ config, request, signal, log }: OpenReplayRequest, reader: Reader, hold: LiveHold | null) {
+    this.#last = request.mode === 'strict rebuild' && request.isLive && !request.dryRun ? new Set() : null;
+    this.#hold = hold;
     this.#config = config;
     this.discarded = new DiscardedEvents(config);
     this.#opening = { pipeline: config.name, signal, log };
@@ -97,6 +104,10 @@ export class LiveBacklog {
     this.#isUnread = this.#unsettledIn(offset, fork);
     const completed = await this.#recordedPartOf(saved?.completed ?? []);
     this.#isAfterCheckpoint = this.#unsettledIn({ ...offset, completed }, fork);
+    // An owner that has died may have handled events that the history lacks.
+    const settled = this.#hold?.hasCheckpoint === true ? (saved?.completed ?? []) : offset.completed;
+    if (this.#last !== null && settled.at(-1)?.last === completed.at(-1)?.last)
+      for (const letter of await lastLetters(this.#config, waiting, keys)) this.#last.add(letter);
   }
 
   /** A new owner saves the ranges of a crashed one before it has read their events again, and so before the history has them. */
@@ -120,6 +131,11 @@ export class LiveBacklog {
   /** Whether the event is parked or pending. */
   has(event: OutboxEvent): boolean {
     return this.#isPending(event) || isAmong(this.#waiting, event);
+  }
+
+  /** For a parked or pending event: whether later events of its key may have been handled. */
+  isOvertaken(event: OutboxEvent): boolean {
+    return this.#last?.has(nameOf(event)) === false && !this.#isPending(event);
   }
 
   /** Whether the event comes again. */

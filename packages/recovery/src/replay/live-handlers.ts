@@ -48,6 +48,8 @@ export function hasSavedSince(first: Counters, last: Counters, reports: number):
  * just then.
  */
 export class LiveHandlers {
+  /** Whether an owner has made a checkpoint for this hold. */
+  hasCheckpoint = false;
   readonly #live: LivePipeline;
   /** By key, which is undefined for all keys. */
   readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
@@ -161,6 +163,7 @@ export class LiveHandlers {
     if (!isComplete && !isIdle) this.#unconfirmed = one;
     for (const digest of busy) this.#busy.set(digest, one);
     const isSaved = holds?.replayHoldsSaved ?? (seen && hasSavedSince(seen.first, seen.last, seen.reports));
+    if (own.length > 0 && holds?.replayHoldsSaved === true) this.hasCheckpoint = true;
     if (own.length > 0 && isSaved !== true) this.#unsaved = one;
   }
 

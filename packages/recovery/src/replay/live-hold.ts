@@ -217,6 +217,11 @@ export class LiveHold {
     }));
   }
 
+  /** Whether an owner has made a checkpoint since the keys were held, so that the history has what it has handled of them. */
+  get hasCheckpoint(): boolean {
+    return this.#handlers?.hasCheckpoint === true;
+  }
+
   /** Whether the key's live handler was running when the hold was confirmed, and is not known to have ended. */
   isRunning(key: string): boolean {
     return this.#handlers?.isRunning(key) === true;

@@ -35,6 +35,7 @@ const CALL = 1;
 /** The bits that follow a replay's run. */
 const REBUILD = 1;
 const FIRST_DELIVERY = 2;
+const OVERTAKEN = 4;
 
 /**
  * Encodes a message: the enabled log levels, then the calls. A scope is written before the first call and whenever it
@@ -121,7 +122,11 @@ export class CallWriter {
     this.#to.nullableString(replayRun?.id ?? null);
     if (replayRun !== null) {
       this.#to.nullableString(replayRun.rebuilds);
-      this.#to.byte((replayRun.isRebuild ? REBUILD : 0) | (replay === false ? FIRST_DELIVERY : 0));
+      this.#to.byte(
+        (replayRun.isRebuild ? REBUILD : 0) |
+          (replay === false ? FIRST_DELIVERY : 0) |
+          (replayRun.isOvertaken ? OVERTAKEN : 0),
+      );
     }
     this.#replay = replay;
     this.#replayRun = replayRun;
@@ -163,7 +168,12 @@ export class CallReader {
       const id = from.nullableString();
       if (id !== null) {
         const [rebuilds, bits] = [from.nullableString(), from.byte()];
-        const replayRun: ReplayRun = { id, rebuilds, ...((bits & REBUILD) !== 0 && { isRebuild: true }) };
+        const replayRun: ReplayRun = {
+          id,
+          rebuilds,
+          ...((bits & REBUILD) !== 0 && { isRebuild: true }),
+          ...((bits & OVERTAKEN) !== 0 && { isOvertaken: true }),
+        };
         this.#scope = { ...this.#scope, replayRun, ...((bits & FIRST_DELIVERY) !== 0 && { replay: false }) };
       }
       from.byte();

@@ -47,7 +47,7 @@ export function messageOf(
   if (event.type !== null) headers['eventType'] = text(event.type);
   if (run !== null) headers['replay'] = text(run);
   const rebuild = rebuildRunOf(ctx);
-  if (rebuild !== undefined) headers['rebuild'] = text(rebuild);
+  if (rebuild !== undefined) headers['replay'] = headers['rebuild'] = text(rebuild);
   if (event.payloadText === null) headers['payloadEncoding'] = 'null';
   const hasHeaders = event.headersText !== null && event.headersText !== '{}';
   if (hasHeaders) headers['headers'] = asciiJson(event.headersText);
@@ -65,6 +65,11 @@ export function messageOf(
   // `rebuild` qualifies `replay`, so a `headers` function that removes or replaces that one removes this one too.
   if (rebuild !== undefined && headers['rebuild'] === text(rebuild) && headers['replay'] !== text(rebuild))
     delete headers['rebuild'];
+  // An overtaken event is no replay. The prefix then tells this header from an application's own of that name.
+  if (rebuild !== undefined && !ctx.replay && headers['replay'] === text(rebuild)) {
+    delete headers['replay'];
+    if (headers['rebuild'] === text(rebuild)) headers['rebuild'] = `parked:${text(rebuild)}`;
+  }
   const body = event.payloadFormat === 'bytes' ? (event.payload as Buffer | null) : event.payloadText;
   // A rebuild that starts over clears the key again, so the broker must also pass a pending event that it has had before.
   const id = deduplicationId(event, ctx.pipeline, ctx.replayRun?.id ?? run);

@@ -66,7 +66,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
 
   const publish = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     publisher ??= broker.createPublisher();
-    warnings.beforeSending(event, ctx);
+    warnings.beforeSending(ctx);
     unacknowledged += 1;
     try {
       await publisher.publish(messageOf(event, ctx, options, broker.unsafe), ctx);

@@ -44,6 +44,8 @@ export class Application {
   readonly #handlers: Handlers;
   readonly #scenario: RebuildScenario;
   readonly #records = new Set<string>();
+  /** By run and key: whether its first event in that rebuild would tell a webhook's receiver to clear the key. */
+  readonly #announced = new Map<string, boolean>();
 
   constructor(world: World, scenario: RebuildScenario, facts: Facts) {
     this.#world = world;
@@ -157,12 +159,23 @@ export class Application {
         world.say(() => `${process.name} APPLIES ${target} ${nameOf(row)}, replay: ${String(ctx.replay)}`);
         for (const record of this.#recordsOf(target, row, ctx)) this.#records.add(record);
         this.tables[target].apply(row, { process, replay, incarnation }, inbox === 'none');
+        if (target === 'live' && replay !== null) this.#announce(row, ctx);
         if (target !== 'live' || ctx.replay) continue;
         this.#sendMail(row, { process, replay, incarnation });
         this.handedOver += Number(replay !== null);
       }
       await process.wait();
     });
+  }
+
+  /** A receiver that learns of a rebuild only from a key's second event clears the effect of the first. */
+  #announce(row: Row, { replay, replayRun }: HandlerContext): void {
+    if (replayRun?.isRebuild !== true) return;
+    const name = JSON.stringify([replayRun.id, row.key]);
+    const announces = replay || replayRun.isOvertaken === true;
+    if (announces && this.#announced.get(name) === false)
+      this.#facts.broken('a receiver learns of a rebuild after its first event', nameOf(row));
+    if (!this.#announced.has(name)) this.#announced.set(name, announces);
   }
 
   /** An effect under `if (!ctx.replay)`. `Table` judges the repeats of the live pipeline, and this those of a rebuild. */
