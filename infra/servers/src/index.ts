@@ -37,7 +37,7 @@ export {
 export { startReplica, type MysqlReplica } from './mysql/replica.js';
 export { startMysqlGroup, type MysqlGroup } from './mysql/group.js';
 export { prepareMariadb, startMariadb, mariadbUrlVariable } from './mariadb/mariadb.js';
-export { startGalera, type GaleraCluster } from './mariadb/galera.js';
+export { prepareGalera, startGalera, type GaleraCluster } from './mariadb/galera.js';
 export { freePort } from './process/free-port.js';
 export { buildGoProgram } from './tools/go.js';
 export { nodeProgram, nodeVersions } from './tools/node.js';

@@ -66,6 +66,8 @@ describe.each(kinds)('a $name of one’s own', ({ name, start, version }) => {
 
   test('comes back from SIGKILL and from an orderly stop on the same port with what was committed', async () => {
     const { port } = server;
+    // An image has already started the server to set it up.
+    const logs = (await query(server.url, 'SHOW BINARY LOGS')).length;
     const url = await server.createDatabase('kept');
     await query(url, 'CREATE TABLE t (id INT PRIMARY KEY)');
     await query(url, 'INSERT INTO t VALUES (1)');
@@ -78,7 +80,7 @@ describe.each(kinds)('a $name of one’s own', ({ name, start, version }) => {
     await server.start();
     expect(await query(url, 'SELECT id FROM t')).toEqual([{ id: 1 }, { id: 2 }]);
     expect(server.port).toBe(port);
-    expect((await query(server.url, 'SHOW BINARY LOGS')).length).toBe(3);
+    expect((await query(server.url, 'SHOW BINARY LOGS')).length).toBe(logs + 2);
   });
 
   test('paused, it keeps connections open and answers nothing; resumed, it answers', async () => {

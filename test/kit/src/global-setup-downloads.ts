@@ -5,6 +5,7 @@ import {
   nodeProgram,
   nodeVersions,
   prepareElasticmq,
+  prepareGalera,
   prepareHaproxy,
   prepareKafka,
   prepareKafkaCluster,
@@ -39,7 +40,8 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/after-failover/, () => [preparePostgres('16')]],
   [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],
   [/patroni/, () => ['16', '18'].map(preparePatroni)],
-  [/clusters-(patroni|galera)/, () => [prepareHaproxy()]],
+  [/galera/, () => [prepareGalera()]],
+  [/patroni|galera/, () => [prepareHaproxy()]],
   [/postgres-standbys|doctor-postgres|postgres-bad-input/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [

@@ -1,4 +1,4 @@
-import { DockerContainer } from '../origins/docker-container.js';
+import { DockerContainer, dockerHost } from '../origins/docker-container.js';
 import { freePort } from '../process/free-port.js';
 import type { KafkaOptions } from './kafka-options.js';
 import { kafkaVersion } from './kafka-pom.js';
@@ -6,7 +6,7 @@ import { commonSettings, nodeSettings, replicationSettings, type KafkaSettings }
 
 export const kafkaImage = `apache/kafka:${kafkaVersion}`;
 
-const containerPort = 9092;
+const controllerPort = 9093;
 /** The image's own, which its user may write to. */
 const data = '/var/lib/kafka/data';
 
@@ -15,26 +15,28 @@ export async function launchDockerKafka(options: KafkaOptions): Promise<DockerCo
   const port = await freePort();
   return DockerContainer.launch({
     image: kafkaImage,
-    containerPort,
+    containerPort: port,
     port,
     environment: environmentOf(
       commonSettings,
       replicationSettings(1),
       options.settings ?? {},
-      settingsAt(port),
+      settingsAt(await dockerHost(), port),
     ),
     command: ['/etc/kafka/docker/run'], // the image's own
-    upMessage: /Kafka Server started/,
   });
 }
 
-/** It listens to everyone in the container, and tells clients the port by which they reach it. */
-function settingsAt(hostPort: number): KafkaSettings {
-  const node = { id: 1, port: containerPort, controllerPort: containerPort + 1 };
+/**
+ * The port is the same inside the container and outside: the broker connects to its own advertised address, for example
+ * to write the markers that end a transaction.
+ */
+function settingsAt(host: string, port: number): KafkaSettings {
+  const node = { id: 1, port, controllerPort };
   return {
     ...nodeSettings(node, [node], data),
     listeners: `PLAINTEXT://:${String(node.port)},CONTROLLER://:${String(node.controllerPort)}`,
-    'advertised.listeners': `PLAINTEXT://localhost:${String(hostPort)}`,
+    'advertised.listeners': `PLAINTEXT://${host}:${String(port)}`,
   };
 }
 

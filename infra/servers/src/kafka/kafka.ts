@@ -21,8 +21,8 @@ const remedy = `Set ${kafkaBrokersVariable} to the addresses of brokers, or star
 
 /**
  * A Kafka of one broker for tests: the one that `STRANDLINE_TEST_KAFKA_BROKERS` names, unless the options ask for a broker
- * of their own; else a container where a Docker engine answers; else Apache Kafka's jars, which Maven downloads into the
- * project's cache, on the machine's Java.
+ * of their own; else Apache Kafka's jars, which Maven downloads into the project's cache, on the machine's Java; else a
+ * container.
  *
  * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way, `SERVER_START_FAILED` with the log.
  */
@@ -37,8 +37,8 @@ export async function prepareKafka(): Promise<void> {
   await firstThatApplies({
     server,
     ways: [
-      { origin: 'docker', launch: () => pullImage(kafkaImage) },
       { origin: 'local', launch: prepareLocalKafka },
+      { origin: 'docker', launch: () => pullImage(kafkaImage) },
     ],
     only: undefined,
     remedy,
@@ -49,8 +49,8 @@ async function launchKafka(options: KafkaOptions): Promise<KafkaBroker> {
   const launched = await firstThatApplies<ServerProcess>({
     server,
     ways: [
-      { origin: 'docker', launch: () => launchDockerKafka(options) },
       { origin: 'local', launch: () => launchLocalKafka(options) },
+      { origin: 'docker', launch: () => launchDockerKafka(options) },
     ],
     only: options.origin,
     remedy,

@@ -3,6 +3,7 @@ import { chmod, copyFile, mkdir, rename, rm, symlink, writeFile } from 'node:fs/
 import path from 'node:path';
 import type { MysqlOptions } from '../mysql/mysql-options.js';
 import { startServerOfKind, type MysqlServer } from '../mysql/mysql-server.js';
+import { localTool } from '../origins/choose.js';
 import { unpackDebianPackages } from '../origins/debian-packages.js';
 import { exclusively } from '../process/exclusive.js';
 import { freePort } from '../process/free-port.js';
@@ -24,8 +25,8 @@ export interface GaleraCluster extends AsyncDisposable {
  * @throws ServerError as the start of any server.
  */
 export async function startGalera(settings: readonly MysqlOptions['settings'][]): Promise<GaleraCluster> {
-  const provider = (await unpackDebianPackages(['galera-4'], SUITE)).path('usr/lib/galera/libgalera_smm.so');
-  const env = { PATH: [await transferTools(), process.env['PATH']].join(path.delimiter) };
+  const { provider, tools } = await prepareGalera();
+  const env = { PATH: [tools, process.env['PATH']].join(path.delimiter) };
   const kind = { ...mariadbKind, local: { ...mariadbKind.local, env } };
   const password = randomBytes(12).toString('hex');
   const nodes: MysqlServer[] = [];
@@ -56,6 +57,14 @@ export async function startGalera(settings: readonly MysqlOptions['settings'][])
     await dispose();
     throw error;
   }
+}
+
+/** Downloads Galera's library and the tools of its state transfer, or finds them in the cache. */
+export function prepareGalera(): Promise<{ provider: string; tools: string }> {
+  return localTool('Galera', 'Run on Debian.', async () => ({
+    provider: (await unpackDebianPackages(['galera-4'], SUITE)).path('usr/lib/galera/libgalera_smm.so'),
+    tools: await transferTools(),
+  }));
 }
 
 async function address(): Promise<string> {

@@ -81,8 +81,7 @@ async function initialStatements(share: string): Promise<string> {
 
 /**
  * A MariaDB for tests: the one that `STRANDLINE_TEST_MARIADB_URL` names, unless the options ask for a server of their
- * own; else a container where a Docker engine answers; else from Debian packages that are unpacked into the project's
- * cache.
+ * own; else from Debian packages that are unpacked into the project's cache; else a container.
  *
  * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way, `SERVER_START_FAILED` with the log.
  */

@@ -1,6 +1,7 @@
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { mariadbKind } from '../mariadb/mariadb.js';
+import { localTool } from '../origins/choose.js';
 import { runProgram } from '../process/run-program.js';
 import { installBuild } from './mysql-builds.js';
 import type { MysqlKind } from './mysql-kind.js';
@@ -12,7 +13,10 @@ export async function mysqlDump(
   url: string,
   args: readonly string[],
 ): Promise<string> {
-  const { build, packages } = await installBuild(kind === 'mysql' ? mysqlKind : mariadbKind, 'binlogTool');
+  const remedy = kind === 'mysql' ? 'Install micromamba.' : 'Run on Debian.';
+  const { build, packages } = await localTool('mysqldump', remedy, () =>
+    installBuild(kind === 'mysql' ? mysqlKind : mariadbKind, 'binlogTool'),
+  );
   const program = path.join(path.dirname(build.binlogTool.program), 'mysqldump');
   const { hostname, port, username, password } = new URL(url);
   const login = ['--no-defaults', '-h', hostname, '-P', port, '-u', username];

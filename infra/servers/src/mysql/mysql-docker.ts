@@ -11,9 +11,13 @@ export function launchDockerMysql(
     image: imageOf(kind, options.version),
     containerPort: 3306,
     port: options.port,
-    environment: { [kind.imagePasswordVariable]: password },
-    // While the images set themselves up, a server runs that says it is at port 0.
-    upMessage: /port: 3306\b/,
+    environment: {
+      [kind.imagePasswordVariable]: password,
+      // MySQL's image would write the time zone tables to the binlog, so a new replica would have GTIDs that its source
+      // lacks. MariaDB's image reads the same variable.
+      MYSQL_INITDB_SKIP_TZINFO: '1',
+    },
+    servesContainers: true, // its replicas
     command: settingArguments(commonSettings(), kind.settings, options.settings ?? {}),
   });
 }

@@ -75,11 +75,11 @@ export async function prepareServerOfKind(
   await firstThatApplies({
     server: nameOf(kind, version),
     ways: [
-      { origin: 'docker', launch: () => pullImage(imageOf(kind, version)) },
       { origin: 'local', launch: () => prepareLocalMysql(kind, version) },
+      { origin: 'docker', launch: () => pullImage(imageOf(kind, version)) },
     ],
     only: origin,
-    remedy: remedyFor(kind, version),
+    remedy: remedyFor(kind, version, origin),
   });
 }
 
@@ -87,11 +87,11 @@ async function launch(kind: MysqlKind, options: MysqlOptions, password: string):
   const server = await firstThatApplies<ServerProcess>({
     server: nameOf(kind, options.version),
     ways: [
-      { origin: 'docker', launch: () => launchDockerMysql(kind, options, password) },
       { origin: 'local', launch: () => launchLocalMysql(kind, options, password) },
+      { origin: 'docker', launch: () => launchDockerMysql(kind, options, password) },
     ],
     only: options.origin,
-    remedy: remedyFor(kind, options.version),
+    remedy: remedyFor(kind, options.version, options.origin),
   });
   const url = `mysql://${superuser}:${password}@${server.host}:${String(server.port)}`;
   return new RunningMysql(kind, url, server);
@@ -101,8 +101,13 @@ function nameOf({ name }: MysqlKind, version: string | undefined): string {
   return version === undefined ? name : `${name} ${version}`;
 }
 
-function remedyFor({ kind, urlVariable }: MysqlKind, version: string | undefined): string {
+function remedyFor(
+  { kind, urlVariable }: MysqlKind,
+  version: string | undefined,
+  origin: MysqlOptions['origin'],
+): string {
   const local = kind === 'mysql' ? 'install micromamba' : 'run on Debian where apt-get can download packages';
+  if (origin === 'local') return `This needs a local server: ${local}.`;
   return version === undefined
     ? `Set ${urlVariable} to a superuser's connection string, or start Docker, or ${local}.`
     : `Start Docker, or ${local}.`;

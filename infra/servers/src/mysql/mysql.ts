@@ -58,8 +58,7 @@ export const mysqlKind: MysqlKind = {
 
 /**
  * A MySQL for tests: the one that `STRANDLINE_TEST_MYSQL_URL` names, unless the options ask for a server of their
- * own; else a container where a Docker engine answers; else from conda-forge or Ubuntu packages in the project's
- * cache.
+ * own; else from conda-forge or Ubuntu packages in the project's cache; else a container.
  *
  * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way, `SERVER_START_FAILED` with the log.
  */

@@ -30,7 +30,9 @@ export async function startReplica(of: MysqlServer, options: MysqlOptions = {}):
   const [user, password] = [source.username, source.password].map(decodeURIComponent) as [string, string];
   const version = seriesOf(kind, of.version);
   const same = version === undefined ? {} : { version };
-  const server = await startServerOfKind(kind, { ...same, ...options, exclusive: true }, password);
+  // A container cannot reach a local source, which listens on loopback.
+  const beside = of.origin === 'local' ? { origin: of.origin } : {};
+  const server = await startServerOfKind(kind, { ...same, ...beside, ...options, exclusive: true }, password);
   const replica = Object.assign(server, {
     catchUp: () => catchUp(kind, of, server),
     promote: () => run(server, kind.replication.promote),

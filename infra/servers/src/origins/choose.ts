@@ -7,12 +7,19 @@ export interface Way<T = ServerProcess> {
   readonly launch: () => Promise<T>;
 }
 
-/** The variable that narrows the ways down, as in `STRANDLINE_TEST_SERVERS=local`; several are split by commas. */
+/** The variable that lists the ways to try, in their order, as in `STRANDLINE_TEST_SERVERS=docker,local`. */
 export const waysVariable = 'STRANDLINE_TEST_SERVERS';
 
+/** Local binaries come before containers, because the suites are developed and timed on them. */
+const defaultOrder: readonly ServerOrigin[] = ['environment', 'local', 'docker'];
+
+function allowedWays(): readonly string[] {
+  const listed = process.env[waysVariable] ?? '';
+  return listed === '' ? defaultOrder : listed.split(',');
+}
+
 export function isWayAllowed(origin: ServerOrigin): boolean {
-  const allowed = process.env[waysVariable];
-  return allowed === undefined || allowed === '' || allowed.split(',').includes(origin);
+  return allowedWays().includes(origin);
 }
 
 /** The connection string in the environment; undefined when the options ask for a server of their own. */
@@ -48,11 +55,17 @@ export interface Choice<T = ServerProcess> {
   readonly remedy: string;
 }
 
+/** Downloads a tool that no container can replace, whatever ways the environment lists. */
+export function localTool<T>(name: string, remedy: string, launch: () => Promise<T>): Promise<T> {
+  return firstThatApplies({ server: name, ways: [{ origin: 'local', launch }], only: 'local', remedy });
+}
+
 /** The first way that works. When none does, the error has the reason of each. */
 export async function firstThatApplies<T>({ server, ways, only, remedy }: Choice<T>): Promise<T> {
   const reasons: string[] = [];
   let lastRefusal: unknown;
-  for (const { origin, launch } of ways) {
+  const rank = ({ origin }: Way<T>): number => allowedWays().indexOf(origin);
+  for (const { origin, launch } of ways.toSorted((a, b) => rank(a) - rank(b))) {
     if (only === undefined ? !isWayAllowed(origin) : origin !== only) {
       reasons.push(`- ${origin}: left out by ${only === undefined ? waysVariable : 'the option origin'}`);
       continue;

@@ -1,104 +1,117 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { StartedTestContainer } from 'testcontainers';
+import { reasonOf, ServerError } from '../errors.js';
 import { freePort } from '../process/free-port.js';
 import { requireDockerEngine } from './docker-engine.js';
+import type * as Launcher from './docker-launch.js';
 import type { ServerProcess } from './server-process.js';
 
-export interface ContainerSpec {
-  readonly image: string;
-  readonly containerPort: number;
-  /** On the host; a free one by default. It is fixed, for a server that is restarted must come back there. */
-  readonly port?: number | undefined;
-  readonly environment?: Readonly<Record<string, string>>;
-  readonly command: readonly string[];
-  /** What the server logs when it is up. Asking for the port would need tools in the image, and minutes without. */
-  readonly upMessage: RegExp;
+/** An image's set-up script may print a page of advice after the server's own error. */
+const logLines = 60;
+
+async function launcher(): Promise<typeof Launcher> {
+  await requireDockerEngine();
+  return import('./docker-launch.js');
 }
 
 /** Has an image on this machine. */
 export async function pullImage(image: string): Promise<void> {
-  await requireDockerEngine();
-  const { ImageName, getContainerRuntimeClient } = await import('testcontainers');
-  await (await getContainerRuntimeClient()).image.pull(ImageName.fromString(image));
+  await (await launcher()).pull(image);
 }
 
-/** A server in a container. testcontainers' reaper removes it when this process dies. */
+/** The address at which clients reach containers. */
+export async function dockerHost(): Promise<string> {
+  return (await launcher()).engineHost();
+}
+
+/**
+ * A server in a container. testcontainers' reaper removes it when this process dies.
+ *
+ * Only the engine knows whether it runs: a server can end by itself, as MySQL does after `SHUTDOWN`.
+ */
 export class DockerContainer implements ServerProcess {
   readonly origin = 'docker';
   readonly host: string;
   readonly port: number;
-  readonly #started: StartedTestContainer;
-  readonly #engine: EngineContainer;
-  #running = true;
+  readonly #engine: Launcher.EngineContainer;
+  readonly #launchFailure: unknown;
+  #isFirstStart = true;
+  #removal: Promise<unknown> | undefined;
 
-  static async launch(spec: ContainerSpec): Promise<DockerContainer> {
-    await requireDockerEngine();
-    const { GenericContainer, Wait, getContainerRuntimeClient } = await import('testcontainers');
+  static async launch(spec: Launcher.ContainerSpec): Promise<DockerContainer> {
+    const { launchContainer } = await launcher();
     const port = spec.port ?? (await freePort());
-    const started = await new GenericContainer(spec.image)
-      .withExposedPorts({ container: spec.containerPort, host: port })
-      .withEnvironment({ ...spec.environment })
-      .withCommand([...spec.command])
-      // By which a replica in a container reaches its source, that is published on the machine.
-      .withExtraHosts([{ host: 'host.docker.internal', ipAddress: 'host-gateway' }])
-      .withWaitStrategy(Wait.forLogMessage(spec.upMessage))
-      .start();
-    const client = await getContainerRuntimeClient();
-    return new DockerContainer(started, client.container.getById(started.getId()), port);
+    return new DockerContainer(await launchContainer(spec, port), port);
   }
 
-  private constructor(started: StartedTestContainer, engine: EngineContainer, port: number) {
-    this.#started = started;
+  private constructor({ engine, host, failure }: Launcher.LaunchedContainer, port: number) {
     this.#engine = engine;
-    this.host = started.getHost();
+    this.#launchFailure = failure;
+    this.host = host;
     this.port = port;
   }
 
-  get running(): boolean {
-    return this.#running;
+  async isRunning(): Promise<boolean> {
+    return this.#removal === undefined && (await this.#engine.inspect()).State.Running;
   }
 
+  /** The first call reports the start that `launch` made. An error of `launch` itself would skip the tests. */
   async start(): Promise<void> {
-    if (this.#running) return;
-    await this.#engine.start();
-    this.#running = true;
+    if (this.#launchFailure !== undefined) {
+      throw new ServerError(
+        'SERVER_START_FAILED',
+        `The container did not start: ${reasonOf(this.#launchFailure)}. ${await this.diagnosis()}`,
+        'Correct what the engine or the log reports.',
+        this.#launchFailure,
+      );
+    }
+    if (this.#isFirstStart) this.#isFirstStart = false;
+    else if (!(await this.isRunning())) await this.#engine.start();
   }
 
   async signal(signal: NodeJS.Signals): Promise<void> {
-    if (this.#running) await this.#engine.kill({ signal });
+    try {
+      await this.#engine.kill({ signal });
+    } catch (error) {
+      // The engine refuses a signal to a container that has ended, or is just ending.
+      if (!(await this.exited(1_000))) throw error;
+    }
   }
 
   async exited(deadlineMs: number): Promise<boolean> {
     const giveUpAt = Date.now() + deadlineMs;
-    for (;;) {
-      this.#running = (await this.#engine.inspect()).State.Running;
-      if (!this.#running || Date.now() > giveUpAt) return !this.#running;
+    while (await this.isRunning()) {
+      if (Date.now() > giveUpAt) return false;
       await delay(50);
     }
+    return true;
   }
 
   async kill(): Promise<void> {
-    if (!this.#running) return;
     // The kernel ends every process of the container with its first one.
-    await this.#engine.kill({ signal: 'SIGKILL' });
+    await this.signal('SIGKILL');
     await this.exited(30_000);
   }
 
   async close(): Promise<void> {
-    this.#running = false;
-    await this.#started.stop({ timeout: 0 });
+    await (this.#removal ??= this.#engine.remove({ force: true, v: true }));
   }
 
   async diagnosis(): Promise<string> {
-    const lines: string[] = [];
-    for await (const chunk of await this.#started.logs({ tail: 15 })) lines.push(String(chunk));
-    return `The end of its log:\n${lines.join('')}`;
+    const { Running, ExitCode } = (await this.#engine.inspect()).State;
+    const state = Running ? 'It runs, but does not answer.' : `It ended: code ${String(ExitCode)}.`;
+    // testcontainers' own `logs` follows the log for as long as the container runs.
+    const log = await this.#engine.logs({ follow: false, stdout: true, stderr: true, tail: logLines });
+    return `${state} The end of its log:\n${textOf(log)}`;
   }
 }
 
-/** The slice of dockerode that is used here. */
-interface EngineContainer {
-  start(): Promise<unknown>;
-  kill(options: { signal: string }): Promise<unknown>;
-  inspect(): Promise<{ State: { Running: boolean } }>;
+/** The engine puts eight bytes before each piece of a log. The last four are its length. */
+function textOf(log: Buffer): string {
+  let text = '';
+  for (let at = 0; at + 8 <= log.length;) {
+    const end = at + 8 + log.readUInt32BE(at + 4);
+    text += log.toString('utf8', at + 8, end);
+    at = end;
+  }
+  return text;
 }

@@ -30,8 +30,9 @@ function engineAddresses(): string[] {
     ...(runtime === undefined ? [] : [path.join(runtime, 'docker.sock')]),
     path.join(homedir(), '.docker', 'run', 'docker.sock'),
     path.join(homedir(), '.docker', 'desktop', 'docker.sock'),
+    `/run/user/${String(process.getuid?.())}/docker.sock`,
   ];
-  return sockets.map((socket) => `unix://${socket}`);
+  return [...new Set(sockets)].map((socket) => `unix://${socket}`);
 }
 
 function ping(address: URL): Promise<void> {

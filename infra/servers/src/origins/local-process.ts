@@ -20,8 +20,8 @@ export class LocalProcess implements ServerProcess {
     this.dataDirectory = dataDirectory;
   }
 
-  get running(): boolean {
-    return this.#server.pid !== undefined;
+  isRunning(): Promise<boolean> {
+    return Promise.resolve(this.#server.pid !== undefined);
   }
 
   start(): Promise<void> {
@@ -49,7 +49,9 @@ export class LocalProcess implements ServerProcess {
   }
 
   async diagnosis(): Promise<string> {
-    const state = this.running ? 'It runs, but does not answer.' : `It ended: ${this.#server.lastExit}.`;
+    const state = (await this.isRunning())
+      ? 'It runs, but does not answer.'
+      : `It ended: ${this.#server.lastExit}.`;
     return `${state} The end of its log:\n${await this.logTail()}`;
   }
 }

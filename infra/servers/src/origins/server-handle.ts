@@ -74,7 +74,7 @@ export async function startServer<T extends { readonly handle: Pick<ServerHandle
       return server;
     } catch (error) {
       await server.handle.close();
-      const isPortTaken = /address already in use/i.test(String(error));
+      const isPortTaken = /address already in use|port is already allocated/i.test(String(error));
       if (!isPortTaken || isPortFixed || attempt === launchAttempts) throw error;
     }
   }

@@ -1,5 +1,5 @@
 /** Where a server came from, in the order in which the ways are tried. */
-export type ServerOrigin = 'environment' | 'docker' | 'local';
+export type ServerOrigin = 'environment' | 'local' | 'docker';
 
 /** A server that was started here, in a container or as a process, told apart from what it serves. */
 export interface ServerProcess {
@@ -9,7 +9,7 @@ export interface ServerProcess {
   /** Only where it is a folder of this machine. */
   readonly dataDirectory?: string;
   /** Whether the process or container runs; it may not serve yet. */
-  readonly running: boolean;
+  isRunning(): Promise<boolean>;
   /** Resolves when the process exists, which is before it can serve. */
   start(): Promise<void>;
   signal(signal: NodeJS.Signals): Promise<void>;

@@ -2,8 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { reasonOf, ServerError } from '../errors.js';
 import type { ServerProcess } from './server-process.js';
 
-/** A recovery after a kill takes longer than a start, and a test machine may be busy. */
-const readyDeadlineMs = 60_000;
+/** A recovery after a kill takes longer than a start, and a test machine may be busy. An image first creates its data. */
+const readyDeadlineMs = { local: 60_000, docker: 100_000 };
 
 /** Asks until the server answers; throws with its log when it ends or the deadline passes. */
 export async function untilReady(
@@ -11,13 +11,13 @@ export async function untilReady(
   server: ServerProcess,
   ask: () => Promise<void>,
 ): Promise<void> {
-  const giveUpAt = Date.now() + readyDeadlineMs;
+  const giveUpAt = Date.now() + readyDeadlineMs[server.origin];
   for (;;) {
     try {
       await ask();
       return;
     } catch (error) {
-      if (server.running && Date.now() < giveUpAt) {
+      if ((await server.isRunning()) && Date.now() < giveUpAt) {
         await delay(20);
         continue;
       }

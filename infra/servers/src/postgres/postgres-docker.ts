@@ -17,8 +17,6 @@ export function launchDockerPostgres(options: PostgresOptions, password: string)
       POSTGRES_DB: 'postgres',
       POSTGRES_INITDB_ARGS: '--encoding=UTF8 --locale=C --auth-host=scram-sha-256',
     },
-    // The image says so twice, the first time of a server that only sets things up; who asks the port will see.
-    upMessage: /ready to accept connections/,
     command: ['postgres', ...settingArguments({ ...defaultSettings, ...options.settings })],
   });
 }

@@ -1,6 +1,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { localTool } from '../origins/choose.js';
 import { runProgram } from '../process/run-program.js';
 import { unprivilegedIdentity, writePrivateFile } from '../process/unprivileged.js';
 import { locatePostgres } from './postgres-binaries.js';
@@ -75,5 +76,8 @@ export async function runPostgresTool(
 }
 
 async function binOf(version: string): Promise<string> {
-  return path.dirname((await locatePostgres(version)).postgres);
+  const { postgres } = await localTool(`tools of Postgres ${version}`, 'Install micromamba.', () =>
+    locatePostgres(version),
+  );
+  return path.dirname(postgres);
 }

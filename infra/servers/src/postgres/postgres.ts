@@ -42,7 +42,7 @@ export interface PostgresServer extends AsyncDisposable {
 
 /**
  * A Postgres for tests: the one that `STRANDLINE_TEST_POSTGRES_URL` names, unless the options ask for a server of
- * their own; else a container where a Docker engine answers; else local binaries from npm.
+ * their own; else local binaries from npm; else a container.
  *
  * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way, `SERVER_START_FAILED` with the log.
  */
@@ -64,16 +64,25 @@ export async function preparePostgres(version: string): Promise<void> {
   await firstThatApplies<unknown>({
     ...described(version),
     ways: [
-      { origin: 'docker', launch: () => pullImage(imageOf(version)) },
       { origin: 'local', launch: () => locatePostgres(version) },
+      { origin: 'docker', launch: () => pullImage(imageOf(version)) },
     ],
     only: undefined,
   });
 }
 
-function described(version: string | undefined): { server: string; remedy: string } {
+function described(
+  version: string | undefined,
+  origin?: PostgresOptions['origin'],
+): { server: string; remedy: string } {
   if (version !== undefined)
-    return { server: `Postgres ${version}`, remedy: 'Start Docker, or install micromamba.' };
+    return {
+      server: `Postgres ${version}`,
+      remedy:
+        origin === 'local'
+          ? 'This needs a local server: install micromamba.'
+          : 'Start Docker, or install micromamba.',
+    };
   return {
     server: 'Postgres',
     remedy:
@@ -90,10 +99,10 @@ async function launchPostgres(options: PostgresOptions): Promise<RunningPostgres
     return local.process;
   };
   const server = await firstThatApplies<ServerProcess>({
-    ...described(options.version),
+    ...described(options.version, options.origin),
     ways: [
-      { origin: 'docker', launch: async () => launchDockerPostgres(options, password) },
       { origin: 'local', launch: launchLocal },
+      { origin: 'docker', launch: async () => launchDockerPostgres(options, password) },
     ],
     only: options.origin,
   });

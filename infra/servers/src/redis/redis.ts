@@ -36,8 +36,7 @@ export interface RedisServer extends AsyncDisposable {
 
 /**
  * A Redis for tests: the one that `STRANDLINE_TEST_REDIS_URL` names, unless the options ask for a server of their
- * own; else a container where a Docker engine answers; else redis-server from the PATH, else from Debian packages
- * that are unpacked into the project's cache.
+ * own; else redis-server from the PATH, or from packages that are unpacked into the project's cache; else a container.
  *
  * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way, `SERVER_START_FAILED` with the log.
  */
@@ -56,13 +55,16 @@ export async function startRedis(options: RedisOptions = {}): Promise<RedisServe
 async function launchRedis(options: RedisOptions): Promise<RunningRedis> {
   const password = options.password ?? randomBytes(12).toString('hex');
   const server = await firstThatApplies<ServerProcess>({
-    server: 'Redis',
+    server: options.version ?? 'Redis',
     ways: [
-      { origin: 'docker', launch: () => launchDockerRedis(options, password) },
       { origin: 'local', launch: () => launchLocalRedis(options, password) },
+      { origin: 'docker', launch: () => launchDockerRedis(options, password) },
     ],
     only: options.origin,
-    remedy: `Set ${redisUrlVariable} to a connection string, or start Docker, or install redis-server 7 or newer.`,
+    remedy:
+      options.version !== undefined
+        ? 'Start Docker, or install micromamba.'
+        : `Set ${redisUrlVariable} to a connection string, or start Docker, or install redis-server 7 or newer.`,
   });
   return new RunningRedis(`redis://:${password}@${server.host}:${String(server.port)}`, server);
 }
@@ -73,8 +75,8 @@ function launchDockerRedis(options: RedisOptions, password: string): Promise<Doc
     image: options.version?.replace('valkey', 'valkey/valkey') ?? 'redis:7',
     containerPort: 6379,
     port: options.port,
-    upMessage: /Ready to accept connections/,
-    command: ['redis-server', ...login, ...defaultArguments, ...(options.args ?? [])],
+    // Given only options, each image runs its own server as its own user.
+    command: [...login, ...defaultArguments, ...(options.args ?? [])],
   });
 }
 
