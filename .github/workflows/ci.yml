@@ -12,15 +12,45 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    # .ci/run may take 40 minutes. The rest is for the set-up and a slow runner.
+    timeout-minutes: 55
     # See long-suite.yml for the reasons.
     container:
       image: node:26-bookworm
-      options: --init
+      options: --init --shm-size=2g
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: npm install --global "$(node --print 'require("./package.json").packageManager')"
+      - name: Install Java, Maven and npm
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends debian-archive-keyring openjdk-17-jdk-headless maven
+          npm install --global "$(node --print 'require("./package.json").packageManager')"
       - run: bash .ci/run
+
+  # The servers in containers, through testcontainers. It runs on the runner itself, which has a Docker engine.
+  testcontainers:
+    # It checks how the tests get their servers, so a release does not wait for it.
+    if: github.ref_type != 'tag'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    env:
+      STRANDLINE_TEST_SERVERS: docker
+      STRANDLINE_TEST_REQUIRE: all
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - run: npm install --global "$(node --print 'require("./package.json").packageManager')"
+      - run: npm test
+      - name: Start, pause, kill and restart the servers
+        if: ${{ !cancelled() }}
+        run: npm test -- servers/test/{postgres,mysql,redis}.test.ts kit/test/kafka-fixture
+      - name: Relay to the Pub/Sub emulator
+        if: ${{ !cancelled() }}
+        run: |
+          docker pull gcr.io/google.com/cloudsdktool/google-cloud-cli:emulators
+          npm test -- conformance/relay-pubsub

@@ -18,7 +18,8 @@ permissions:
 jobs:
   long-suite:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    # The suite may take 90 minutes. The rest is for the downloads and a slow runner.
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
