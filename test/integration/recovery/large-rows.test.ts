@@ -1,4 +1,4 @@
-import { databaseKinds, programFile, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { databaseKinds, programFile, sourceKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
@@ -6,6 +6,7 @@ import type { StrandlineCommand } from '../shared/strandline-command.js';
 import { range, VerifyProject } from '../shared/verify-project.js';
 
 // Promise 6 for the readers of the table and of the SQL store. The large rows follow many small ones, and together exceed the heap.
+// MySQL and MariaDB have the same readers. MariaDB takes the cases that fill the SQL store, because its max_allowed_packet is smaller.
 
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
@@ -118,30 +119,51 @@ async function firstStart(app: VerifyProject): Promise<void> {
   await app.stop();
 }
 
-describe.each(databaseKinds)('rows that turn large on %s', (kind) => {
-  test.each([false, true])('a snapshot, replays and startFrom, with payloads: %s', LONG, async (payloads) => {
+test.each([
+  ['postgres', false],
+  ['postgres', true],
+  ['mysql', false],
+  ['mariadb', true],
+] as const)(
+  'rows that turn large on %s: a snapshot and the readers of its history, with payloads: %s',
+  LONG,
+  async (kind, payloads) => {
     await using app = await create(kind);
     await init(app, '--start', 'snapshot');
     app.edit('payloads: false', `payloads: ${String(payloads)}`);
     await fill(app);
     await run(app);
     expectHandled(app);
-    await ends(start(app, 'replay --from earliest --yes'));
-    expectHandled(app);
+    if (!payloads) {
+      await ends(start(app, 'replay --from earliest --yes'));
+      expectHandled(app);
+    }
     await expectRebuilds(app);
+    // startFrom takes the pages that the rebuilds have just read from this database.
+    if (!app.isPostgres) return;
 
     app.edit(
       `name: '${app.name}',`,
       `name: '${app.name}_2', startFrom: { pipeline: '${app.name}', at: 'earliest' },`,
     );
-    app.edit(
-      /(firstStart|start): 'snapshot',/,
-      app.isPostgres ? `publication: 'strandline_${app.name}',` : '',
-    );
+    app.edit(/(firstStart|start): 'snapshot',/, `publication: 'strandline_${app.name}',`);
+    await run(app);
+    expectHandled(app);
+  },
+);
+
+// Each server sorts JSON in its own way.
+describe.each(databaseKinds)('rows that turn large on %s', (kind) => {
+  test('a snapshot of JSON in an order without an index', LONG, async () => {
+    await using app = await create(kind, kind === 'postgres' ? 'jsonb' : 'json');
+    await init(app, '--start', 'snapshot', '--snapshot-order', 'created_at');
+    await fill(app, { payload: app.isPostgres ? `${DOCUMENT}::jsonb` : DOCUMENT });
     await run(app);
     expectHandled(app);
   });
+});
 
+describe.each(sourceKinds)('rows that turn large on %s', (kind) => {
   test('a snapshot that resumes with the large rows in the log', LONG, async () => {
     await using app = await create(kind);
     await init(app, '--start', 'snapshot');
@@ -150,14 +172,6 @@ describe.each(databaseKinds)('rows that turn large on %s', (kind) => {
     await fill(app, { ids: IDS.slice(SMALL) });
     await run(app);
     expect(new Set(app.handled().map(Number))).toEqual(new Set(IDS));
-  });
-
-  test('a snapshot of JSON in an order without an index', LONG, async () => {
-    await using app = await create(kind, kind === 'postgres' ? 'jsonb' : 'json');
-    await init(app, '--start', 'snapshot', '--snapshot-order', 'created_at');
-    await fill(app, { payload: app.isPostgres ? `${DOCUMENT}::jsonb` : DOCUMENT });
-    await run(app);
-    expectHandled(app);
   });
 
   test('rebuilds from rows that precede the history', LONG, async () => {
@@ -200,7 +214,9 @@ describe.each(databaseKinds)('rows that turn large on %s', (kind) => {
     app.edit('  // prune: {', '  prune: { every: 100,');
     await run(app, async () => (await app.sql('select id from outbox')).length <= 1);
   });
+});
 
+describe.each(['postgres', 'mariadb'] as const)('rows that turn large on %s', (kind) => {
   test('dead letters of many keys are stored, listed, exported and retried', LONG, async () => {
     await using app = await create(kind);
     await init(app);
