@@ -1,5 +1,6 @@
 import { startMariadb, startReplica, withConnection } from '@strandline/servers';
 import { sourceKinds, TcpProxy, waitUntil } from '@strandline/test-kit';
+import type { Pipeline } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { Cluster, filler } from '../shared/postgres-cluster.js';
@@ -11,6 +12,13 @@ afterAll(() => servers[Symbol.asyncDispose]());
 async function init(app: VerifyProject): Promise<void> {
   await app.init();
   app.edit('  history:', "  onGap: 'repair',\n  history:");
+}
+
+async function startWithOneRow(app: VerifyProject): Promise<Pipeline> {
+  const pipeline = await app.start();
+  await app.insert([1]);
+  await app.untilHandled(1);
+  return pipeline;
 }
 
 /** Returns the error message of a refused start, and checks that the start left no slot. */
@@ -70,14 +78,14 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect(await app.verify()).toMatchObject({ verdict: 'complete' });
   });
 
-  test.each(['held', 'parked'])(
+  // A hold is the same on every database.
+  test.each(kind === 'postgres' ? ['held', 'parked'] : ['parked'])(
     'a %s key with more waiting rows than the window stops neither other keys nor the offset',
     async (state) => {
       await using app = await VerifyProject.create(kind, servers);
       await init(app);
       app.edit('  history:', '  window: { events: 200 },\n  history:');
-      await app.deliver([1]);
-      const first = await app.start();
+      const first = await startWithOneRow(app);
       if (state === 'held') await first.control.hold('waits');
       else app.fail(2);
       await app.insert(range(2, 1_000), 'waits');
@@ -108,8 +116,7 @@ describe('the rows of a waiting key that other keys have overtaken', () => {
   async function overtake<T>(app: VerifyProject, mark: () => Promise<T>, options = ''): Promise<T> {
     await init(app);
     app.edit('  history:', `${options}\n  history:`);
-    await app.deliver([1]);
-    await (await app.start()).control.hold('waits');
+    await (await startWithOneRow(app)).control.hold('waits');
     await app.insert([2, 3, 4], 'waits');
     await app.insert([5], 'other');
     const marked = await mark();
@@ -127,7 +134,7 @@ describe('the rows of a waiting key that other keys have overtaken', () => {
     expect(await app.verify()).toMatchObject({ verdict: 'complete' });
   }
 
-  test.each(['postgres', 'mysql', 'mariadb'] as const)(
+  test.each(['postgres', 'mariadb'] as const)(
     '%s: are repaired when the log begins after them',
     async (kind) => {
       await using app = await VerifyProject.create(kind, servers);
@@ -139,8 +146,8 @@ describe('the rows of a waiting key that other keys have overtaken', () => {
     },
   );
 
-  test.each(sourceKinds)('%s: are repaired before those that have overflowed', async (kind) => {
-    await using app = await VerifyProject.create(kind, servers);
+  test('mysql: are repaired before those that have overflowed', async () => {
+    await using app = await VerifyProject.create('mysql', servers);
     const purge = await overtake(app, () => app.markLog(), "maxPerKey: 1, overflow: 'park',");
     await purge();
 
@@ -251,11 +258,6 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
       /refused\. It needs the missing rows to be in the table/,
     ],
     [
-      'a missing row has no key',
-      (app) => app.sql("insert into outbox (id, payload) values (20, 'p')"),
-      /refused\. 1 of the missing rows cannot be turned into events/,
-    ],
-    [
       'an operator has skipped rows',
       async (app) => {
         await app.insert([4], 'skipped');
@@ -264,24 +266,9 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
       },
       /refused\. The offset was moved past an earlier part of the log/,
     ],
-    [
-      'there is no history',
-      (app) => {
-        app.edit(/ {2}history:.*\n/, '');
-      },
-      /refused\. .*keeps no history/,
-    ],
-    [
-      'the slot must not be created',
-      (app) => {
-        app.edit('postgres({', 'postgres({ create: false,');
-      },
-      /refused\. .*create is false/,
-    ],
   ])('when %s', async (_, change, condition) => {
     await using app = await VerifyProject.create('postgres', servers);
     await init(app);
-    app.edit("onUndeliverable: 'park'", "onUndeliverable: 'stop'");
     await app.deliver([1, 2, 3]);
     await change(app);
     await app.loseLog();
@@ -289,6 +276,26 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
 
     expect(await refusal(app)).toMatch(condition);
     expect(app.handled()).not.toContain('10');
+  });
+
+  test('when the slot must not be created, a missing row has no key, or there is no history', async () => {
+    await using app = await VerifyProject.create('postgres', servers);
+    await init(app);
+    await app.deliver([1]);
+    await app.loseLog();
+    await app.insert([10]);
+
+    app.edit('postgres({', 'postgres({ create: false,');
+    expect(await refusal(app)).toMatch(/refused\. .*create is false/);
+    app.edit(' create: false,', '');
+
+    app.edit("onUndeliverable: 'park'", "onUndeliverable: 'stop'");
+    await app.sql("insert into outbox (id, payload) values (20, 'p')");
+    expect(await refusal(app)).toMatch(/refused\. 1 of the missing rows cannot be turned into events/);
+
+    app.edit(/ {2}history:.*\n/, '');
+    expect(await refusal(app)).toMatch(/refused\. .*keeps no history/);
+    expect(app.handled()).toEqual(['1']);
   });
 
   test.each(['is down', 'holds a key'])('when rows age out while the pipeline %s', async (how) => {

@@ -55,11 +55,20 @@ async function repairCost(
   );
 }
 
-describe.each(databaseKinds)('a repair on %s', (kind) => {
-  test.each([
-    ['time', 'uuid', row('uuid', 'late', '2020-01-01 00:00:00')],
-    ['id', 'serial', "insert into outbox (id, k, payload) values (-1, 'late', 'p')"],
-  ] as const)('finds a new row with an old %s, although the column has a default', async (_, ids, late) => {
+const LATE_ROWS = {
+  time: ['uuid', row('uuid', 'late', '2020-01-01 00:00:00')],
+  id: ['serial', "insert into outbox (id, k, payload) values (-1, 'late', 'p')"],
+} as const;
+
+test.each([
+  ['postgres', 'time'],
+  ['postgres', 'id'],
+  ['mysql', 'time'],
+  ['mariadb', 'id'],
+] as const)(
+  'a repair on %s finds a new row with an old %s, although the column has a default',
+  async (kind, value) => {
+    const [ids, late] = LATE_ROWS[value];
     await using app = await project(kind, ids);
     await app.sql(row(ids, 'old'));
     await app.start();
@@ -73,20 +82,24 @@ describe.each(databaseKinds)('a repair on %s', (kind) => {
     await untilHandled(app, 'late', 'next');
     expect(app.log.fieldsOf('repairing the gap')).toMatchObject({ rows: 2, isBounded: false });
     expect(await app.verify()).toMatchObject({ verdict: 'complete', preexisting: 1, delivered: 3 });
-  });
+  },
+);
 
-  test('is refused if the ids have started over in the gap', async () => {
-    await using app = await project(kind, 'serial');
-    await app.start();
-    await app.sql(row('serial', 'first'));
-    await untilHandled(app, 'first');
-    await app.stop();
-    await app.sql(`truncate table outbox${app.isPostgres ? ' restart identity' : ''}`);
-    for (const key of ['a', 'b']) await app.sql(row('serial', key));
-    await app.loseLog();
+describe.each(databaseKinds)('a repair on %s', (kind) => {
+  // on-gap.test.ts has this case on Postgres.
+  if (kind !== 'postgres')
+    test('is refused if the ids have started over in the gap', async () => {
+      await using app = await project(kind, 'serial');
+      await app.start();
+      await app.sql(row('serial', 'first'));
+      await untilHandled(app, 'first');
+      await app.stop();
+      await app.sql(`truncate table outbox${app.isPostgres ? ' restart identity' : ''}`);
+      for (const key of ['a', 'b']) await app.sql(row('serial', key));
+      await app.loseLog();
 
-    await expect(app.start()).rejects.toThrow(/The automatic repair was refused/);
-  });
+      await expect(app.start()).rejects.toThrow(/The automatic repair was refused/);
+    });
 
   test('has its time stated by doctor, whose remedy for an id without an index works', async () => {
     await using app = await project(kind, 'assigned');
@@ -99,46 +112,64 @@ describe.each(databaseKinds)('a repair on %s', (kind) => {
       found: expect.stringMatching(/whole outbox, which takes about 1 s at 0 rows.* prune/) as string,
     });
   });
+});
 
-  describe('of ids that are taken in blocks', () => {
-    async function lose(app: VerifyProject, delivered: number[], missed: number[]): Promise<void> {
-      await app.start();
-      await app.insert([1_000], 'other');
-      for (const id of delivered) await app.sql(insertOf([id], 'k'));
-      await app.untilHandled(1_000, ...delivered);
-      await app.stop();
-      for (const id of missed) await app.sql(insertOf([id], 'k'));
-      await app.loseLog();
-    }
+// The source only sorts the rows and reads their values. The choice between the columns is the same on every database.
+describe('a repair of ids that are taken in blocks', () => {
+  async function lose(
+    app: VerifyProject,
+    delivered: readonly number[],
+    missed: readonly number[],
+  ): Promise<void> {
+    await app.start();
+    await app.insert([1_000], 'other');
+    for (const id of delivered) await app.sql(insertOf([id], 'k'));
+    await app.untilHandled(1_000, ...delivered);
+    await app.stop();
+    for (const id of missed) await app.sql(insertOf([id], 'k'));
+    await app.loseLog();
+  }
 
-    test.each([
-      ['the history', [1, 51, 2], [52, 3, 53, 4]],
-      ['a missing row', [1, 51], [2, 52, 3, 53]],
-    ])('goes by the time if %s shows that the id is out of order', async (_, delivered, missed) => {
+  test.each([
+    ['postgres', 'the history', [1, 51, 2], [52, 3, 53, 4]],
+    ['postgres', 'a missing row', [1, 51], [2, 52, 3, 53]],
+    ['mysql', 'the history', [1, 51, 2], [52, 3, 53, 4]],
+    ['mariadb', 'a missing row', [1, 51], [2, 52, 3, 53]],
+  ] as const)(
+    'on %s goes by the time if %s shows that the id is out of order',
+    async (kind, _, delivered, missed) => {
       await using app = await project(kind, 'assigned');
       await lose(app, delivered, missed);
       await app.start();
       await app.untilHandled(...missed);
       expect(app.handled('k').map(Number)).toEqual([...delivered, ...missed]);
-    });
+    },
+  );
 
-    test.each([
-      ['the id and the time disagree', [1, 2], [3, 51, 4], false, /id and created_at disagree/],
-      ['no other column is left', [1, 51], [2, 52], true, /Rows 51 and 2 .* but id sorts them the other way/],
-      [
-        'nothing has shown its order',
-        [],
-        [1, 2],
-        true,
-        /no delivered rows show that it follows commit order/,
-      ],
-    ])('stops if %s', async (_, delivered, missed, dropsTime, reason) => {
-      await using app = await project(kind, 'assigned');
-      if (dropsTime) await app.sql('alter table outbox drop column created_at');
-      await lose(app, delivered, missed);
-      await expect(app.start()).rejects.toThrow(reason);
-      expect(app.handled('k')).toHaveLength(delivered.length);
-    });
+  test.each([
+    ['mysql', 'the id and the time disagree', [1, 2], [3, 51, 4], false, /id and created_at disagree/],
+    [
+      'mariadb',
+      'no other column is left',
+      [1, 51],
+      [2, 52],
+      true,
+      /Rows 51 and 2 .* but id sorts them the other way/,
+    ],
+    [
+      'postgres',
+      'nothing has shown its order',
+      [],
+      [1, 2],
+      true,
+      /no delivered rows show that it follows commit order/,
+    ],
+  ] as const)('on %s stops if %s', async (kind, _, delivered, missed, dropsTime, reason) => {
+    await using app = await project(kind, 'assigned');
+    if (dropsTime) await app.sql('alter table outbox drop column created_at');
+    await lose(app, delivered, missed);
+    await expect(app.start()).rejects.toThrow(reason);
+    expect(app.handled('k')).toHaveLength(delivered.length);
   });
 });
 

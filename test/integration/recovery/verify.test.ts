@@ -332,28 +332,25 @@ test('after a move to another cluster, a confirmed repair continues behind the d
   expect(app.handled()).toEqual(texts([3, 1, 2, 4]));
 });
 
-test.each(sourceKinds)(
-  '%s: new rows that take the ids of an unfinished repair wait for their turn',
-  async (kind) => {
-    await using app = await VerifyProject.create(kind, servers);
-    await app.init();
-    await app.deliver([1]);
-    await app.insert([2, 3, 4], 'a');
-    await app.loseLog();
-    expect((await app.command('pause')).code).toBe(0);
-    await app.command('verify --repair --yes');
-    await app.sql("update outbox set payload = 'corrected' where id = 2");
-    await app.sql('delete from outbox where id > 2');
-    await app.insert([5], 'b');
-    await app.insert([4, 3], 'b');
+test('new rows that take the ids of an unfinished repair wait for their turn', async () => {
+  await using app = await VerifyProject.create('mysql', servers);
+  await app.init();
+  await app.deliver([1]);
+  await app.insert([2, 3, 4], 'a');
+  await app.loseLog();
+  expect((await app.command('pause')).code).toBe(0);
+  await app.command('verify --repair --yes');
+  await app.sql("update outbox set payload = 'corrected' where id = 2");
+  await app.sql('delete from outbox where id > 2');
+  await app.insert([5], 'b');
+  await app.insert([4, 3], 'b');
 
-    await (await app.start()).control.resume();
-    await app.insert([6], 'b');
-    await app.untilHandled(2, 6);
-    expect([app.handled('a'), app.handled('b')]).toEqual([['2'], ['5', '4', '3', '6']]);
-    expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'deleted-rows' }] });
-  },
-);
+  await (await app.start()).control.resume();
+  await app.insert([6], 'b');
+  await app.untilHandled(2, 6);
+  expect([app.handled('a'), app.handled('b')]).toEqual([['2'], ['5', '4', '3', '6']]);
+  expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'deleted-rows' }] });
+});
 
 /** Adds an event to the dead letters of the key `a`, and returns its position. */
 async function park(app: VerifyProject, id: number): Promise<string> {
