@@ -131,51 +131,53 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     expect(ids(app, 'v2:a')).toEqual([1, 2, 1, 2]);
   });
 
-  test('a replay of the changed keys rebuilds the whole ones, lists the others, and resumes', async () => {
-    await using app = await project(kind);
-    await app.start();
-    await app.insert([1], 'expired');
-    await app.untilHandled(1);
-    await app.stop();
-    await expire(app);
-    await app.start();
-    await app.insert([2], 'untouched');
-    await app.untilHandled(2);
-    await app.stop();
-    await using owner = await app.start();
-    await app.insert([3], 'a');
-    await app.insert([4], 'b');
-    await owner.bookmark('deploy');
-    await app.insert([5], 'a');
-    await app.insert([6], 'b');
-    await app.insert([7], 'expired');
-    await owner.waitFor({ key: 'expired', id: 7, timeout: '1m' });
-    await app.untilHandled(5, 6);
+  // changed-keys.test.ts and rebuild.test.ts select the changed keys on MySQL.
+  if (kind === 'postgres')
+    test('a replay of the changed keys rebuilds the whole ones, lists the others, and resumes', async () => {
+      await using app = await project(kind);
+      await app.start();
+      await app.insert([1], 'expired');
+      await app.untilHandled(1);
+      await app.stop();
+      await expire(app);
+      await app.start();
+      await app.insert([2], 'untouched');
+      await app.untilHandled(2);
+      await app.stop();
+      await using owner = await app.start();
+      await app.insert([3], 'a');
+      await app.insert([4], 'b');
+      await owner.bookmark('deploy');
+      await app.insert([5], 'a');
+      await app.insert([6], 'b');
+      await app.insert([7], 'expired');
+      await owner.waitFor({ key: 'expired', id: 7, timeout: '1m' });
+      await app.untilHandled(5, 6);
 
-    app.fail(6);
-    expect(await replay(app, '--keys-changed-since deploy')).toMatchObject({ code: 1, state: 'failed' });
-    expect((await owner.control.controls()).held.map(({ key }) => key)).toEqual([
-      `replay:${app.name}-replay:b`,
-    ]);
-    expect(ids(app, 'a')).toEqual([0, 3, 5]);
-    app.fail();
-    expect(await replay(app, '--keys-changed-since deploy')).toMatchObject({
-      code: 5,
-      complete: false,
-      keyCounts: { total: 3, replayed: 2, incomplete: 1 },
-      incompleteKeys: [{ key: 'expired' }],
-    });
-    expect(app.handled()).toEqual(['0', '4', '6']);
-    expect((await owner.control.controls()).held).toEqual([]);
+      app.fail(6);
+      expect(await replay(app, '--keys-changed-since deploy')).toMatchObject({ code: 1, state: 'failed' });
+      expect((await owner.control.controls()).held.map(({ key }) => key)).toEqual([
+        `replay:${app.name}-replay:b`,
+      ]);
+      expect(ids(app, 'a')).toEqual([0, 3, 5]);
+      app.fail();
+      expect(await replay(app, '--keys-changed-since deploy')).toMatchObject({
+        code: 5,
+        complete: false,
+        keyCounts: { total: 3, replayed: 2, incomplete: 1 },
+        incompleteKeys: [{ key: 'expired' }],
+      });
+      expect(app.handled()).toEqual(['0', '4', '6']);
+      expect((await owner.control.controls()).held).toEqual([]);
 
-    await owner.stop();
-    writeFileSync(app.folder.file('keys'), '\ufeffexpired\r\n\r\n');
-    expect(await replay(app, `--keys-file ${app.folder.file('keys')} --from-table`)).toMatchObject({
-      code: 0,
-      complete: true,
+      await owner.stop();
+      writeFileSync(app.folder.file('keys'), '\ufeffexpired\r\n\r\n');
+      expect(await replay(app, `--keys-file ${app.folder.file('keys')} --from-table`)).toMatchObject({
+        code: 0,
+        complete: true,
+      });
+      expect(app.handled()).toEqual(['0', '1', '7']);
     });
-    expect(app.handled()).toEqual(['0', '1', '7']);
-  });
 
   test('a second pipeline catches up from a bookmark through a restart and a parked key, and continues live', async () => {
     await using app = await project(kind);

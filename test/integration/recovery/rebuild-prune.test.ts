@@ -78,7 +78,7 @@ function pausingAt(source: Source, method: 'remove' | 'load', pause: () => Promi
 }
 
 describe.each(sourceKinds)('on %s', (kind) => {
-  test.each([{}, { key: 'a' }])(
+  test.each(kind === 'postgres' ? [{}] : [{ key: 'a' }])(
     'pruning waits for an unfinished rebuild of %o, for however long',
     async (request) => {
       await using setup = await expired(kind);

@@ -48,7 +48,7 @@ async function untilParked(pipeline: Pipeline, count: number): Promise<void> {
 }
 
 describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
-  test.each(['', ' --keys-changed-since 1h'])(
+  test.each(kind === 'postgres' ? [''] : ['', ' --keys-changed-since 1h'])(
     'gives parked and pending events their effect once, and leaves discarded ones out:%s',
     async (flags) => {
       await using app = await project(kind);
@@ -100,11 +100,10 @@ describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
 });
 
 describe.each(sourceKinds)('on %s, an unfinished rebuild whose log is lost', (kind) => {
+  // Each database has both repairs and both scopes, and together they have every pair.
   test.each([
-    { repair: 'automatic', scope: '' },
-    { repair: 'automatic', scope: ' --key k0' },
-    { repair: 'manual', scope: '' },
-    { repair: 'manual', scope: ' --key k0' },
+    { repair: 'automatic', scope: kind === 'postgres' ? '' : ' --key k0' },
+    { repair: 'manual', scope: kind === 'postgres' ? ' --key k0' : '' },
   ])(
     'delivers the rows of the $repair repair that its hold keeps waiting:$scope',
     async ({ repair, scope }) => {

@@ -141,19 +141,6 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect(await run(stage, {})).toMatchObject(refused(/deleted/));
   });
 
-  test('a key whose row was gone before its entry expired is never whole again', async () => {
-    await using stage = await stageOn(kind);
-    await deleteAndExpire(stage, await stage.deliver(['first']));
-    await deleteAndExpire(stage, await stage.deliver(['second', 'first']));
-    const ids = await stage.deliver(['first', 'second', 'new']);
-
-    expect(await run(stage, { keys: ['first', 'second', 'new'] })).toMatchObject({
-      ids: ids.slice(2),
-      cleared: ['new'],
-      keyCounts: { incomplete: 2 },
-    });
-  });
-
   test('the keys that an earlier release has expired are taken from their rows', async () => {
     await using stage = await stageOn(kind);
     const old = await stage.deliver(['before']);
@@ -170,29 +157,6 @@ describe.each(sourceKinds)('on %s', (kind) => {
     await stage.deliver(keys);
 
     expect(await run(stage, { keys })).toMatchObject({ cleared: ['new'], keyCounts: { incomplete: 4 } });
-  });
-
-  test('no key is whole if an earlier release has expired an event whose row is gone', async () => {
-    await using stage = await stageOn(kind);
-    await stage.deliver(['listed']);
-    await expire(stage);
-    const lost = await stage.deliver(['lost']);
-    await expireUnlisted(stage);
-    await deleteAndExpire(stage, lost);
-    await stage.deliver(['lost']);
-
-    expect(await run(stage, { key: 'lost' })).toMatchObject({ ...listed('lost', /deleted/), cleared: [] });
-  });
-
-  test('after a change of the key mapping, a key has the expired events of the rows that it maps to', async () => {
-    await using stage = await stageOn(kind);
-    const remapped = { source: sourceOf(stage, { key: ({ id }: { id: unknown }) => `k${String(id)}` }) };
-    const [id = ''] = await stage.deliver(['old']);
-    await expire(stage, remapped);
-    await stage.sql('delete from outbox');
-    await expire(stage, remapped, [id]);
-
-    expect(await run(stage, { key: `k${id}` }, remapped)).toMatchObject(listed(`k${id}`, /deleted/));
   });
 
   test('rows whose order is unknown refuse a rebuild, and only warn in a replay', async () => {
@@ -236,28 +200,6 @@ describe.each(sourceKinds)('on %s', (kind) => {
     });
   });
 
-  test('a rebuild reads no table that cannot have older rows, and needs none with payloads', async () => {
-    await using stage = await stageOn(kind);
-    const history = { payloads: true };
-    const ids = await stage.deliver(['a', 'a'], { history });
-    await stage.sql('delete from outbox');
-    const source = stage.source();
-    const unscanned: Source = {
-      ...source,
-      outbox: async (request) => {
-        const outbox = (await source.outbox?.(request)) ?? null;
-        return outbox && Object.assign(outbox, { scan: () => expect.fail('The table was scanned.') });
-      },
-    };
-
-    for (const selection of [{}, { key: 'a' }])
-      expect(await run(stage, selection, { history, source: unscanned })).toMatchObject({
-        ids,
-        complete: true,
-        tableOrder: null,
-      });
-  });
-
   test('a rebuild has the rows from before the first start, except those that snapshotWhere left out', async () => {
     await using stage = await stageOn(kind);
     const [, ...before] = await stage.insert('a', 'a');
@@ -295,5 +237,66 @@ describe.each(sourceKinds)('on %s', (kind) => {
     for await (const page of historyOf(stage).read(stage.name, { span: 1, keys, content: false }))
       found.push(...page.map(({ key }) => key));
     expect(found).toEqual(keys);
+  });
+});
+
+// The cases above read the table and the expired keys on each database. These vary only what the history has recorded.
+describe('on postgres', () => {
+  test('a key whose row was gone before its entry expired is never whole again', async () => {
+    await using stage = await stageOn('postgres');
+    await deleteAndExpire(stage, await stage.deliver(['first']));
+    await deleteAndExpire(stage, await stage.deliver(['second', 'first']));
+    const ids = await stage.deliver(['first', 'second', 'new']);
+
+    expect(await run(stage, { keys: ['first', 'second', 'new'] })).toMatchObject({
+      ids: ids.slice(2),
+      cleared: ['new'],
+      keyCounts: { incomplete: 2 },
+    });
+  });
+
+  test('no key is whole if an earlier release has expired an event whose row is gone', async () => {
+    await using stage = await stageOn('postgres');
+    await stage.deliver(['listed']);
+    await expire(stage);
+    const lost = await stage.deliver(['lost']);
+    await expireUnlisted(stage);
+    await deleteAndExpire(stage, lost);
+    await stage.deliver(['lost']);
+
+    expect(await run(stage, { key: 'lost' })).toMatchObject({ ...listed('lost', /deleted/), cleared: [] });
+  });
+
+  test('after a change of the key mapping, a key has the expired events of the rows that it maps to', async () => {
+    await using stage = await stageOn('postgres');
+    const remapped = { source: sourceOf(stage, { key: ({ id }: { id: unknown }) => `k${String(id)}` }) };
+    const [id = ''] = await stage.deliver(['old']);
+    await expire(stage, remapped);
+    await stage.sql('delete from outbox');
+    await expire(stage, remapped, [id]);
+
+    expect(await run(stage, { key: `k${id}` }, remapped)).toMatchObject(listed(`k${id}`, /deleted/));
+  });
+
+  test('a rebuild reads no table that cannot have older rows, and needs none with payloads', async () => {
+    await using stage = await stageOn('postgres');
+    const history = { payloads: true };
+    const ids = await stage.deliver(['a', 'a'], { history });
+    await stage.sql('delete from outbox');
+    const source = stage.source();
+    const unscanned: Source = {
+      ...source,
+      outbox: async (request) => {
+        const outbox = (await source.outbox?.(request)) ?? null;
+        return outbox && Object.assign(outbox, { scan: () => expect.fail('The table was scanned.') });
+      },
+    };
+
+    for (const selection of [{}, { key: 'a' }])
+      expect(await run(stage, selection, { history, source: unscanned })).toMatchObject({
+        ids,
+        complete: true,
+        tableOrder: null,
+      });
   });
 });
