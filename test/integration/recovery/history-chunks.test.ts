@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { HistoryEntry, HistoryRead, HistoryStore } from '@strandline/core';
 import { deadLetters } from '@strandline/stores/sql';
-import { databaseKinds, Random, testSeed, type DatabaseKind } from '@strandline/test-kit';
+import { databaseKinds, Random, sourceKinds, testSeed, type DatabaseKind } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { versionOneSegment } from '../../upgrade/history-v1.js';
 import { letterDatabase } from '../shared/dead-letter-database.js';
@@ -148,14 +148,6 @@ function withContent(n: number): Partial<HistoryEntry> {
 }
 
 describe.each(databaseKinds)('history chunks on %s', (kind) => {
-  test('a backlog takes a few rows and under 20 bytes for each entry, with its index', async () => {
-    await using one = await Recording.on(kind, DAY);
-    for (const count of [2_500, 9_000, 700, 700, 7_100])
-      await one.append(one.entries(count, (n) => ({ id: String(n) })));
-    expect(await one.number('count(*) from strandline_history')).toBeLessThan(20_000 / 50);
-    expect(await one.number('sum(length(data)) from strandline_history')).toBeLessThan(20_000 * 15);
-  });
-
   test('an empty span is kept until the older ones are empty, so that it leaves no hole in the ids', async () => {
     await using one = await Recording.on(kind, -1_000);
     for (const count of [1, 1]) await one.append(one.entries(count));
@@ -223,6 +215,29 @@ describe.each(databaseKinds)('history chunks on %s', (kind) => {
     expect(await one.number('count(*) from strandline_history')).toBe(0);
   });
 
+  test('a step of the conversion that fails changes nothing', async () => {
+    await using one = await Recording.on(kind, DAY);
+    await one.appendAsVersionOne(one.entries(500, withContent));
+    // The chunks are written, and the index is refused.
+    await one.db.run('alter table strandline_history add constraint refuse check (ordinal < 1048576)');
+    await expect(one.history.compact?.(fence)).rejects.toThrow(/refuse/);
+    expect(await one.number('count(*) from strandline_history')).toBe(500);
+    await one.db.run('alter table strandline_history drop constraint refuse');
+    expect(await one.history.compact?.(fence)).toBe(true);
+    await one.expectAnswers();
+  });
+});
+
+// The client decides these sizes and pages, and sends the same statements to MariaDB as to MySQL.
+describe.each(sourceKinds)('history chunks on %s', (kind) => {
+  test('a backlog takes a few rows and under 20 bytes for each entry, with its index', async () => {
+    await using one = await Recording.on(kind, DAY);
+    for (const count of [2_500, 9_000, 700, 700, 7_100])
+      await one.append(one.entries(count, (n) => ({ id: String(n) })));
+    expect(await one.number('count(*) from strandline_history')).toBeLessThan(20_000 / 50);
+    expect(await one.number('sum(length(data)) from strandline_history')).toBeLessThan(20_000 * 15);
+  });
+
   test('a search finds the rows of version 1 that are converted while it runs, once', async () => {
     await using one = await Recording.on(kind, DAY);
     // Enough rows of the key that each segment is a page.
@@ -238,18 +253,6 @@ describe.each(databaseKinds)('history chunks on %s', (kind) => {
     for (let segment = 0; segment < 6; segment += 1)
       await one.appendAsVersionOne(one.entries(4_000, () => ({ key: 'hot' })));
     expect((await one.read({ key: 'hot' })).map(({ id }) => id)).toEqual(one.expected.map(({ id }) => id));
-  });
-
-  test('a step of the conversion that fails changes nothing', async () => {
-    await using one = await Recording.on(kind, DAY);
-    await one.appendAsVersionOne(one.entries(500, withContent));
-    // The chunks are written, and the index is refused.
-    await one.db.run('alter table strandline_history add constraint refuse check (ordinal < 1048576)');
-    await expect(one.history.compact?.(fence)).rejects.toThrow(/refuse/);
-    expect(await one.number('count(*) from strandline_history')).toBe(500);
-    await one.db.run('alter table strandline_history drop constraint refuse');
-    expect(await one.history.compact?.(fence)).toBe(true);
-    await one.expectAnswers();
   });
 });
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isReusableId, keyStampOf, type HistoryStore, type KeyStamp } from '@strandline/core';
 import { deadLetters } from '@strandline/stores/sql';
-import { databaseKinds, Random, testSeed, type DatabaseKind } from '@strandline/test-kit';
+import { databaseKinds, Random, sourceKinds, testSeed, type DatabaseKind } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { ByteWriter } from '../../../packages/stores/src/sql/history/bytes.js';
 import { letterDatabase } from '../shared/dead-letter-database.js';
@@ -157,23 +157,23 @@ class Remembering implements AsyncDisposable {
 }
 
 describe.each(databaseKinds)('remembered ids on %s', (kind) => {
-  test.each(Object.entries(SHAPES))(
-    '%s share rows, also after most are forgotten',
-    async (_, [idOf, bytes]) => {
-      await using one = await Remembering.on(kind);
-      const ids = range(1, 6_000).map(idOf);
-      await one.remember(ids.slice(0, 5_000));
-      await one.expectAnswers(ids);
-      expect((await one.size()).rows).toBeLessThan(5_000 / 40);
-      expect((await one.size()).bytes).toBeLessThanOrEqual(5_000 * bytes);
+  // The client encodes the pages, so their sizes are the same on every database. The next test has every shape on each.
+  test.each(
+    Object.entries(SHAPES).filter((_, index) => databaseKinds[index % databaseKinds.length] === kind),
+  )('%s share rows, also after most are forgotten', async (_, [idOf, bytes]) => {
+    await using one = await Remembering.on(kind);
+    const ids = range(1, 6_000).map(idOf);
+    await one.remember(ids.slice(0, 5_000));
+    await one.expectAnswers(ids);
+    expect((await one.size()).rows).toBeLessThan(5_000 / 40);
+    expect((await one.size()).bytes).toBeLessThanOrEqual(5_000 * bytes);
 
-      await one.forget(ids.filter(() => one.random.chance(0.95)));
-      await one.expectAnswers(ids);
-      expect((await one.size()).rows).toBeLessThan(one.expected.size / 20);
-      await one.forget(ids);
-      expect((await one.size()).rows).toBe(0);
-    },
-  );
+    await one.forget(ids.filter(() => one.random.chance(0.95)));
+    await one.expectAnswers(ids);
+    expect((await one.size()).rows).toBeLessThan(one.expected.size / 20);
+    await one.forget(ids);
+    expect((await one.size()).rows).toBe(0);
+  });
 
   test('keep their answers through any sequence of expiry, reuse, forgetting and packing', async () => {
     await using one = await Remembering.on(kind);
@@ -223,7 +223,10 @@ describe.each(databaseKinds)('remembered ids on %s', (kind) => {
     await one.store.pipelineRows?.(['shop'], { remove: true });
     expect((await one.size()).rows).toBe(0);
   });
+});
 
+// MariaDB gets the same statements as MySQL, and the random sequence above runs them on it.
+describe.each(sourceKinds)('remembered ids on %s', (kind) => {
   test('are all listed while their pages split, join and are packed', async () => {
     await using one = await Remembering.on(kind);
     const ids = range(1, 12_000).map((n) => uuid(n));

@@ -36,20 +36,22 @@ describe.each(databaseKinds)('the history on %s', (kind) => {
     expect(await stage.define().bookmarks.show('b')).toMatchObject({ reachable: true, keptBy: 'history' });
   });
 
-  test('refuses deleted and changed rows before the hook runs, unless it keeps payloads', async () => {
-    await using stage = await HistoryStage.create(kind);
-    const [first, second] = await stage.deliver(['a', 'b']);
-    await stage.define().bookmark('payloads');
-    const kept = await stage.deliver(['c', 'c'], { history: { payloads: true } });
-    await stage.sql(`update outbox set payload = '{"changed": 1}' where id = ${String(second)}`);
-    await stage.sql(`delete from outbox where id <> ${String(second)}`);
+  // history-chunks.test.ts reads checksums and payloads back from MariaDB.
+  if (kind !== 'mariadb')
+    test('refuses deleted and changed rows before the hook runs, unless it keeps payloads', async () => {
+      await using stage = await HistoryStage.create(kind);
+      const [first, second] = await stage.deliver(['a', 'b']);
+      await stage.define().bookmark('payloads');
+      const kept = await stage.deliver(['c', 'c'], { history: { payloads: true } });
+      await stage.sql(`update outbox set payload = '{"changed": 1}' where id = ${String(second)}`);
+      await stage.sql(`delete from outbox where id <> ${String(second)}`);
 
-    await stage.expectRefusal(EARLIEST, new RegExp(`Event ${String(first)} .* was deleted`));
-    await stage.expectRefusal({ ...EARLIEST, key: 'b' }, /has changed/);
-    expect(byKey(await stage.replay({ from: { bookmark: 'payloads' } }))).toEqual(
-      byKey(stage.handled.filter(({ id }) => kept.includes(id))),
-    );
-  });
+      await stage.expectRefusal(EARLIEST, new RegExp(`Event ${String(first)} .* was deleted`));
+      await stage.expectRefusal({ ...EARLIEST, key: 'b' }, /has changed/);
+      expect(byKey(await stage.replay({ from: { bookmark: 'payloads' } }))).toEqual(
+        byKey(stage.handled.filter(({ id }) => kept.includes(id))),
+      );
+    });
 });
 
 describe.each(sourceKinds)('the coverage of the history on %s', (kind) => {

@@ -74,21 +74,26 @@ describe.each(sourceKinds)('pruning with a shared SQL store on %s', (kind) => {
 
 // The case above reads the store's checkpoints with each source. These differ only in what the store holds.
 describe.each(sourceKinds)('pruning beside other pipelines on %s', (kind) => {
-  test('waits for a pipeline without a checkpoint, unless its history shows another outbox', async () => {
+  test('waits for a pipeline without a checkpoint, and for none whose checkpoint or history shows another outbox', async () => {
     await using shop = await Services.create(kind);
     const mails = await pruning(shop);
     await shop.db.run(`create table other ${OUTBOX_COLUMNS}`);
-    const [billing, stranger] = [await shop.add(), await shop.add({ tables: ['other'] })];
+    const stranger = await shop.add({ tables: ['other'] });
+    await (await stranger.start()).stop();
+    await shop.insert([1]);
+    expect(await prune(mails, 'settled')).toMatchObject({ rowsDeleted: 1, heldBack: [] });
+
+    const billing = await shop.add();
+    await (await billing.start()).stop();
     for (const service of [billing, stranger]) {
-      await (await service.start()).stop();
       await dropSlot(shop, service);
       // As version 0.2.0 leaves it.
       await shop.db.run(
         `update ${ownersOf(shop)} set watermark = '0' where pipeline_name = '${service.name}'`,
       );
     }
-    await shop.insert([1]);
-    await mails.untilHandled(1);
+    await shop.insert([2]);
+    await mails.untilHandled(2);
     await expectHeldBy(mails, billing, /no checkpoint.*this release/);
     await (await billing.define()).destroy();
     expect(await prune(mails, 'settled')).toMatchObject({ rowsDeleted: 1, heldBack: [] });
@@ -137,15 +142,6 @@ describe.each(sourceKinds)('pruning beside other pipelines on %s', (kind) => {
       });
       expect(await pruned).toMatchObject({ rowsDeleted: 1, heldBack: [] });
     });
-
-  test('does not wait for a stopped pipeline on another outbox', async () => {
-    await using shop = await Services.create(kind);
-    const mails = await pruning(shop);
-    await shop.db.run(`create table other ${OUTBOX_COLUMNS}`);
-    await (await (await shop.add({ tables: ['other'] })).start()).stop();
-    await shop.insert([1]);
-    expect(await prune(mails, 'settled')).toMatchObject({ rowsDeleted: 1, heldBack: [] });
-  });
 
   if (kind === 'postgres')
     test('waits for a pipeline of the same offset store whose offset is lost', async () => {
