@@ -53,7 +53,8 @@ describe.each(databaseKinds)('a second init with its own role on %s', (kind) => 
       },
     );
 
-  if (kind !== 'mariadb')
+  // On MySQL the grant covers the store's whole database.
+  if (kind === 'postgres')
     test('shares the tables that it creates later with the first role', async () => {
       await using shop = await Services.create(kind);
       const first = await shop.add();

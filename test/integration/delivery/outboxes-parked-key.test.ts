@@ -99,7 +99,7 @@ describe.each(sourceKinds)('dead letters after a change of outboxes on %s', (kin
   describe.each([
     { change: 'added', before: ONE, after: BOTH },
     { change: 'removed', before: BOTH, after: ONE },
-  ])('with a table $change', ({ before, after }) => {
+  ])('with a table $change', ({ change, before, after }) => {
     test('are stored once and in order, also across a restart', async () => {
       await using stage = await Stage.create(kind, before);
       await stage.park(3, HELD, MIXED, [['outbox', 4, 'order']]);
@@ -114,6 +114,9 @@ describe.each(sourceKinds)('dead letters after a change of outboxes on %s', (kin
         async () => (await stage.savedIdentity())?.['renumbered'] === 'no',
       );
     });
+
+    // The case above has each source renumber its rows in both directions. The others take one direction on each.
+    if (change !== (kind === 'postgres' ? 'added' : 'removed')) return;
 
     test('keep their order when the watermark stops inside their transaction', async () => {
       await using stage = await Stage.create(kind, before);

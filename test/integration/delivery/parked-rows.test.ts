@@ -128,52 +128,55 @@ describe.each(databaseKinds)("onUndeliverable: 'park' on %s", (kind) => {
     expect(await pipeline.verify()).toMatchObject({ verdict: 'complete' });
   });
 
-  test('a corrected key mapping delivers the rows without a key before newer ones, even if they are deleted', async () => {
-    await using s = await stage(kind);
-    {
-      await using wrong = s.define({ outbox: { ...MAPPING, key: { column: 'body', path: 'ordr' } } });
-      await wrong.start();
-      await s.insert({ 1: { order: 'a', data: 1 }, 2: { data: 2 }, 3: { order: 'a', data: 3 } });
-      await s.waiting(
-        wrong,
-        [1, 2, 3].map((id) => `unordered:unknown ${String(id)} ${prefix}_NULL_KEY`),
-      );
-    }
-    await s.run('delete from outbox');
-    await s.insert({ 4: { order: 'a', data: 4 } });
-    {
-      await using corrected = s.define();
-      await corrected.start();
-      await s.waiting(corrected, [`unordered:unknown 2 ${prefix}_NULL_KEY`]);
-      await s.handles(3);
-      expect(s.handled).toEqual(['a 1 1', 'a 3 3', 'a 4 4']);
-    }
-    await using unordered = s.define({ nullKey: 'unordered' });
-    await unordered.start();
-    await unordered.deadLetters?.retry();
-    await s.waiting(unordered, []);
-    expect(s.handled.slice(3)).toEqual(['unordered 2 2']);
-  });
+  // In this case and the next, MariaDB differs from MySQL only by the decoding that the case above checks.
+  if (kind !== 'mariadb')
+    test('a corrected key mapping delivers the rows without a key before newer ones, even if they are deleted', async () => {
+      await using s = await stage(kind);
+      {
+        await using wrong = s.define({ outbox: { ...MAPPING, key: { column: 'body', path: 'ordr' } } });
+        await wrong.start();
+        await s.insert({ 1: { order: 'a', data: 1 }, 2: { data: 2 }, 3: { order: 'a', data: 3 } });
+        await s.waiting(
+          wrong,
+          [1, 2, 3].map((id) => `unordered:unknown ${String(id)} ${prefix}_NULL_KEY`),
+        );
+      }
+      await s.run('delete from outbox');
+      await s.insert({ 4: { order: 'a', data: 4 } });
+      {
+        await using corrected = s.define();
+        await corrected.start();
+        await s.waiting(corrected, [`unordered:unknown 2 ${prefix}_NULL_KEY`]);
+        await s.handles(3);
+        expect(s.handled).toEqual(['a 1 1', 'a 3 3', 'a 4 4']);
+      }
+      await using unordered = s.define({ nullKey: 'unordered' });
+      await unordered.start();
+      await unordered.deadLetters?.retry();
+      await s.waiting(unordered, []);
+      expect(s.handled.slice(3)).toEqual(['unordered 2 2']);
+    });
 
-  test('a row without an id is parked, and a gap is doubtful only while the table has one', async () => {
-    await using s = await stage(kind);
-    await s.run('alter table outbox add event int');
-    const source = { outbox: { ...MAPPING, id: 'event', snapshotOrder: ['id'] } };
-    {
-      await using first = s.define(source);
-      await first.start();
-      await s.insert({ 1: { order: 'a', data: 1 } });
-      await s.run(`insert into outbox values (2, 't', '{"order":"b","data":2}', 2)`);
-      await s.handles(1);
-      await waitUntil('the row is stored', () => s.log.has('an undeliverable event is stored'));
-    }
-    await s.run(`insert into outbox values (3, 't', '{"order":"b","data":3}', 3)`);
-    await using stopped = s.define(source);
-    await stopped.offset.set('now');
-    expect(await stopped.verify()).toMatchObject({ missing: 1, doubts: [{ code: 'missing-ids' }] });
-    await s.run('delete from outbox where event is null');
-    expect(await stopped.verify()).toMatchObject({ missing: 1, doubts: [] });
-  });
+  if (kind !== 'mariadb')
+    test('a row without an id is parked, and a gap is doubtful only while the table has one', async () => {
+      await using s = await stage(kind);
+      await s.run('alter table outbox add event int');
+      const source = { outbox: { ...MAPPING, id: 'event', snapshotOrder: ['id'] } };
+      {
+        await using first = s.define(source);
+        await first.start();
+        await s.insert({ 1: { order: 'a', data: 1 } });
+        await s.run(`insert into outbox values (2, 't', '{"order":"b","data":2}', 2)`);
+        await s.handles(1);
+        await waitUntil('the row is stored', () => s.log.has('an undeliverable event is stored'));
+      }
+      await s.run(`insert into outbox values (3, 't', '{"order":"b","data":3}', 3)`);
+      await using stopped = s.define(source);
+      await stopped.offset.set('now');
+      expect(await stopped.verify()).toMatchObject({ missing: 1, doubts: [{ code: 'missing-ids' }] });
+      await s.run('delete from outbox where event is null');
+      expect(await stopped.verify()).toMatchObject({ missing: 1, doubts: [] });
+    });
 
   test('after a column is renamed, a restart with the new mapping delivers the parked rows', async () => {
     await using s = await stage(kind);

@@ -119,9 +119,12 @@ describe.each(sourceKinds)('%s: a parked key', (kind) => {
     await shop.untilHandled('b', [b2, b3]);
     expect(second.status().state).toBe('running');
   });
+});
 
+// These vary only the pipeline's scheduling. The cases above make the same calls to each store.
+describe('postgres: a parked key', () => {
   test('that is being worked off when the pipeline stops goes on where it was', async () => {
-    await using shop = await FailingShop.open(kind);
+    await using shop = await FailingShop.open('postgres');
     shop.broken.add('a');
     const first = await shop.start();
     const ids = await shop.insert('aaaaaa');
@@ -142,7 +145,7 @@ describe.each(sourceKinds)('%s: a parked key', (kind) => {
   });
 
   test('has its letters worked off beside concurrency, and several keys at once', async () => {
-    await using shop = await FailingShop.open(kind);
+    await using shop = await FailingShop.open('postgres');
     for (const key of 'abc') shop.broken.add(key);
     await shop.start({ concurrency: 1, parking: { poll: 20, concurrency: 3 } });
     const ids = await shop.insert('abc');
