@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { chmod, copyFile, mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { MysqlOptions } from '../mysql/mysql-options.js';
@@ -74,7 +74,9 @@ async function address(): Promise<string> {
 /** A folder with the scripts of the state transfer, and launchers for the unpacked programs that they call by name. */
 async function transferTools(): Promise<string> {
   const packages = await unpackDebianPackages(['mariadb-server', 'rsync'], SUITE);
-  const folder = packages.path('transfer-tools');
+  // The launchers contain absolute paths, so a checkout that was moved, or shares the cache, needs its own.
+  const location = createHash('sha256').update(packages.path('.')).digest('hex').slice(0, 8);
+  const folder = packages.path(`transfer-tools-${location}`);
   await exclusively(`${folder}.lock`, async () => {
     if (await exists(folder)) return;
     const draft = `${folder}.draft`;
