@@ -37,6 +37,17 @@ export type BatchEffect<Tx, Context extends HandlerContext = HandlerContext> = (
 ) => unknown;
 
 /**
+ * The effect for a client of the type `any`, which may be a pg pool or an ORM. Both `tx.query<Row>(…)` and `tx as OrmTransaction`
+ * must compile: `any` refuses the first, and `PoolClient` the second. A union can be cast to whatever one member can, and `never`
+ * to every type. A plain `never` would vanish from the union, but a type parameter stays.
+ */
+type UntypedEffect<Input, Context> = <Other extends never>(
+  tx: PoolClient | Other,
+  input: Input,
+  ctx: Context,
+) => unknown;
+
+/**
  * A handler whose SQL effect happens exactly once for each event: the effect and a record of the event commit in one
  * transaction. A recorded event is skipped. If another process is handling the event, this one waits for the outcome.
  *
@@ -61,7 +72,7 @@ export function inbox<Tx>(
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
 export function inbox<Pool extends PostgresPool>(
   pool: Pool,
-  effect: Effect<PoolClient>,
+  effect: UntypedEffect<OutboxEvent, HandlerContext>,
   options?: InboxOptions,
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
 export function inbox<Client extends OrmClient>(
@@ -109,7 +120,7 @@ export function batchInbox<Tx>(
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
 export function batchInbox<Pool extends PostgresPool>(
   pool: Pool,
-  effect: BatchEffect<PoolClient, BatchContext>,
+  effect: UntypedEffect<readonly OutboxEvent[], BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox<Client extends OrmClient>(

@@ -27,9 +27,10 @@ export type PipelineDefinition =
 
 type LoadingOptions =
   | (LoadingPipelineOptions & WithoutHandlers & { readonly batch?: undefined })
-  | BatchLoadingOptions;
+  | BatchLoadingOptions
+  | SpreadLoadingOptions;
 
-interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchContext>>, WithoutHandlers {
+interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchContext>>, SpreadHandlers {
   readonly batch: BatchPipelineOptions['batch'];
 }
 
@@ -47,6 +48,22 @@ type WithoutHandlers = {
   // oxlint-disable-next-line typescript/no-invalid-void-type -- see above
   readonly [Name in keyof { handle?: unknown }]: void & Named;
 };
+
+/**
+ * What a spread leaves beside `load`, as in `{ ...base, handle: undefined, load }`. Only `any` accepts `undefined` without adding it
+ * to the type of `options.handle`. A real handler beside `load` is refused at run time.
+ */
+interface SpreadHandlers extends Pick<BatchPipelineOptions, 'onReplayStart'> {
+  // oxlint-disable-next-line typescript/no-explicit-any -- see above
+  readonly handle?: any;
+  // oxlint-disable-next-line typescript/no-explicit-any -- a union of the three kinds could be spread beside no `handle`
+  readonly handlers?: any;
+}
+
+interface SpreadLoadingOptions extends LoadingPipelineOptions, SpreadHandlers {
+  /** No object has this type. It keeps the `any` out of `Extract<PipelineDefinition, { batch?: undefined }>['handle']`. */
+  readonly batch?: (BatchPipelineOptions['batch'] & { readonly valueOf: undefined }) | undefined;
+}
 
 interface Named {
   readonly name: string;

@@ -1,3 +1,4 @@
+/* oxlint-disable typescript/no-unnecessary-type-parameters -- see WrapperArguments */
 import { keepingOrder, markAsRouter, type HandlerParts } from '@strandline/core';
 import { ownHandler } from '@strandline/core/mistakes';
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
@@ -9,14 +10,26 @@ import type { CompleteRoutes, RouteOptions, Router, Routes, SchemaMap } from './
 type OnlyAny<Options> = 0 extends 1 & Options ? Options : never;
 
 /**
+ * The parameters of an overload that no call matches. It serves `const mine: typeof route = (routes, options) => route(routes, options)`.
+ * TypeScript types those parameters only if all overloads have the same type parameters, hence the unused ones. Each then gets the
+ * union of its types in all overloads, which no overload would accept unless it is `any`.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- see above
+type WrapperArguments = [routes: any, options: any, unused: never];
+
+/**
  * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload
  * fails permanently with `EVENT_PAYLOAD`. In a pipeline with `batch`, the events of a batch are routed one after the other.
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
-export function route<Schemas, Options>(routes: Routes<Schemas>, options: OnlyAny<Options>): Router;
-export function route<Schemas>(routes: NoInfer<CompleteRoutes<Schemas>>, options: SchemaMap<Schemas>): Router;
-export function route<Schemas>(
+export function route<Schemas, Options = never>(routes: Routes<Schemas>, options: OnlyAny<Options>): Router;
+export function route<_Schemas, _Options = never>(...args: WrapperArguments): Router;
+export function route<Schemas, _Options = never>(
+  routes: NoInfer<CompleteRoutes<Schemas>>,
+  options: SchemaMap<Schemas>,
+): Router;
+export function route<Schemas, _Options = never>(
   routes: Routes<Schemas>,
   options: RouteOptions & { readonly schemas?: undefined },
 ): Router;
@@ -39,15 +52,16 @@ export function route(routes: unknown, options: RouteOptions): Router {
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
-export function routeEffect<Schemas, Tx, Options>(
+export function routeEffect<Schemas, Tx, Options = never>(
   routes: Routes<Schemas, [tx: Tx]>,
   options: OnlyAny<Options>,
 ): Router<[tx: Tx]>;
-export function routeEffect<Schemas, Tx>(
+export function routeEffect<_Schemas, Tx, _Options = never>(...args: WrapperArguments): Router<[tx: Tx]>;
+export function routeEffect<Schemas, Tx, _Options = never>(
   routes: CompleteRoutes<NoInfer<Schemas>, [tx: Tx]>,
   options: SchemaMap<Schemas, [tx: Tx]>,
 ): Router<[tx: Tx]>;
-export function routeEffect<Schemas, Tx>(
+export function routeEffect<Schemas, Tx, _Options = never>(
   routes: Routes<Schemas, [tx: Tx]>,
   options: RouteOptions<[tx: Tx]> & { readonly schemas?: undefined },
 ): Router<[tx: Tx]>;
