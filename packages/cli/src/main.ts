@@ -3,7 +3,7 @@ import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
 import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
-import { exitCodes, exitCodesHelp } from './process/exit-codes.js';
+import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
 import { processStreams } from './output/process-streams.js';
 import type { Streams } from './output/streams.js';
 
@@ -37,7 +37,7 @@ const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promis
 ];
 
 /** Runs the command with the arguments after its name; resolves with the exit code. */
-export async function main(args: readonly string[], given?: Streams): Promise<number> {
+export async function main(args: readonly string[], given?: Streams): Promise<ExitCode> {
   // A caller that brings its own streams shares the process, and may run pipelines beside the command.
   if (given === undefined) reserveForCommand('all');
   const streams = given ?? processStreams();
@@ -57,7 +57,7 @@ export async function main(args: readonly string[], given?: Streams): Promise<nu
 }
 
 /** Resolves with the exit code. */
-async function print(text: string, { stdout, stderr }: Streams): Promise<number> {
+async function print(text: string, { stdout, stderr }: Streams): Promise<ExitCode> {
   const { written } = await import('./output/streams.js');
   try {
     await written(stdout, text);

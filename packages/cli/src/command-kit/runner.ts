@@ -2,7 +2,7 @@ import { CHECK_ENVIRONMENT } from '@strandline/delivery/starts';
 import type { Pipeline } from '@strandline/pipeline';
 import { requireCapability, type Capability } from '../config/capabilities.js';
 import { mustBeConfirmable } from './confirm.js';
-import { exitCodes } from '../process/exit-codes.js';
+import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { setDefaultLevel } from '../output/log.js';
 import type { PipelineOptions } from './options.js';
 import { describeError } from '../output/print-error.js';
@@ -36,12 +36,12 @@ type Selection = readonly [Pipeline, ...Pipeline[]];
 export type Action<Client> = (
   context: CommandContext<Client>,
   pipelines: Selection,
-) => Promise<number> | Promise<void>;
+) => Promise<ExitCode> | Promise<void>;
 
 /** Holds the streams and the exit code of one invocation, and runs commands against the config. */
 export class CommandRunner {
   readonly streams: Streams;
-  exitCode: number = exitCodes.stopped;
+  exitCode: ExitCode = exitCodes.stopped;
 
   constructor(streams: Streams) {
     this.streams = streams;

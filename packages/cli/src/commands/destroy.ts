@@ -1,7 +1,7 @@
 import type { DestroyItem, Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
-import { exitCodes } from '../process/exit-codes.js';
+import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineOptions } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { written, type Streams } from '../output/streams.js';
@@ -41,7 +41,7 @@ export function addDestroy(program: Command, runner: CommandRunner): void {
     );
 }
 
-async function destroy(pipeline: Pipeline, options: DestroyOptions, streams: Streams): Promise<number> {
+async function destroy(pipeline: Pipeline, options: DestroyOptions, streams: Streams): Promise<ExitCode> {
   const { name } = pipeline;
   const { yes, dryRun = false } = options;
   const items = await pipeline.destroy({

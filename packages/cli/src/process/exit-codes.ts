@@ -11,9 +11,14 @@ export const exitCodes = Object.freeze({
   usage: 2,
   /** A replay or repair was interrupted and saved its progress. The same command resumes it. */
   interrupted: 3,
+  /** `verify` found rows that were never delivered. */
+  missing: 4,
   /** The command ran, but cannot tell whether its result is complete. */
   unknown: 5,
 });
+
+/** Commands return this type, so a code that is missing from the table above does not compile. */
+export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
 export const exitCodesHelp = `
 Exit codes:

@@ -4,7 +4,7 @@ import type { Pipeline } from '@strandline/pipeline';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { stderrQueue } from '@strandline/delivery/stderr';
 import { exitOnCrash } from '../../process/crashes.js';
-import { exitCodes } from '../../process/exit-codes.js';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { createLog, isVerbose, type LogLevel } from '../../output/log.js';
 import { describeError } from '../../output/print-error.js';
 import { choosePipeline, readConfig, type ReadConfig, type Report } from '../../config/read-config.js';
@@ -26,7 +26,7 @@ export interface RunOptions {
 }
 
 /** Runs the pipelines of a config until a signal or a fault; resolves with the exit code. */
-export async function run(options: RunOptions): Promise<number> {
+export async function run(options: RunOptions): Promise<ExitCode> {
   const { config, level } = options;
   // The config creates the pipelines' loggers, so only the environment can reach them.
   process.env['LOG_LEVEL'] = level;

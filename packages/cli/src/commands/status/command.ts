@@ -1,6 +1,6 @@
 import type { Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
-import { exitCodes } from '../../process/exit-codes.js';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
@@ -41,7 +41,7 @@ async function status(
   pipelines: readonly Pipeline[],
   options: StatusOptions,
   { stdout }: Streams,
-): Promise<number> {
+): Promise<ExitCode> {
   const isTerminal = stdout.isTTY === true;
   const colors = colorsFor(stdout);
   const refresh = (): Promise<StatusReport[]> =>

@@ -1,14 +1,14 @@
 import type { MissingRow, Pipeline, RepairReport, VerifyReport } from '@strandline/pipeline';
 import { confirm, mustBeConfirmable } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
-import { exitCodes } from '../../process/exit-codes.js';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written, type Streams } from '../../output/streams.js';
 import { adviceText, repairText, reportText, risksText, rowText } from './text.js';
 
-const EXIT_CODES: Readonly<Record<VerifyReport['verdict'], number>> = {
+const EXIT_CODES: Readonly<Record<VerifyReport['verdict'], ExitCode>> = {
   complete: exitCodes.stopped,
-  missing: 4,
+  missing: exitCodes.missing,
   unknown: exitCodes.unknown,
 };
 /** Milliseconds between two lines of progress. */
@@ -27,7 +27,7 @@ export async function verify(
   options: VerifyCommandOptions,
   streams: Streams,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<ExitCode> {
   const output = new VerifyOutput(pipeline.name, options.json === true, streams);
   try {
     if (options.repair === true) return await repair(pipeline, options, streams, output, signal);
@@ -50,7 +50,7 @@ async function repair(
   streams: Streams,
   output: VerifyOutput,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<ExitCode> {
   let printedAt = performance.now();
   const result = await pipeline.repair({
     signal,
