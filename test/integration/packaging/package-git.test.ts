@@ -2,10 +2,9 @@ import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
-import { assemble } from '../../../infra/release/src/assemble.ts';
-import { distributionOf } from '../../../infra/release/src/workspaces.ts';
 import { expectFirstPipeline } from './package/first-pipeline.js';
 import { INSTALL_TIMEOUT, Project, root } from './package/project.js';
+import { packedTarballs } from './package/tarballs.js';
 
 test(
   'a git install has the code of the tarball and delivers an outbox',
@@ -42,13 +41,14 @@ test(
     expect(lookups.join()).toContain('mysql2');
     expect(lookups.join()).not.toContain('strandline');
 
-    await assemble(root, distributionOf(root, 'strandline'), project.file('tarball'));
+    const [tarball = ''] = await packedTarballs();
+    await project.run('tar', ['-xzf', tarball]);
     const files = (folder: string): string[] =>
       readdirSync(project.file(`${folder}/packages`), { recursive: true, encoding: 'utf8' });
     const installed = new Set(files('node_modules/strandline'));
     // A checkout may still have an earlier build of the console, and the bundler divides the CommonJS build differently there.
     expect(
-      files('tarball').filter(
+      files('package').filter(
         (file) => !installed.has(file) && !/\/dist\/(console\/(?!files\.js)|commonjs\/chunk-)/.test(file),
       ),
     ).toEqual([]);

@@ -1,19 +1,20 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { expectFirstPipeline } from './package/first-pipeline.js';
-import { expectFirstStepsOnMysql, expectManualWorks, installTarballs } from './package/getting-started.js';
+import { expectFirstStepsOnMysql, expectManualWorks } from './package/getting-started.js';
 import { INSTALL_TIMEOUT, Project, version } from './package/project.js';
+import { copyInstallation, INSTALL_LOG } from './package/tarballs.js';
 
 let project: Project;
-let installLog: string;
 
 beforeAll(async () => {
   project = new Project();
-  ({ log: installLog } = await installTarballs(project));
+  await copyInstallation(project);
 }, INSTALL_TIMEOUT);
 afterAll(() => project[Symbol.asyncDispose]());
 
 describe('the tarballs, installed with npm', { timeout: INSTALL_TIMEOUT }, () => {
   test('ask the registry for none of our names, and install without an engine warning', () => {
+    const installLog = project.read(INSTALL_LOG);
     expect(installLog).not.toContain('EBADENGINE');
     const lookups = (installLog.match(/https?:\/\/\S+/g) ?? []).map((url) => new URL(url).pathname).join();
     expect(lookups).toContain('mysql2');

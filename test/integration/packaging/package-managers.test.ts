@@ -1,12 +1,12 @@
-import { mkdirSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { nodeProgram } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { packTarballs } from '../../../infra/release/src/index.ts';
 import { foreignTable, shop } from '../shared/foreign-outbox.js';
 import { expectFirstPipeline } from './package/first-pipeline.js';
-import { INSTALL_TIMEOUT, Project, root, tools } from './package/project.js';
+import { INSTALL_TIMEOUT, Project, tools } from './package/project.js';
+import { packedTarballs } from './package/tarballs.js';
 
 /**
  * Each resolves from the registry with an empty cache, so that the test sees today's releases of our dependencies. Yarn 1
@@ -18,17 +18,16 @@ const MANAGERS = [
   ["Yarn 4 with Plug'n'Play", '@yarnpkg/cli-dist/bin/yarn.js', [], 'yarn'],
 ] as const;
 
-let packed: Project;
+let caches: Project;
 let tarballs: string[];
 let registry: string;
 
 beforeAll(async () => {
-  packed = new Project();
-  mkdirSync(packed.file('release'));
-  [tarballs] = await Promise.all([packTarballs(root, packed.file('release')), tools.install()]);
-  registry = (await packed.run('npm', ['config', 'get', 'registry'])).stdout.trim();
+  caches = new Project();
+  [tarballs] = await Promise.all([packedTarballs(), tools.install()]);
+  registry = (await caches.run('npm', ['config', 'get', 'registry'])).stdout.trim();
 }, INSTALL_TIMEOUT);
-afterAll(() => packed[Symbol.asyncDispose]());
+afterAll(() => caches[Symbol.asyncDispose]());
 
 describe.each(MANAGERS)('on Node 20, %s', { timeout: INSTALL_TIMEOUT }, (_, script, flags, runner) => {
   let project: Project;
@@ -39,7 +38,7 @@ describe.each(MANAGERS)('on Node 20, %s', { timeout: INSTALL_TIMEOUT }, (_, scri
     project = new Project();
     const node = await nodeProgram('20');
     const manager = path.join(await tools.directory(), 'node_modules', script);
-    const cache = packed.file(`cache-${path.dirname(script).replaceAll('/', '-')}`);
+    const cache = caches.file(`cache-${path.dirname(script).replaceAll('/', '-')}`);
     const settings =
       runner === 'yarn'
         ? { YARN_NPM_REGISTRY_SERVER: registry, YARN_GLOBAL_FOLDER: cache, YARN_ENABLE_TELEMETRY: '0' }

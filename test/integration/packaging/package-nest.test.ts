@@ -6,8 +6,8 @@ import { parseEnv } from 'node:util';
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { runSql, waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { installTarballs } from './package/getting-started.js';
 import { INSTALL_TIMEOUT, Project, root } from './package/project.js';
+import { installTarballs } from './package/tarballs.js';
 import type { StrandlineCommand } from '../shared/strandline-command.js';
 
 const ORDERS = 20;
@@ -33,7 +33,6 @@ beforeAll(async () => {
   project = new Project();
   cpSync(path.join(root, 'examples', 'nest'), project.path, { recursive: true });
   await installTarballs(project);
-  rmSync(project.file('clone'), { recursive: true });
   await project.npmInstall(['pm2@7', 'tsx@4']);
   server = await startPostgres({ exclusive: true });
   await runSql(server.url, "create role shop login password 'secret'", 'create database shop owner shop');

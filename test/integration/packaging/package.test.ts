@@ -6,9 +6,9 @@ import semver from 'semver';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { expectApplicationWorks, writeApplication } from './package/application.js';
 import { expectFirstPipeline } from './package/first-pipeline.js';
-import { installTarballs } from './package/getting-started.js';
 import { writeJestProject } from './package/jest.js';
 import { INSTALL_TIMEOUT, Project, root, tools } from './package/project.js';
+import { copyInstallation, packedTarballs } from './package/tarballs.js';
 
 /** Compiles only while the types are real: an unresolved import would turn them into `any`. */
 const PROGRAM = `
@@ -71,8 +71,10 @@ let tarballs: string[];
 
 beforeAll(async () => {
   project = new Project();
-  [{ tarballs }] = await Promise.all([installTarballs(project), tools.install()]);
+  await Promise.all([copyInstallation(project), tools.install()]);
+  tarballs = await packedTarballs();
   writeApplication(project);
+  await bundle('installed.mjs', '--format=esm', '--packages=external');
 }, INSTALL_TIMEOUT);
 afterAll(() => project[Symbol.asyncDispose]());
 
@@ -154,7 +156,6 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
 
     test('deliver from Postgres, MySQL and Kafka, and serve the console', async () => {
       const node = await nodeProgram(major);
-      await bundle('installed.mjs', '--format=esm', '--packages=external');
       await expectApplicationWorks(project, async (env) => {
         const { stdout, stderr } = await project.run(node, ['installed.mjs'], env);
         expect(stderr).not.toContain('Warning');

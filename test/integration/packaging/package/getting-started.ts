@@ -1,13 +1,11 @@
-import { mkdirSync } from 'node:fs';
 import { startPostgres } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import { expect } from 'vitest';
-import { packTarballs } from '../../../../infra/release/src/index.ts';
 import type { StrandlineCommand } from '../../shared/strandline-command.js';
 import { shop } from '../../shared/foreign-outbox.js';
 import { blocksOf, commandsOf, DocShell } from './doc-shell.js';
-import { root, type Project } from './project.js';
+import type { Project } from './project.js';
 
 const FOLDER = 'first-steps';
 const ADMIN_URL = /postgres:\/\/postgres\b[^\s'"]*\/shop/g;
@@ -16,21 +14,6 @@ const INSERT = `insert into outbox_events (aggregate_type, aggregate_id, event_t
   values ('Order', 42, 'OrderShipped', '{}') returning id`;
 
 type Query = (sql: string) => Promise<Record<string, string>[]>;
-
-/** Packs the tarballs and types the commands of docs/installing.md. Returns the tarballs' paths and npm's log. */
-export async function installTarballs(project: Project): Promise<{ tarballs: string[]; log: string }> {
-  const clone = project.file('clone');
-  mkdirSync(`${clone}/release`, { recursive: true });
-  const tarballs = await packTarballs(root, `${clone}/release`);
-  const shell = new DocShell(project, '.');
-  await shell.run(
-    'export npm_config_prefer_offline=true npm_config_audit=false npm_config_fund=false npm_config_loglevel=http',
-  );
-  let log = '';
-  for (const command of commandsOf(blocksOf('docs/installing.md', 'From a tarball')))
-    log += (await shell.run(command.replace('/path/to/strandline', `'${clone}'`))).stderr;
-  return { tarballs, log };
-}
 
 /** Follows First steps on a new Postgres, then the docs for replaying a key and recovering from a dropped slot. */
 export async function expectManualWorks(project: Project): Promise<void> {
