@@ -1,18 +1,49 @@
+import { exitCodes } from '@strandline/cli';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { Declarations } from '../surface/src/declarations.ts';
+import { PROGRAMS } from '../surface/src/programs.ts';
 import { removals } from '../surface/src/report.ts';
 import type { Shape } from '../surface/src/shape.ts';
 import { readSurface } from '../surface/src/surface.ts';
 import { missingTypes, printTypes } from '../surface/src/type-report.ts';
 
+const root = path.resolve(import.meta.dirname, '..', '..');
+const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
+
 test('nothing in the surface report has disappeared from the build', { timeout: 120_000 }, async () => {
-  const surface = await readSurface(path.resolve(import.meta.dirname, '..', '..'));
+  const surface = await readSurface(root);
   expect(removals(surface), 'see test/surface/README.md').toEqual([]);
   for (const section of surface) expect(section.missing(['absent'])).toEqual(['absent']);
+});
+
+test('the report has every exit code', () => {
+  expect(read('test/surface/report/cli.txt').match(/(?<=^exit code )\d+/gm)).toEqual(
+    Object.values(exitCodes).map(String),
+  );
+});
+
+test('the command exits past its table of codes only for a signal', () => {
+  const exits = readdirSync(path.join(root, 'packages/cli/src'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts'))
+    .flatMap(
+      (file) =>
+        read(`packages/cli/src/${file}`).match(/(?:\.exit\(|process\.exitCode = )(?!exitCodes\.).*/g) ?? [],
+    );
+  expect(exits).toEqual(['.exit(code),', '.exit(128 + constants.signals[name]);']);
+});
+
+test('every release has programs', () => {
+  const { version } = JSON.parse(read('package.json')) as { version: string };
+  const releases = read('CHANGELOG.md')
+    .replace(`## ${version} (unreleased)`, '')
+    .match(/(?<=^## )\d\S+/gm);
+  expect(releases).toContain('0.1.0');
+  const without = releases?.filter((release) => !PROGRAMS.some((name) => name.startsWith(`${release}/`)));
+  expect(without, 'see test/surface/README.md').toEqual([]);
 });
 
 test.each([

@@ -56,6 +56,9 @@ batchInbox(untyped, (tx, events) => tx.query<{ n: number }>('', [events.length])
 inbox(untyped, (tx: PoolClient) => tx.query(''));
 inbox(untyped, (tx: PoolConnection, given) => tx.execute(given.id));
 inbox(untyped, routeEffect({ Paid: (tx) => tx.query('') }, { unknown: 'fail' }));
+inbox(untyped, (tx): PoolClient => tx);
+inbox(untyped, ({ query }) => query(''));
+inbox(untyped, routeEffect({ Paid: (tx) => tx.query<{ n: number }>('') }, { unknown: 'fail' }));
 inbox(untyped, untyped, untyped) satisfies Handler;
 (...args: Parameters<typeof inbox>): ReturnType<typeof inbox> => inbox(...args);
 ((tx) => tx.execute('')) satisfies Parameters<typeof batchInbox>[1];
@@ -77,6 +80,8 @@ inbox(
 <Own extends RouteOptions>(options: Own) => route({}, options);
 (...args: Parameters<typeof route>): ReturnType<typeof route> => route(...args);
 (...args: Parameters<typeof routeEffect<{ Paid: unknown }, PoolClient>>) => routeEffect(...args);
+((routes, options) => route(routes, options)) satisfies typeof route;
+((routes, options) => routeEffect(routes, options)) satisfies typeof routeEffect;
 
 // Metrics
 prometheusMetrics(untyped) satisfies PrometheusMetrics;

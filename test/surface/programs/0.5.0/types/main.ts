@@ -42,6 +42,24 @@ interface Loading extends Pick<Options, 'name' | 'source' | 'offsets'> {
 (options: Extract<Options, { handle: unknown }>): Function | URL => options.handle;
 (options: Exclude<Options, { handle: unknown }>) => options.load(untyped);
 ({ name: 'orders' }) satisfies Omit<Options, 'source' | 'offsets'>;
+(options: Loading) => definePipeline({ ...options, handle: undefined, handlers: undefined });
+(options: Loading) =>
+  definePipeline({ ...options, handle: undefined, load: () => ({ handle: ({ id }) => id }) });
+declare const base: Omit<Options, 'batch' | 'threads'>;
+declare function traced<Handle>(handle: Handle): Handle;
+declare function timed<Input, Context>(handle: (input: Input, ctx: Context) => unknown): typeof handle;
+const batch = { max: 2 };
+definePipeline({ ...base, handle: ({ id }) => id, handlers: { audit: ({ id }) => id } });
+definePipeline({ ...base, handle: ({ id }) => id });
+definePipeline({ ...base, handle: traced((event) => event.id) });
+definePipeline({ ...base, handle: timed((event, ctx) => [event.id, ctx.attempt]) });
+definePipeline({ ...base, batch: { max: 2 }, handle: (events) => events.map(({ id }) => id) });
+definePipeline({ ...base, batch, handle: timed((events) => events.map(({ id }) => id)) });
+definePipeline({ ...base, batch, handle: traced((events) => events.map(({ id }) => id)) });
+definePipeline({ ...base, threads: 1, handle: new URL('file:///handler.js') });
+definePipeline({ ...base, load: () => ({ handle: ({ id }) => id }) });
+definePipeline({ ...base, batch, handle: undefined, load: () => ({ handle: (events) => events.length }) });
+const circular = definePipeline({ ...base, handle: () => circular.stop() });
 
 // Inboxes
 interface Tx {
@@ -58,6 +76,9 @@ interface Client {
 inbox<Tx>(untyped, (tx) => tx.save());
 inbox(untyped, (tx: Tx, { id }) => [id, tx.save()]);
 inbox(untyped, (tx: TransactionOf<any>) => (tx as Tx).save());
+inbox(untyped, (tx) => (tx as Tx).save());
+batchInbox(untyped, async (tx, events) => events.map(() => (tx as Tx).save()));
+inbox(untyped, routeEffect({ Paid: (tx) => (tx as Tx).save() }, { unknown: 'fail' }));
 
 // Routes
 route<Schemas>({ Paid: ({ payload }) => payload.cents }, { schemas, unknown: 'fail' });
@@ -73,7 +94,3 @@ declare const registry: { registerMetric(metric: 1): void; metrics(): Promise<st
 prometheusMetrics({ pipelines: [], registry }).registry.own;
 prometheusMetrics<typeof registry>(untyped).registry.own;
 prometheusMetrics({ pipelines: [], registry: untyped }).registry.own;
-
-// The form that the upgrade page advises
-(base: Omit<Options, 'batch' | 'threads' | 'handle' | 'handlers' | 'onReplayStart'>) =>
-  definePipeline({ ...base, handle: ({ id }) => id });
