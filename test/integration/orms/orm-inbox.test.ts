@@ -114,6 +114,9 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect(await rowsOf(event)).toEqual([1, 2]);
     });
 
+    // Prisma has a driver of its own. The others share mysql2, so one ORM and one adapter show what MariaDB does differently.
+    if (kind === 'mariadb' && !['prisma', 'typeorm', 'mikro'].includes(orm)) return;
+
     test('the rest of an effect that has failed in one branch commits nothing', async () => {
       await using small = await openApp(orm, db.url, { connections: 1 });
       const event = next();

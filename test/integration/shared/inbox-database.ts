@@ -322,6 +322,8 @@ export async function deadlock(db: InboxDatabase, tx: Pick<Tx, 'run'>): Promise<
   for (let n = 0; n < 20; n += 1)
     await client.run('INSERT INTO counters (k, n) VALUES (?, 0)', [`weight ${String(n)}`]);
   await client.run(`UPDATE counters SET n = n + 1 WHERE k = 'b'`);
+  // Its wait closes the cycle, so it need not wait the default second before it looks.
+  if (db.isPostgres) await tx.run(`SET LOCAL deadlock_timeout = '10ms'`);
   await tx.run(`UPDATE counters SET n = n + 1 WHERE k = 'a'`);
   const theirs = client.run(`UPDATE counters SET n = n + 1 WHERE k = 'a'`);
   await db.untilWaiting();
