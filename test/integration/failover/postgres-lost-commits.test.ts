@@ -42,7 +42,7 @@ async function nextId(app: Deployment, table = 'outbox'): Promise<number> {
   return Number((await app.sql(`${rows(1, table)} returning id`))[0]?.['id']);
 }
 
-// The oldest supported version. The comparison of timelines is the same on all, and failover-postgres runs it on 16.
+// The oldest supported version. The comparison of timelines is the same on all, and postgres-failover-repair runs it on 16.
 describe('a failover of Postgres 14 to a standby that is behind', () => {
   const cleanups: (() => unknown)[] = [];
   const apps = {

@@ -33,7 +33,7 @@ async function refusal(app: VerifyProject): Promise<string> {
   return error.message;
 }
 
-// failover-mysql.test.ts repairs a purged binlog on MariaDB.
+// mysql-failover-repair.test.ts repairs a purged binlog on MariaDB.
 describe.each(sourceKinds)('on %s', (kind) => {
   test('processes that start together repair a gap once, and a second gap during that repair too', async () => {
     await using app = await VerifyProject.create(kind, servers);

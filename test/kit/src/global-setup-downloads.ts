@@ -45,7 +45,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/postgres-standbys|doctor-postgres|postgres-bad-input/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [
-    /failover-postgres/,
+    /postgres-failover-repair/,
     (keeps) => ['16', '17'].filter((major) => keeps(`on Postgres ${major}`)).map(preparePostgres),
   ],
   [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],

@@ -31,7 +31,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
     expect(await recover(stage, () => servers.failOver(stage))).toBe(0);
   });
 
-  // It needs one more server, and MariaDB's is the cheaper one. `mysql-failover` covers the stop on both.
+  // It needs one more server, and MariaDB's is the cheaper one. `mysql-failover-source` covers the stop on both.
   if (kind === 'mariadb')
     test('a failover that loses handled commits lists them, and needs one command', async () => {
       await recoverFromLostCommits(stage, servers, 'MYSQL_POSITION_AHEAD');
