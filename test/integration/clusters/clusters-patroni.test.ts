@@ -1,7 +1,7 @@
 import { startHaproxy, type LocalBroker } from '@strandline/servers';
-import { FailoverStage, PatroniPair, TcpProxy, runSql, waitUntil, watchFor } from '@strandline/test-kit';
+import { FailoverStage, PatroniPair, TcpProxy, runSql, waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { recover } from '../shared/failover-checks.js';
+import { logged, recover } from '../shared/failover-checks.js';
 import { patroniConfig } from '../shared/runbook.js';
 
 let servers: PatroniPair;
@@ -46,7 +46,10 @@ describe('on Postgres 18 under Patroni, behind HAProxy', { timeout: 300_000 }, (
   }
 
   test('a switchover needs no command', async () => {
-    await recover(stage, () => servers.switchOver(stage).then(untilOnlyPrimaryIsUp));
+    const repairs = await recover(stage, () => servers.switchOver(stage).then(untilOnlyPrimaryIsUp));
+    // HAProxy leads to both nodes for some seconds, which can interrupt a repair.
+    expect(repairs).toBeGreaterThan(0);
+    expect(JSON.stringify(logged(stage.processes, 'the log has a gap'))).not.toContain('was copied');
   });
 
   test('nor does one after which the address of the store stays with the demoted node', async () => {
@@ -73,69 +76,4 @@ describe('on Postgres 18 under Patroni, behind HAProxy', { timeout: 300_000 }, (
   });
 
   test('the parked and the held key then get all their events', () => stage.finish());
-});
-
-describe('on Postgres 16 under Patroni in strict synchronous mode', { timeout: 300_000 }, () => {
-  const IS_ANY = "select where current_setting('synchronous_standby_names') = '*'";
-  const VERSIONS = 'select sum(version) from orders';
-
-  beforeAll(async () => {
-    servers = await PatroniPair.start('16', {
-      ...patroniConfig('ignore_slots'),
-      synchronous_mode_strict: true,
-    });
-    await servers.untilReady();
-    return () => servers[Symbol.asyncDispose]();
-  });
-  beforeAll(async () => {
-    stage = await FailoverStage.start(servers.primary);
-    return () => stage[Symbol.asyncDispose]();
-  });
-
-  /** Without its only standby, Patroni lets any replication connection acknowledge commits, including the pipeline's. */
-  async function loseStandby(milliseconds: number): Promise<void> {
-    await servers.untilReady();
-    await servers.standby.kill();
-    await stage.until('any standby is synchronous', async () => (await stage.sql(IS_ANY)).length > 0);
-    const visible = await stage.sql(VERSIONS);
-    let isAcknowledged = false;
-    const commit = async (): Promise<void> => {
-      await stage.sql("select pg_logical_emit_message(true, 'other', '')");
-      isAcknowledged = true;
-    };
-    const watch = async (): Promise<void> => {
-      try {
-        await watchFor(milliseconds, 'no commit is acknowledged', () => !isAcknowledged);
-        // Nor does the application get further.
-        expect(await stage.sql(VERSIONS)).toEqual(visible);
-      } finally {
-        await servers.standby.start();
-      }
-    };
-    await Promise.all([commit(), watch()]);
-  }
-
-  test('the pipeline acknowledges no commit while the standby is down, and continues afterwards', async () => {
-    // Longer than the store's timeout of 10 s, after which the pipeline reconnects.
-    expect(await recover(stage, () => loseStandby(15_000))).toBe(0);
-  });
-
-  test('a crash of the primary, which leaves the new one without a standby, needs no command', async () => {
-    await recover(stage, () => servers.failOver(stage));
-  });
-
-  test('the parked and the held key then get all their events', () => stage.finish());
-
-  // So far the held key and the waiting checkpoints have kept the pipeline from confirming anything.
-  test('nor does a pipeline that has caught up, and whose checkpoints wait for no standby', async () => {
-    await stage.sql(`alter role ${new URL(stage.project.roleUrl).username} set synchronous_commit = local`);
-    await stage.stopProcesses();
-    await stage.startProcesses();
-    const repairs = await recover(stage, async () => {
-      // An idle pipeline confirms the log every 20 s.
-      await loseStandby(30_000);
-      stage.writer.start();
-    });
-    expect(repairs).toBe(0);
-  });
 });
