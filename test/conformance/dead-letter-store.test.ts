@@ -1,29 +1,56 @@
 import { restoreEvent } from '@strandline/core';
-import { databaseKinds, MemoryDeadLetters, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
+import {
+  databaseKinds,
+  MemoryDeadLetters,
+  runSql,
+  testDatabase,
+  testMysqlDatabase,
+} from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { deadLetterStoreSuite } from 'strandline/adapter';
-import { describe, expect, test } from 'vitest';
-import { describeSuite } from './describe-suite.js';
+import { beforeAll, describe, expect, test } from 'vitest';
 
 async function tablesIn(kind: 'memory' | (typeof databaseKinds)[number]) {
   if (kind === 'memory') {
-    const table = new MemoryDeadLetters();
-    return { open: () => table.store(), [Symbol.asyncDispose]: () => Promise.resolve() };
+    let table = new MemoryDeadLetters();
+    return {
+      open: () => table.store(),
+      empty: () => {
+        table = new MemoryDeadLetters();
+        return Promise.resolve();
+      },
+      [Symbol.asyncDispose]: () => Promise.resolve(),
+    };
   }
   const db = await (kind === 'postgres' ? testDatabase() : testMysqlDatabase(kind));
   return {
     open: () => deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: db.url } }),
+    async empty() {
+      const schema = kind === 'postgres' ? 'public' : db.name;
+      const tables = await runSql(
+        db.url,
+        `select table_name as name from information_schema.tables where table_schema = '${schema}'`,
+      );
+      await runSql(db.url, ...tables.map(({ name }) => `delete from ${String(name)}`));
+    },
     [Symbol.asyncDispose]: () => db[Symbol.asyncDispose](),
   };
 }
 
 const kinds = ['memory', ...databaseKinds] as const;
 
-for (const kind of kinds)
-  describeSuite(
-    `${kind} as a dead-letter store`,
-    deadLetterStoreSuite(() => tablesIn(kind)),
-  );
+// Creating a database and its tables takes longer than most cases, so they share one, which is emptied after each.
+describe.each(kinds)('%s as a dead-letter store', (kind) => {
+  let tables: Awaited<ReturnType<typeof tablesIn>>;
+
+  beforeAll(async () => {
+    tables = await tablesIn(kind);
+    return () => tables[Symbol.asyncDispose]();
+  });
+
+  const setUp = () => Promise.resolve({ open: tables.open, [Symbol.asyncDispose]: () => tables.empty() });
+  for (const { name, run } of deadLetterStoreSuite(setUp)) test(name, run);
+});
 
 // These are not in the exported suite, which a store that was written for 0.3.0 must still pass.
 describe.each(kinds)('the crash record in %s', (kind) => {

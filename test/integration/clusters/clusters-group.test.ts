@@ -5,17 +5,22 @@ import { recover } from '../shared/failover-checks.js';
 let group: GroupMembers;
 let stage: FailoverStage;
 
-async function startGroup(): Promise<() => PromiseLike<void>> {
+beforeAll(async () => {
   group = await GroupMembers.start();
   return () => group[Symbol.asyncDispose]();
-}
+}, 300_000);
 
 // The tests of a group run one after another on one deployment.
 describe('on the primary of Group Replication', { timeout: 300_000 }, () => {
-  beforeAll(startGroup, 300_000);
   beforeAll(async () => {
     stage = await FailoverStage.start(group.primary);
-    return () => stage[Symbol.asyncDispose]();
+    return async () => {
+      await stage[Symbol.asyncDispose]();
+      // The next deployment uses the same names.
+      const users = `drop user shop, ${new URL(stage.project.roleUrl).username}`;
+      await runSql(group.primary.url, 'drop database shop', 'drop database strandline_shop', users);
+      await group.untilReady();
+    };
   });
 
   test('a switchover needs no command', async () => {
@@ -32,7 +37,6 @@ describe('on the primary of Group Replication', { timeout: 300_000 }, () => {
 describe('on a secondary of Group Replication, with the store on the primary', { timeout: 300_000 }, () => {
   let readers: TcpProxy;
 
-  beforeAll(startGroup, 300_000);
   beforeAll(async () => {
     readers = await TcpProxy.start(group.secondaries[0].url);
     return () => readers[Symbol.asyncDispose]();

@@ -3,10 +3,14 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { OwnershipLostError, type Offset, type StrandlineError } from '@strandline/core';
 import { startReplica, withConnection, type MysqlServer } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
-import { describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
 import { bothKinds } from '../shared/mysql-follower.js';
 import { row, type InitProject } from '../shared/mysql-init-project.js';
 import { endDumps, purge, Topology } from '../shared/mysql-topology.js';
+import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
+
+const primaries = new OwnMysqlServers();
+afterAll(() => primaries[Symbol.asyncDispose]());
 
 const CREATED_AT = "alter table outbox add created_at datetime not null default '2020-01-01'";
 
@@ -44,7 +48,7 @@ function problemOf(error: StrandlineError | null): string {
 
 describe.each(bothKinds)('a failover of %s', (kind) => {
   test('that loses no event is no gap, although the last event was purged', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app, replica } = topology;
     await app.sql(CREATED_AT);
     await app.deliver(1);
@@ -90,7 +94,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   });
 
   test('keeps the completed events of a range that ends in lost writes', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app } = topology;
     await app.deliver(1, 2, 3);
     await topology.cut();
@@ -105,7 +109,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   });
 
   test('that loses handled events stops it, and the printed statement prevents the reuse of their ids', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app } = topology;
     await app.deliver(1);
     const valid = await readToEnd(app);
@@ -141,7 +145,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   });
 
   test('is followed on a replica of the new primary', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app, replica } = topology;
     await using sibling = await startReplica(replica, { origin: 'local' });
     await app.deliver(1);
@@ -160,7 +164,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   });
 
   test.each(['commit', 'rollback'])('does not skip a prepared XA transaction (%s)', async (decision) => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app, primary } = topology;
     await app.deliver(1);
     await withConnection(`${primary.url}/${app.name}`, async (session) => {
@@ -172,6 +176,8 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
     await topology.note();
     await readToEnd(app);
     await topology.failOver();
+    // The next test uses the former primary, where a prepared transaction would refuse its first start.
+    if (decision === 'commit') await app.sqlOn(primary, "xa rollback 'x'");
     await app.sql("xa commit 'x'");
     await app.start();
     // After the lost rollback, the offset no longer says where the rows are.
@@ -179,7 +185,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   });
 
   test('ends the session when only new connections reach the other server', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app, primary, replica } = topology;
     await app.deliver(1);
     await replica.catchUp();

@@ -16,7 +16,7 @@ import {
   type TestKafka,
 } from '@strandline/test-kit';
 import { definePipeline, kafka, memoryOffsets, postgres, relayKafka } from 'strandline';
-import { describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 
 const run = promisify(execFile);
 const STORE_PASSWORD = 'changeit';
@@ -105,9 +105,15 @@ function connections(): number {
 
 // Such a broker is always of this machine's Java, as a cluster is.
 describe('brokers that ask who comes, by TLS and a password', () => {
+  let guarded: GuardedKafka;
+
+  beforeAll(async () => {
+    guarded = await GuardedKafka.start();
+    return () => guarded[Symbol.asyncDispose]();
+  });
+
   it('are written to and read over many of their sessions, on the same connections', async () => {
     await using db = await testDatabase();
-    await using guarded = await GuardedKafka.start();
     const topic = await guarded.part.topic(2);
     const { outbox, ...source } = await createOutbox(db);
     await using relay = definePipeline({
@@ -147,7 +153,6 @@ describe('brokers that ask who comes, by TLS and a password', () => {
   });
 
   it('say no to a wrong password, which ends the start with its name and without the password', async () => {
-    await using guarded = await GuardedKafka.start();
     const topic = await guarded.part.topic(1);
     await using reader = definePipeline({
       name: 'reader',

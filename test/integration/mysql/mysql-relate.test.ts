@@ -1,9 +1,13 @@
 import type { LogRelation, OffsetSeed } from '@strandline/core';
 import { startMariadb, startReplica } from '@strandline/servers';
-import { describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
 import { bothKinds } from '../shared/mysql-follower.js';
 import { InitProject } from '../shared/mysql-init-project.js';
 import { endDumps, purge, Topology } from '../shared/mysql-topology.js';
+import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
+
+const primaries = new OwnMysqlServers();
+afterAll(() => primaries[Symbol.asyncDispose]());
 
 const SAME = { kind: 'same' };
 const UNRELATED = { kind: 'unrelated' };
@@ -27,7 +31,7 @@ async function isWhole(app: InitProject): Promise<boolean> {
 
 describe.each(bothKinds)('the relation of a %s log to a saved position', (kind) => {
   test('a failover forks it at the last common transaction, and lag does not', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app, replica } = topology;
     await app.deliver(1, 2);
     const common = await head(app);
@@ -65,7 +69,7 @@ describe.each(bothKinds)('the relation of a %s log to a saved position', (kind) 
   });
 
   test('a purge keeps it, a reset ends it, and the owner is not disturbed', async () => {
-    await using topology = await Topology.start(kind);
+    await using topology = await Topology.start(await primaries.fresh(kind));
     const { app, primary, replica } = topology;
     await replica.catchUp();
     app.server = replica;

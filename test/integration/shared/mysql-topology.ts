@@ -1,12 +1,5 @@
-import {
-  startMariadb,
-  startMysql,
-  startReplica,
-  withConnection,
-  type MysqlReplica,
-  type MysqlServer,
-} from '@strandline/servers';
-import { waitUntil, type MysqlServerKind } from '@strandline/test-kit';
+import { startReplica, withConnection, type MysqlReplica, type MysqlServer } from '@strandline/servers';
+import { waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
 import { purgeAll } from './mysql-database.js';
 import { InitProject } from './mysql-init-project.js';
@@ -19,7 +12,7 @@ export const sharedGtids = (node: number): Record<string, string> => ({
   'gtid-domain-id': String(node),
 });
 
-/** A project on a primary with one replica. Both servers are its own. */
+/** A project on a primary with a new replica, which ends with it. */
 export class Topology implements AsyncDisposable {
   private constructor(
     readonly primary: MysqlServer,
@@ -27,11 +20,8 @@ export class Topology implements AsyncDisposable {
     readonly app: InitProject,
   ) {}
 
-  static async start(kind: MysqlServerKind): Promise<Topology> {
-    const primary = await (kind === 'mysql' ? startMysql : startMariadb)({
-      origin: 'local',
-      exclusive: true,
-    });
+  /** @param primary has its whole log, which the replica reads from the beginning */
+  static async start(primary: MysqlServer): Promise<Topology> {
     const replica = await startReplica(primary, { origin: 'local' });
     const app = await InitProject.create(primary);
     await app.sql('create table notes (id serial)');
@@ -56,7 +46,7 @@ export class Topology implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.app[Symbol.asyncDispose]();
-    await Promise.all([this.replica[Symbol.asyncDispose](), this.primary[Symbol.asyncDispose]()]);
+    await this.replica[Symbol.asyncDispose]();
   }
 }
 
