@@ -1,6 +1,6 @@
 import type { SourceStream } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
-import { mysqlServersOfRun } from '@strandline/servers';
+import { kindOf, mysqlServersOfRun } from '@strandline/servers';
 import { mysql } from '@strandline/mysql';
 import { createMysqlOutbox, insertMysqlRows, rowsOf, testMysqlDatabase, TestLog } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
@@ -8,11 +8,30 @@ import { sourceSuite } from 'strandline/adapter';
 import { describeSuite } from './describe-suite.js';
 import { mysqlDriver } from './sql-drivers.js';
 
+/**
+ * Beginnings of the names of cases that vary only what the client does, with statements and binlog events that the other
+ * cases have too. They run on the default version of each kind.
+ */
+const CLIENT_CASES = [
+  'open claims the offset',
+  'a position from an earlier log',
+  'completed ranges identify',
+  'close ends a',
+  'close works on a stream',
+  'the stream reconnects in the middle',
+  'a slow consumer pauses',
+  'neither a reconnection nor close',
+  'unconfirmed ownership is reported',
+  'processes that start together',
+];
+
 for (const name of mysqlServersOfRun()) {
-  describeSuite(
-    `${name} as a source`,
-    sourceSuite(() => mysqlDriver(name)),
+  const isDefault = name === kindOf(name);
+  const cases = sourceSuite(() => mysqlDriver(name)).filter(
+    (each) => isDefault || !CLIENT_CASES.some((start) => each.name.startsWith(start)),
   );
+  describeSuite(`${name} as a source`, cases);
+  if (!isDefault) continue;
 
   // This replaces the suite's cases for `releasesLog`.
   test(`${name} releases nothing when a position is confirmed: an older offset is still readable`, async () => {
