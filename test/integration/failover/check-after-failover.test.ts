@@ -55,6 +55,12 @@ class Site extends Deployment {
     await run(server.url, 'select pg_promote()', 'checkpoint');
   }
 
+  override async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+    await this.#server?.[Symbol.asyncDispose]();
+    this.#cluster[Symbol.dispose]();
+  }
+
   #watched(source: Source): Source {
     const open = source.outbox?.bind(source) ?? expect.fail('no outbox');
     return {
