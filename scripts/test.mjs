@@ -4,21 +4,10 @@
  *
  *   npm test                     static checks, unit suites, a short simulation, and the promises on real servers
  *   npm run test:ci              the linter, and the most valuable of the other suites
- *   npm run test:full -- PART …  the long suite, which is everything else, on a new seed
+ *   npm run test:full -- PART …  the long suite, which is everything else; it resumes on an unchanged tree
  *   npm test -- NAME …           the matching suites of any command and nothing else; the arguments go to vitest
  */
-import { execFileSync, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statfsSync,
-  writeFileSync,
-} from 'node:fs';
+import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -28,13 +17,15 @@ requireNode(20, 19);
 await install();
 await build();
 
-const { ciRuns, listTestFiles, longRuns, partsConcerning, quickRuns } =
+const { Journal } = await import('../test/kit/dist/harness/journal.js');
+const { LongSuite } = await import('../test/kit/dist/harness/long-suite.js');
+const { ciRun, listTestFiles, longRun, partsConcerning, quickRuns, VITEST } =
   await import('../test/kit/dist/harness/runs.js');
 const { PARTS } = await import('../test/kit/dist/harness/selection.js');
-const { readTimes, recordTimes, timeKey, timeLines } = await import('../test/kit/dist/harness/times.js');
-
-const vitest = [path.join(root, 'node_modules', 'vitest', 'vitest.mjs'), 'run'];
-const print = (...lines) => process.stdout.write(lines.map((line) => `${line}\n`).join(''));
+const { runStep, vitestStep } = await import('../test/kit/dist/harness/step.js');
+const { countLine, failureLines, print, skipLines } = await import('../test/kit/dist/harness/summary.js');
+const { measuredTimes, readTimes, recordTimes, timeKey, timeLines } =
+  await import('../test/kit/dist/harness/times.js');
 
 const [tier, ...words] = process.argv.slice(2);
 const isRecording = words.includes('--record-times');
@@ -42,21 +33,24 @@ const isDryRun = words.includes('--dry-run');
 const args = words.filter((word) => word !== '--record-times' && word !== '--dry-run');
 const isSelection = tier === 'quick' && args.length > 0;
 
-/** A step has a `name` and a `command`. One that runs listed files also has the fields of a `Run`. */
-const steps = isSelection ? selectedSteps() : { quick: quickSteps, ci: ciSteps, full: longSteps }[tier]();
-if (isDryRun) printSteps();
-else if (steps.length > 0) await runSteps();
+Object.assign(process.env, turboEnvironment);
+if (tier === 'full') await runLongSuite();
+else {
+  const steps = isSelection ? selectedSteps() : { quick: quickSteps, ci: ciSteps }[tier]();
+  if (isDryRun) steps.forEach(printStep);
+  else await runSteps(steps);
+}
 
 function selectedSteps() {
   if (isRecording && args.some((word) => /^(-t|--testNamePattern)|:\d+$/.test(word)))
     refuse('--record-times needs whole files, so it cannot be combined with a filter of tests.');
-  return [{ name: 'selected suites', command: [...vitest, ...args] }];
+  return [{ name: 'selected suites', command: [VITEST, 'run', ...args] }];
 }
 
 function quickSteps() {
   const [unit, promises] = quickRuns(listTestFiles()).map(vitestStep);
   return [
-    { ...turboStep('static checks', 'check:format', 'check:types'), downloadsFor: promises },
+    { ...turboStep('static checks', 'check:format', 'check:types'), prepares: promises },
     unit,
     promises,
   ];
@@ -64,26 +58,29 @@ function quickSteps() {
 
 function ciSteps() {
   if (args.length > 0) refuse(`Unknown argument: ${args[0]}`);
-  const [promises, suites] = ciRuns(listTestFiles()).map(vitestStep);
+  const suites = vitestStep(ciRun(listTestFiles()));
   // The build checks the types of the packages, and check:types those of the console page.
   const lint = turboStep('lint, and types of the tests', 'check:lint', 'check:test-types');
-  return [{ ...lint, downloadsFor: suites }, promises, suites];
+  return [{ ...lint, prepares: suites }, suites];
 }
 
-function longSteps() {
+async function runLongSuite() {
   const { values, positionals: named } = parseLongArguments();
   const all = listTestFiles();
   const concerned = values.changed === undefined ? [] : partsConcerning(changedSince(values.changed), all);
   const isEverything = named.length === 0 && values.changed === undefined;
   const parts = Object.keys(PARTS).filter((part) => isEverything || [...named, ...concerned].includes(part));
-  print(
-    ...(parts.length === 0 ? ['The change concerns no part.'] : parts.map((part) => partLine(part, all))),
-  );
-  return values.list ? [] : longRuns(all, parts).map(vitestStep);
+  if (parts.length === 0) print('The change concerns no part.');
+  else if (values.list) print(...parts.map((part) => partLine(part, all)));
+  else {
+    const suite = new LongSuite(longRun(all, parts), { isFresh: values.fresh === true });
+    if (isDryRun) printStep(suite.remaining());
+    else process.exitCode = (await suite.run({ isRecording })) ? 0 : 1;
+  }
 }
 
 function parseLongArguments() {
-  const options = { list: { type: 'boolean' }, changed: { type: 'string' } };
+  const options = { list: { type: 'boolean' }, fresh: { type: 'boolean' }, changed: { type: 'string' } };
   let parsed;
   try {
     parsed = parseArgs({ args, options, allowPositionals: true });
@@ -114,42 +111,28 @@ function turboStep(name, ...tasks) {
   return { name, command: [turbo, 'run', ...tasks, ...flags] };
 }
 
-function vitestStep(suites) {
-  const { files, testNames, workers } = suites;
-  const command = [
-    ...vitest,
-    ...new Set(files.map(({ project }) => `--project=${project}`)),
-    ...(testNames === undefined ? [] : ['-t', testNames]),
-    ...(workers === undefined ? [] : [`--maxWorkers=${workers}`]),
-    ...files.map(({ file }) => file),
-  ];
-  return { ...suites, command };
-}
-
 /** The recorded time of each file of a run, or undefined. */
-function timesOf({ files = [], share }) {
+function timesOf({ files = [] }) {
   const times = readTimes();
-  return Object.fromEntries(files.map(({ file }) => [file, times[timeKey(file, share)]]));
+  return Object.fromEntries(
+    files.map(({ file, share }) => timeKey(file, share)).map((key) => [key, times[key]]),
+  );
 }
 
 /** Files run side by side, so their sum is several times the duration of a run. */
-function sizeOf(...runs) {
-  const times = runs.flatMap((each) => Object.values(timesOf(each)));
+function sizeOf(run) {
+  const times = Object.values(timesOf(run));
   const sum = times.reduce((total, seconds = 0) => total + seconds, 0);
   const recorded = times.filter((seconds) => seconds !== undefined).length;
   return `${Math.round(sum)} s in ${recorded} of ${times.length} files`;
 }
 
 function partLine(part, all) {
-  return `${part.padEnd(10)} ${sizeOf(...longRuns(all, [part])).padStart(24)}  ${PARTS[part].about}`;
+  return `${part.padEnd(10)} ${sizeOf(longRun(all, [part])).padStart(24)}  ${PARTS[part].about}`;
 }
 
-function printSteps() {
-  for (const step of steps) {
-    print(`── ${step.name}${step.files === undefined ? '' : `: ${sizeOf(step)}`}`);
-    if (step.testNames !== undefined) print(`tests named ${step.testNames}`);
-    print(...timeLines(timesOf(step)));
-  }
+function printStep(step) {
+  print(`── ${step.name}${step.files === undefined ? '' : `: ${sizeOf(step)}`}`, ...timeLines(timesOf(step)));
 }
 
 function refuse(problem) {
@@ -157,100 +140,33 @@ function refuse(problem) {
   process.exit(2);
 }
 
-async function runSteps() {
-  // Below 2 ** 30, because the simulations count upwards from it.
-  if (tier === 'full') process.env.STRANDLINE_TEST_SEED ||= String(randomInt(2, 2 ** 30));
-  const seedLines = tier === 'full' ? [`seed: STRANDLINE_TEST_SEED=${process.env.STRANDLINE_TEST_SEED}`] : [];
-  print(...seedLines);
-
-  const runs = runsInMemory();
-  if (runs !== undefined) process.env.STRANDLINE_TEST_RUNS = runs;
-  const outcomes = [];
+async function runSteps(steps) {
+  const journal = new Journal(path.join(root, '.cache', `test-results-${process.pid}.jsonl`));
+  // A killed run with the same process id may have left one.
+  journal.remove();
+  const failedSteps = [];
   for (const step of steps) {
-    const outcome = await runStep(step);
-    outcomes.push(outcome);
-    if (outcome.isInterrupted) break;
+    // A later step's servers download during the static checks. Its own setup waits for what is unfinished.
+    if (step.prepares !== undefined) void download(step.prepares);
+    const { isOk, isInterrupted } = await runStep(step, journal);
+    if (!isOk) failedSteps.push(`failed step: ${step.name}`);
+    if (isInterrupted) break;
   }
-  if (runs !== undefined) rmSync(runs, { recursive: true, force: true, maxRetries: 5 });
+  const byFile = journal.results();
+  const results = [...byFile.values()];
+  journal.remove();
 
-  if (!isSelection) print(...failureLines(outcomes), ...seedLines, countLine(outcomes));
-  process.exitCode = outcomes.every(({ isOk }) => isOk) ? 0 : 1;
+  const jobs = isSelection ? results : steps.flatMap(({ files = [] }) => files);
+  if (isRecording) recordTimes(measuredTimes(jobs, byFile));
+  print(...skipLines(results));
+  if (!isSelection) print(...failedSteps, ...failureLines(results), countLine(results, failedSteps.length));
+  process.exitCode = failedSteps.length === 0 ? 0 : 1;
 }
 
-async function runStep({ name, command, downloadsFor, share }) {
-  const startedAt = Date.now();
-  say(`── ${name}`);
-  // A later step's servers download during the static checks. Its own setup waits for what is unfinished.
-  if (downloadsFor !== undefined) void download(downloadsFor);
-
-  /** vitest appends a line to it (test/kit/src/harness/reporter.ts). */
-  const countsFile = path.join(root, '.cache', `test-counts-${process.pid}.jsonl`);
-  mkdirSync(path.dirname(countsFile), { recursive: true });
-  writeFileSync(countsFile, '');
-  const { code, isInterrupted } = await run(command, countsFile);
-  const reports = readFileSync(countsFile, 'utf8')
-    .split('\n')
-    .filter(Boolean)
-    .map((line) => JSON.parse(line));
-  rmSync(countsFile);
-
-  if (isRecording && !isInterrupted) {
-    const times = reports.flatMap((report) => Object.entries(report.times));
-    recordTimes(Object.fromEntries(times.map(([file, seconds]) => [timeKey(file, share), seconds])));
-  }
-  say(`── ${name}: ${code === 0 ? 'ok' : 'FAILED'} in ${Math.round((Date.now() - startedAt) / 1000)} s`);
-  return { name, reports, isInterrupted, isOk: code === 0 && !isInterrupted };
-}
-
-async function download({ files, testNames }) {
+async function download({ files, downloadsFor }) {
   const { downloadFor } = await import('../test/kit/dist/global-setup-downloads.js');
   await downloadFor(
     files.map(({ file }) => file),
-    new RegExp(testNames),
+    new RegExp(downloadsFor),
   );
-}
-
-/** A temporary folder in memory for the servers' data, where there is room: the suites write several gigabytes. */
-function runsInMemory() {
-  const memory = '/dev/shm';
-  if (process.env.STRANDLINE_TEST_RUNS !== undefined || !existsSync(memory)) return undefined;
-  const { bavail, bsize } = statfsSync(memory);
-  if (Math.min(bavail * bsize, process.availableMemory()) < 12 * 2 ** 30) return undefined;
-  const folder = mkdtempSync(path.join(memory, 'strandline-test-'));
-  // Under root, the servers run as another user.
-  chmodSync(folder, 0o755);
-  return folder;
-}
-
-/** Runs a Node script on this terminal and forwards signals to it. */
-function run(command, countsFile) {
-  const env = { ...process.env, ...turboEnvironment, STRANDLINE_TEST_COUNTS: countsFile };
-  const child = spawn(process.execPath, command, { cwd: root, env, stdio: 'inherit' });
-  const forward = (signal) => child.kill(signal);
-  process.on('SIGINT', forward).on('SIGTERM', forward);
-  return new Promise((resolve, reject) => {
-    child.once('error', reject);
-    child.once('close', (code) => {
-      process.off('SIGINT', forward).off('SIGTERM', forward);
-      resolve({ code, isInterrupted: child.killed });
-    });
-  });
-}
-
-/** Repeated at the end, because CI may keep only the end of the output. */
-function failureLines(outcomes) {
-  return [
-    ...outcomes.filter(({ isOk }) => !isOk).map(({ name }) => `failed step: ${name}`),
-    ...outcomes
-      .flatMap(({ reports }) => reports)
-      .flatMap(({ failures }) => failures.map((text) => `failed: ${text}`)),
-  ];
-}
-
-function countLine(outcomes) {
-  const total = (state) =>
-    outcomes.flatMap(({ reports }) => reports).reduce((sum, counts) => sum + counts[state], 0);
-  // A static check or a setup hook can fail without a failed test.
-  const failed = Math.max(total('failed'), outcomes.filter(({ isOk }) => !isOk).length);
-  return `tests: ${total('passed')} passed, ${failed} failed, ${total('skipped')} skipped`;
 }

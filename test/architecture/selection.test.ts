@@ -3,28 +3,29 @@ import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { repositoryFiles, root } from '../docs/pages.js';
 import {
-  ciRuns,
+  ciRun,
   listTestFiles,
-  longRuns,
+  longRun,
   matches,
   partsConcerning,
   quickRuns,
   type Run,
 } from '../kit/src/harness/runs.js';
-import { CI, PARTS, QUICK } from '../kit/src/harness/selection.js';
+import { CI, FEATURES, PARTS, QUICK } from '../kit/src/harness/selection.js';
 
 const all = listTestFiles();
 const parts = Object.keys(PARTS);
-const inCi = [...quickRuns(all), ...ciRuns(all)];
-const everyRun = [...inCi, ...longRuns(all, parts)];
+const ci = ciRun(all);
+const long = longRun(all, parts);
+const inCi = [...quickRuns(all), ci];
+const everyRun = [...inCi, long];
 
 /** It uses Node's own runner, and package.test.ts runs it against the installed tarball. */
 const EXAMPLE_STORE = 'examples/postgres-offsets/test/offsets.test.ts';
 
 function runsOf(runs: readonly Run[], file: string, name: string): Run[] {
-  return runs.filter(
-    ({ files, testNames = '' }) =>
-      files.some((each) => each.file === file) && new RegExp(testNames).test(name),
+  return runs.filter(({ files }) =>
+    files.some((job) => job.file === file && new RegExp(job.testNames ?? '').test(name)),
   );
 }
 
@@ -46,6 +47,7 @@ const NAMES = [
   'release eaeb910 on mysql its checkpoint replaces a lost offset',
   'checks of release eaeb910 on mariadb a lost log is repaired beside its table mark',
   'rebuilds of release eaeb910 on mysql its killed rebuild of all keys starts over',
+  ...Object.values(FEATURES).flatMap(({ tests }) => tests),
 ];
 
 test.each(NAMES)('in every file, exactly one run has a test named "%s"', (name) => {
@@ -59,31 +61,41 @@ test('those names exercise every filter by name', () => {
 
 test('a file that no list names is in the last part', () => {
   const files = [{ file: 'test/integration/unheard-of.test.ts', project: 'integration' }];
-  expect(longRuns(files, parts.slice(-1))).toMatchObject([{ files }]);
+  expect(longRun(files, parts.slice(-1))).toMatchObject({ files });
 });
 
 test('a suite of test/integration is in the folder of its part, or in one that CI runs', () => {
-  const folders = new Map(
-    parts.flatMap((part) =>
-      longRuns(all, [part])
-        .filter(({ share }) => share === undefined)
-        .flatMap((run) => run.files.map(({ file }) => [file, part] as const)),
-    ),
-  );
-  const misplaced = [...folders].filter(
-    ([file, part]) =>
-      file.startsWith('test/integration/') && path.dirname(file) !== `test/integration/${part}`,
+  const misplaced = long.files.filter(
+    ({ file, share, part = '' }) =>
+      share === undefined &&
+      file.startsWith('test/integration/') &&
+      path.dirname(file) !== `test/integration/${part}`,
   );
   expect(misplaced).toEqual([]);
 });
 
 test('every pattern of the CI list has a file, so a renamed suite cannot leave CI unnoticed', () => {
-  const files = ciRuns(all).flatMap((run) => run.files);
-  expect(CI.files.filter((pattern) => !files.some(({ file }) => matches(file, pattern)))).toEqual([]);
+  expect(CI.files.filter((pattern) => !ci.files.some(({ file }) => matches(file, pattern)))).toEqual([]);
+});
+
+test.each(Object.entries(FEATURES))('CI runs and requires the case of %s', (_, feature) => {
+  const jobs = ci.files.filter(({ file }) => matches(file, feature.file));
+  expect(jobs).toHaveLength(1);
+  for (const name of feature.tests) {
+    expect(name).toMatch(new RegExp(jobs[0]?.testNames ?? ''));
+    expect(jobs[0]?.required).toContain(name);
+  }
+});
+
+test('no command has a file twice, because results are stored by file', () => {
+  for (const runs of [quickRuns(all), [ci], [long]]) {
+    const files = runs.flatMap((run) => run.files.map(({ file }) => file));
+    expect(files).toEqual([...new Set(files)]);
+  }
 });
 
 test('every part has files, and every path that it names exists', () => {
-  expect(parts.filter((part) => longRuns(all, [part]).length === 0)).toEqual([]);
+  expect(parts.filter((part) => !long.files.some((job) => job.part === part))).toEqual([]);
   const files = repositoryFiles();
   const concerns = Object.values(PARTS).flatMap((part) => part.concerns);
   expect(concerns.filter((start) => !files.some((file) => file.startsWith(start)))).toEqual([]);

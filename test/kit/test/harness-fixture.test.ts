@@ -14,7 +14,7 @@ function runSample(name: string, env: Record<string, string> = {}) {
 
 test('tests whose server is unavailable are left out by name, and the run passes', () => {
   const { status, stderr } = runSample('needs the server');
-  expect(stderr).toMatch(/Left out: tests in outcomes\.sample\.ts\nNo MySQL 5\.7.*install micromamba/s);
+  expect(stderr).toMatch(/skipped: 2 tests in outcomes\.sample\.ts\n {2}No MySQL 5\.7.*install micromamba/s);
   expect(status).toBe(0);
 });
 

@@ -2,21 +2,16 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { ROOT } from '../programs.js';
-import { CI, PARTS, QUICK } from './selection.js';
+import type { Job, TestFile } from './plan.js';
+import { CI, FEATURES, PARTS, QUICK } from './selection.js';
 
-export interface TestFile {
-  /** Relative to the root. */
-  readonly file: string;
-  readonly project: string;
-}
+export const VITEST = path.join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
 
 export interface Run {
   readonly name: string;
-  readonly files: readonly TestFile[];
-  /** A regular expression that the names of the tests must match. */
-  readonly testNames?: string;
-  /** Set if these are tests that the first run of the same files leaves out. Their times are recorded under it. */
-  readonly share?: 'ci' | 'variants';
+  readonly files: readonly Job[];
+  /** A regular expression. Servers are downloaded in advance only for the names of tests that match it. */
+  readonly downloadsFor?: string;
   readonly workers?: number;
 }
 
@@ -29,7 +24,7 @@ const OUTSIDE_LONG_SUITE =
 
 /** Every file that a project of vitest.config.ts includes. */
 export function listTestFiles(): TestFile[] {
-  const args = [path.join(ROOT, 'node_modules', 'vitest', 'vitest.mjs'), 'list', '--filesOnly', '--json'];
+  const args = [VITEST, 'list', '--filesOnly', '--json'];
   const json = execFileSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
   return (JSON.parse(json) as { file: string; projectName: string }[]).map(({ file, projectName }) => ({
     file: path.relative(ROOT, file),
@@ -40,37 +35,27 @@ export function listTestFiles(): TestFile[] {
 export function quickRuns(all: readonly TestFile[]): Run[] {
   return [
     // One run for all packages, so that each source file is transformed once.
-    { name: 'unit suites', files: filesOf('unit', all) },
+    { name: 'unit suites', files: jobsOf('unit', all) },
     {
       name: 'simulation and promises',
-      files: filesOf('promises', all),
-      testNames: noneOf([...QUICK.leftToCi, ...QUICK.deferred]),
+      files: jobsOf('promises', all),
+      downloadsFor: noneOf(QUICK.deferred),
       workers: WORKERS,
     },
   ];
 }
 
-export function ciRuns(all: readonly TestFile[]): Run[] {
-  const leftToCi = `${noneOf(QUICK.deferred)}.*(${QUICK.leftToCi.join('|')})`;
-  return [
-    { name: 'remaining promises', files: filesOf('promises', all), testNames: leftToCi, share: 'ci' },
-    { name: 'CI suites', files: filesOf('ci', all), testNames: noneOf(CI.deferred), workers: WORKERS },
-  ];
+export function ciRun(all: readonly TestFile[]): Run {
+  return { name: 'CI suites', files: jobsOf('ci', all), downloadsFor: noneOf(CI.deferred), workers: WORKERS };
 }
 
-/** The files of all parts share one run, and with it their servers. A filter by name applies to a whole run. */
-export function longRuns(all: readonly TestFile[], parts: readonly string[]): Run[] {
-  const deferred = (name: string, place: string, names: readonly string[]): Run => ({
-    name,
-    files: parts.includes('variants') ? filesOf(place, all) : [],
-    testNames: names.join('|'),
-    share: 'variants',
-  });
-  return [
-    deferred('variants of npm test', 'promises', QUICK.deferred),
-    deferred('variants of the CI suites', 'ci', CI.deferred),
-    { name: 'long suites', files: parts.flatMap((part) => filesOf(part, all)), workers: WORKERS },
-  ].filter(({ files }) => files.length > 0);
+/** The files of all parts share one run, and with it their servers. */
+export function longRun(all: readonly TestFile[], parts: readonly string[]): Run {
+  const divided = all.map(divide);
+  const files = parts.flatMap((part) =>
+    divided.flatMap((jobs) => jobs[part] ?? []).map((job) => ({ ...job, part })),
+  );
+  return { name: 'long suites', files, workers: WORKERS };
 }
 
 /** The parts that a change of these paths concerns, in the order of `PARTS`. */
@@ -81,10 +66,7 @@ export function partsConcerning(paths: readonly string[], all: readonly TestFile
 
 function partsOfPath(changed: string, all: readonly TestFile[]): string[] {
   const testFile = all.find(({ file }) => file === changed);
-  if (testFile !== undefined) {
-    const place = placeOf(testFile);
-    return [place === 'promises' || place === 'ci' ? 'variants' : place];
-  }
+  if (testFile !== undefined) return Object.keys(divide(testFile));
   // A deleted test, or something that only unit suites and people read. Tests run examples from the manual in docs/.
   if (/\.test\.ts$|^packages\/[^/]+\/test\/|^(?!docs\/).*\.md$/.test(changed)) return [];
   const naming = Object.entries(PARTS)
@@ -108,8 +90,36 @@ function placeOf({ file, project }: TestFile): string {
   return list[0];
 }
 
-function filesOf(place: string, all: readonly TestFile[]): TestFile[] {
-  return all.filter((file) => placeOf(file) === place);
+/** Divides the tests of a file among the places, so that each test has exactly one. */
+function divide(testFile: TestFile): Record<string, Job> {
+  const place = placeOf(testFile);
+  const required = Object.values(FEATURES).flatMap(({ file, tests }) =>
+    matches(testFile.file, file) ? tests : [],
+  );
+  // Only suites on real servers have variants, so no other file is imported by a second command.
+  const hasVariants = testFile.file.startsWith('test/integration/');
+  const only = (testNames: string): Job => ({ ...testFile, testNames });
+
+  if (place === 'promises' && hasVariants)
+    return {
+      promises: { ...only(noneOf([...QUICK.leftToCi, ...QUICK.deferred])), required },
+      ci: { ...only(`${noneOf(QUICK.deferred)}.*(${QUICK.leftToCi.join('|')})`), share: 'ci' },
+      variants: { ...only(QUICK.deferred.join('|')), share: 'variants' },
+    };
+  if (place === 'ci' && hasVariants)
+    return {
+      ci: { ...only(noneOf(CI.deferred)), required },
+      variants: { ...only(CI.deferred.join('|')), share: 'variants' },
+    };
+  if (place in PARTS && required.length > 0) {
+    const names = required.map((start) => `^${start.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')}`);
+    return { ci: { ...only(names.join('|')), share: 'ci', required }, [place]: only(noneOf(names)) };
+  }
+  return { [place]: { ...testFile, required } };
+}
+
+function jobsOf(place: string, all: readonly TestFile[]): Job[] {
+  return all.flatMap((file) => divide(file)[place] ?? []);
 }
 
 function noneOf(names: readonly string[]): string {

@@ -1,6 +1,7 @@
 /**
  * Which command runs which test file. A file belongs to the first list that names it: `QUICK`, then `CI`, then the
  * `PARTS` in their order. The last part takes all that remain, so a new or renamed file always runs somewhere.
+ * `FEATURES` moves single tests from a part's file to CI.
  * A part's suites on real servers are in the folder of `test/integration` that has its name.
  *
  * A pattern is the end of a file's path without `.test.ts`, from the start of a folder or file name. `*` is any text.
@@ -23,14 +24,19 @@ export const QUICK = {
   ],
 };
 
-/** `npm run test:ci`, which `.ci/run` calls after `npm test`. Both together must stay within 30 minutes on two cores. */
+/** `npm run test:ci`, which `.ci/run` calls after `npm test`. Both together must stay within 40 minutes on two cores. */
 export const CI = {
   files: [
     // The suites of the eight promises that `npm test` lacks, and the ordinary mistakes of handlers and effects
     'integration/promises/*',
-    // A failover, with the automatic repair
-    'integration/failover/failover-mysql',
-    // What earlier releases stored, and one install of the tarball
+    // Failovers, with the automatic repair. The tests of each file share a stage, so they cannot run singly.
+    'integration/failover/mysql-failover-repair',
+    'integration/failover/postgres-failover-repair',
+    // From `init` to delivery
+    'integration/delivery/newcomer',
+    'integration/delivery/groups',
+    // What earlier releases stored, the programs written for them, and one install of the tarball
+    'integration/packaging/released-*',
     'integration/upgrades/*',
     'integration/packaging/package-install',
     // The simulations of recovery, rebuilds and bursts
@@ -59,6 +65,73 @@ export const CI = {
     '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
     '^\\w+ of release \\w+ on mariadb',
   ],
+};
+
+export interface Feature {
+  /** A pattern that matches one file. */
+  readonly file: string;
+  /** The beginning of each test's full name, which is the names of its suites and its own, joined by spaces. */
+  readonly tests: readonly string[];
+}
+
+/**
+ * An end-to-end case of each main feature. `test:ci` fails if one is renamed or skipped. Unless `CI` lists the whole file,
+ * it runs only these tests, and the file's part runs the others.
+ */
+export const FEATURES: Readonly<Record<string, Feature>> = {
+  'init to delivery': {
+    file: 'integration/delivery/newcomer',
+    tests: ['a new user on postgres', 'a new user on mysql'],
+  },
+  'a Postgres failover': {
+    file: 'integration/failover/postgres-failover-repair',
+    tests: ['on Postgres 16 a failover needs no command', 'on Postgres 16 the parked and the held key'],
+  },
+  'a MySQL failover': {
+    file: 'integration/failover/mysql-failover-repair',
+    tests: ['on mysql a crash of the primary needs no command', 'on mysql the parked and the held key'],
+  },
+  'a repair': {
+    file: 'integration/recovery/verify',
+    tests: [
+      'on postgres, with the config that init writes after the log is lost under load',
+      'on mysql, with the config that init writes after the log is lost under load',
+    ],
+  },
+  'a rebuild': {
+    file: 'integration/recovery/rebuild',
+    tests: [
+      'on postgres, a rebuild gives parked and pending events their effect once',
+      'on mysql, a rebuild gives parked and pending events their effect once',
+    ],
+  },
+  "an ORM's inbox": {
+    file: 'integration/orms/orm-inbox-app',
+    tests: ["on postgres prisma: with init's config", "on mysql prisma: with init's config"],
+  },
+  groups: {
+    file: 'integration/delivery/groups',
+    tests: ["postgres: with the config of init and groups one tenant's outage"],
+  },
+  'a webhook': {
+    file: 'integration/brokers/webhook-receivers',
+    tests: ['a receiver in python handles each event once and in order'],
+  },
+  Kafka: {
+    file: 'integration/kafka/kafka-pipeline',
+    tests: [
+      'a pipeline on a topic of Kafka is shared by its processes',
+      'a pipeline on a topic of Kafka gives a handler behind a relay',
+    ],
+  },
+  NATS: {
+    file: 'conformance/relay-nats',
+    tests: ['the config that init writes survives SIGKILL'],
+  },
+  'the console in a browser': {
+    file: 'integration/browser/console',
+    tests: ['the console shows a failing key with its error'],
+  },
 };
 
 export interface Part {

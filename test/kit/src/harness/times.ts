@@ -1,19 +1,34 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../programs.js';
+import type { FileResult } from './journal.js';
+import type { Job } from './plan.js';
 
 /** Seconds by test file, relative to the root. Tests that a later command runs have an entry of their own. */
 export type Times = Readonly<Record<string, number>>;
 
-const TIMES_FILE = 'test/times.json';
+export const TIMES_FILE = 'test/times.json';
 
-/** @param share see `Run` in runs.ts */
+/** @param share see `Job` in plan.ts */
 export function timeKey(file: string, share?: string): string {
   return share === undefined ? file : `${file} (${share})`;
 }
 
 export function readTimes(root = ROOT): Times {
   return JSON.parse(readFileSync(path.join(root, TIMES_FILE), 'utf8')) as Times;
+}
+
+/** Only files that passed have a time, because a timeout or a skip would distort it. */
+export function measuredTimes(
+  jobs: readonly Pick<Job, 'file' | 'share'>[],
+  results: ReadonlyMap<string, FileResult>,
+): Times {
+  return Object.fromEntries(
+    jobs.flatMap(({ file, share }) => {
+      const result = results.get(file);
+      return result?.state === 'passed' ? [[timeKey(file, share), result.seconds]] : [];
+    }),
+  );
 }
 
 /** Rewrites the committed times. Files that did not run keep their entries, and files that are gone lose them. */
