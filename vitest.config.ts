@@ -30,17 +30,20 @@ const alone = [
   'packages/telemetry/test/tracing/tracing.test.ts',
 ];
 
-/** Unit suites that play thousands of keys or schedules. They would add half to the unit suites' time. */
+/** Unit suites that play thousands of keys or schedules, start many processes or run a compiler. `npm test` has no time for them. */
 const longUnits = [
+  'packages/cli/test/tsconfig.test.ts',
+  'packages/stores/test/local/file-offsets.test.ts',
   'packages/core/test/{executor,parking}-model.test.ts',
   'packages/delivery/test/batches/failures.test.ts',
   'packages/delivery/test/telemetry/log-grouping.test.ts',
-  'packages/kafka/test/relay/record-batch.test.ts',
+  'packages/kafka/test/relay/{outage,record-batch}.test.ts',
   'packages/mysql/test/position-order.test.ts',
   'packages/source-kit/test/documents.test.ts',
+  'test/architecture/surface.test.ts',
   'test/kit/test/judge-properties.test.ts',
-  'packages/delivery/test/dead-letters/{active-keys,failing-keys,isolation}.test.ts',
-  'packages/delivery/test/engine/outages.test.ts',
+  'packages/delivery/test/dead-letters/{active-keys,failing-keys,isolation,release}.test.ts',
+  'packages/delivery/test/engine/{groups,outages,rate-limits}.test.ts',
   'packages/pipeline/test/origins/origins.test.ts',
 ];
 
