@@ -149,6 +149,7 @@ test('only the chosen tests of a file run, and a required one that is renamed or
   using sample = suiteOf(
     {
       kept: `${PASSES} test('of another command', () => raise('it ran'));`,
+      unserved: `beforeAll(() => raise('No server.', 'SERVER_UNAVAILABLE')); ${PASSES}`,
       renamed: `test('succeeds', () => {});`,
       skipped: `test.skip('passes', () => {});`,
     },
@@ -158,5 +159,6 @@ test('only the chosen tests of a file run, and a required one that is renamed or
   expect(output).toMatch(/kept \| 1 \| 0 \| 1 \| 0 \| 0 \| \d+ \| ok/);
   expect(output).toContain('failed: renamed.test.js: No test named "passes" ran');
   expect(output).toContain('failed: skipped.test.js: No test named "passes" ran');
+  expect(output).not.toContain('unserved.test.js: No test named');
   expect(output).toContain('── sample: FAILED');
 });

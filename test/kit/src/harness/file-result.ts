@@ -43,6 +43,8 @@ export function failuresOf(task: TestCase | TestSuite | TestModule): Failure[] {
 
 /** The required tests that were renamed or skipped. `STRANDLINE_TEST_REQUIRE` decides about an unavailable server. */
 export function missingCases(module: TestModule, job: Job | undefined): Failure[] {
+  // A failed hook or import also keeps them from running, and its own error says why.
+  if (!module.ok()) return [];
   const names = [...module.children.allTests()]
     .filter((test) => test.result().state !== 'skipped' || unavailable(test) !== undefined)
     .map(nameOf);

@@ -115,7 +115,7 @@ export default class ResultReporter implements Reporter {
 function printFailure({ where, error }: Failure): void {
   const linesOf = (text: unknown): string[] => (typeof text === 'string' ? text.split('\n') : []);
   const [cause = '', ...rest] = String(error.message).split('\n');
-  const frames = linesOf(error.stack).filter((line) => /^\s+at (?!.*node_modules).*:\d+/.test(line));
+  const frames = linesOf(error.stack).filter((line) => /^\s+at (?!.*node(_modules|:)).*:\d+/.test(line));
   const details = [...rest, ...linesOf(error.diff).slice(0, DIFF_LINES), ...frames.slice(0, FRAMES)];
   print([`failed: ${where}: ${cause}`, ...details.map((line) => `  ${line}`)]);
 }
