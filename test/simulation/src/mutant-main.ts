@@ -3,9 +3,12 @@ import { isSimulationName, simulations } from './simulations.js';
 
 /** Runs in a build with a mutation, until the first schedule fails. Prints the figures as JSON. */
 const [name, recorded] = process.argv.slice(2);
-if (!isSimulationName(name)) throw new Error('usage: mutant-main.js SIMULATION [SEED]');
+if (!isSimulationName(name)) throw new Error('usage: mutant-main.js SIMULATION [SEED OR NAME, AS JSON]');
 const simulation = await simulations[name]();
-const figures = recorded === undefined ? noFigures() : await simulation.playSeeds(Number(recorded), 1, 1);
+const figures =
+  recorded === undefined
+    ? noFigures()
+    : await simulation.playSchedule(JSON.parse(recorded) as number | string);
 if (figures.broken.length === 0) add(figures, await simulation.playFound(1));
 if (figures.broken.length === 0) add(figures, await simulation.playSeeds(1, simulation.runs.mutant, 1));
 process.stdout.write(JSON.stringify(figures));

@@ -20,8 +20,8 @@ const PACKAGES: Readonly<Record<string, string>> = {
   simulation: here,
 };
 
-/** For each mutation's name, a seed that finds it. A mutation that a regression schedule finds has none. */
-type Seeds = Readonly<Record<string, number>>;
+/** For each mutation's name, the schedule that finds it: a seed, or the name of a regression schedule. */
+type Seeds = Readonly<Record<string, number | string>>;
 
 const SEEDS_FILE = path.join(here, 'mutation-seeds.json');
 
@@ -50,7 +50,7 @@ export class MutantBuild implements AsyncDisposable {
     return build;
   }
 
-  /** Plays until a schedule fails: the recorded seed, the regression schedules, and then the seeds from 1. */
+  /** Plays until a schedule fails: the recorded one, the regression schedules, and then the seeds from 1. */
   async play(simulation: SimulationName, { name, file, line, becomes }: Mutation): Promise<Figures> {
     const [packageName = '', ...rest] = file.split('/');
     const target = path.join(this.#scope, packageName, 'dist', ...rest);
@@ -66,7 +66,7 @@ export class MutantBuild implements AsyncDisposable {
       const main = path.join(this.#scope, 'simulation', 'dist', 'mutant-main.js');
       const seed = this.#seeds[name];
       return JSON.parse(
-        await output(main, [simulation, ...(seed === undefined ? [] : [String(seed)])]),
+        await output(this.#folder, main, [simulation, ...(seed === undefined ? [] : [JSON.stringify(seed)])]),
       ) as Figures;
     } finally {
       await writeFile(target, source);
@@ -81,7 +81,7 @@ export class MutantBuild implements AsyncDisposable {
 /** Plays every mutation and rewrites the recorded seeds. Returns the names of the mutations that nothing has found. */
 export async function recordSeeds(print: (line: string) => void): Promise<string[]> {
   await using build = await MutantBuild.create();
-  const seeds: Record<string, number> = {};
+  const seeds: Record<string, number | string> = {};
   const survivors: string[] = [];
   for (const simulation of Object.keys(mutations) as SimulationName[])
     for (const mutation of mutations[simulation]) {
@@ -89,7 +89,7 @@ export async function recordSeeds(print: (line: string) => void): Promise<string
       const [first] = broken;
       print(`${mutation.name}: ${first?.error ?? 'not found'} (${String(runs)} schedules)`);
       if (first === undefined) survivors.push(mutation.name);
-      else if (first.name === undefined) seeds[mutation.name] = first.seed;
+      else seeds[mutation.name] = first.name ?? first.seed;
     }
   await writeFile(SEEDS_FILE, `${JSON.stringify(seeds, null, 2)}\n`);
   return survivors;
@@ -100,12 +100,17 @@ function isRun(file: string): boolean {
   return !file.endsWith('.d.ts') && !file.endsWith('.map');
 }
 
-function output(main: string, args: readonly string[]): Promise<string> {
+function output(folder: string, main: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     // A schedule allocates only short-lived objects, so a larger young generation saves collections.
     const child = spawn(process.execPath, ['--max-semi-space-size=32', main, ...args], {
-      // Loading extra certificates is a tenth of the start.
-      env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
+      env: {
+        ...process.env,
+        // Loading extra certificates is a tenth of the start.
+        NODE_EXTRA_CA_CERTS: undefined,
+        // Only one file differs between two starts. Node checks each cached file against its source.
+        NODE_COMPILE_CACHE: path.join(folder, 'compiled'),
+      },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     let text = '';

@@ -38,10 +38,16 @@ export class Simulation<Scenario extends { readonly seed: number }> {
     const figures = noFigures();
     for (const { name, scenario } of this.#definition.found) {
       if (figures.broken.length >= enough) break;
-      const { broken, ...rest } = await this.#playOne(scenario);
-      add(figures, { ...rest, broken: broken.map((one) => ({ ...one, name })) });
+      add(figures, await this.#playOne(scenario, name));
     }
     return figures;
+  }
+
+  /** Plays one seed, or the regression schedule with this name if there is one. */
+  async playSchedule(schedule: number | string): Promise<Figures> {
+    if (typeof schedule === 'number') return this.playSeeds(schedule, 1, 1);
+    const found = this.#definition.found.find(({ name }) => name === schedule);
+    return found === undefined ? noFigures() : this.#playOne(found.scenario, found.name);
   }
 
   /** The smallest schedule that still fails, and its trace. */
@@ -66,10 +72,13 @@ export class Simulation<Scenario extends { readonly seed: number }> {
     ];
   }
 
-  async #playOne(scenario: Scenario): Promise<Figures> {
+  async #playOne(scenario: Scenario, name?: string): Promise<Figures> {
     const world = this.#definition.worldOf(scenario);
     const error = await play(world);
-    const broken = error === null ? [] : [{ seed: scenario.seed, error: error.message }];
+    const broken =
+      error === null
+        ? []
+        : [{ seed: scenario.seed, ...(name !== undefined && { name }), error: error.message }];
     return { runs: 1, ...this.#definition.figuresOf(scenario), seen: { ...world.seen }, broken };
   }
 }
