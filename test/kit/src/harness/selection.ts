@@ -180,7 +180,14 @@ export const PARTS: Readonly<Record<string, Part>> = {
   packaging: {
     about: 'Node versions, package managers, bundlers, a git install, and the demo',
     files: ['integration/packaging/*'],
-    concerns: ['infra/release/', 'test/integration/packaging/', 'examples/', 'packages/conformance/', ...CLI],
+    concerns: [
+      'infra/release/',
+      'test/integration/packaging/',
+      'test/surface/programs/',
+      'examples/',
+      'packages/conformance/',
+      ...CLI,
+    ],
   },
   orms: {
     about: 'writing events, and the inbox, with drivers and ORMs',
