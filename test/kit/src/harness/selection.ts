@@ -232,7 +232,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     concerns: ['docs/runbooks/', 'packages/cli/', 'packages/handlers/', ...POSTGRES, ...RECOVERY],
   },
   clusters: {
-    about: 'HAProxy, strict Patroni, Group Replication, Galera, semi-sync, PgBouncer and Sentinel',
+    about: 'HAProxy, Group Replication, Galera, semi-sync, PgBouncer and Sentinel',
     files: ['integration/clusters/*'],
     concerns: ['packages/cli/', 'packages/handlers/', ...SOURCES, ...RECOVERY],
   },
