@@ -3,6 +3,7 @@ import { tally } from './figures.js';
 import { found } from './found.js';
 import { found as foundWithGroups } from './groups/found.js';
 import { groupScenarioOf } from './groups/scenario.js';
+import { limits } from './limits.js';
 import { scenarioOf } from './outage-scenario.js';
 import { overflowScenarioOf } from './overflow-scenario.js';
 import type { Scenario } from './scenario.js';
@@ -26,7 +27,7 @@ const common: Omit<Definition<Scenario>, 'runs' | 'found' | 'scenarioOf'> = {
 export const delivery = new Simulation<Scenario>({
   ...common,
   runs: { default: 100_000, mutant: 20_000 },
-  found,
+  found: [...found, ...limits],
   scenarioOf,
 });
 

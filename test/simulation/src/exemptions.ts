@@ -1,241 +1,294 @@
-/** Where an oracle accepts less than the promises say, with the sentence of the manual that states the limit. */
+/**
+ * Where an oracle accepts less than the promises say. Each entry has the sentence of the manual that states the limit, and a
+ * schedule that fails without the exemption: its simulation, and its name or seed.
+ */
 export const EXEMPTIONS = {
   // Delivery
   resumeAtCheckpoint: {
     page: 'docs/reference/rare-faults.md',
     sentence: 'Those events are repeated if the pipeline restarts before the next checkpoint.',
+    neededBy: [
+      'delivery',
+      'seed 54033984: a checkpoint that had timed out arrived while the next owner was starting',
+    ],
   },
   repeatedDeadLetter: {
     page: 'docs/reference/promises.md',
     sentence:
       'An event that was being parked, or handled from the dead-letter table, at the time of a crash can be delivered again.',
+    neededBy: ['delivery', 'a process is killed before it can record a handled dead letter'],
   },
   placeOfRepair: {
     page: 'docs/guides/replay.md',
     sentence: 'The rows of a repair all lie where it took place, so a range has all of them or none.',
+    neededBy: ['recovery', 'a replay begins after a repair, and before the commit of one of its rows'],
   },
   repeatedSuspect: {
     page: 'docs/reference/promises.md',
     sentence:
       'During the search for an event that crashes the process, an event settles only when the SQL store has recorded the end of its call.',
+    neededBy: ['delivery', 857],
   },
   repeatedSuffix: {
     page: 'docs/reference/promises.md',
     sentence:
       'Any change of owner repeats the events whose progress the former owner did not save, as a crash does.',
+    neededBy: [
+      'delivery',
+      'seed 5028173: a hold was reported as applied by a session that had ended meanwhile',
+    ],
   },
   leftOut: {
     page: 'docs/reference/promises.md',
     sentence:
       "An event that an operator or `onFailure: 'skip'` has skipped or discarded counts as settled, and the later events of its key pass it.",
+    neededBy: ['projections', 'a row that was discarded without a key came back once it was corrected'],
   },
   needsOperator: {
     page: 'docs/reference/promises.md',
     sentence: 'A parked or halted key waits for an operator, unless a retry schedule applies to it.',
+    neededBy: ['delivery', 'a key is parked without a retry schedule'],
   },
   fullWindow: {
     page: 'docs/reference/promises.md',
     sentence:
       "Without `deadLetters`, with `overflow: 'pause'` or `maxPerKey`, or at `parking.limits`, a stuck key keeps its events in the window (10,000 events by default).",
+    neededBy: ['delivery', 'a stuck key fills the window'],
   },
   fullKey: {
     page: 'docs/reference/promises.md',
     sentence: "With `overflow: 'pause'`, reading also stops when one key reaches `maxPerKey`.",
+    neededBy: ['delivery', 'a stuck key reaches maxPerKey'],
   },
   noFreeCall: {
     page: 'docs/reference/promises.md',
     sentence:
       'Handlers that do not end can take every call that `concurrency` or `parking.concurrency` allows, and other keys then wait.',
+    neededBy: ['delivery', 'a hung handler has the only call'],
   },
   sharedBatch: {
     page: 'docs/reference/promises.md',
     sentence: 'The keys of a batch wait for its call, and for the calls that split it after a failure.',
+    neededBy: ['delivery', 'half of a failed batch hangs'],
   },
   retriedWhole: {
     page: 'docs/reference/promises.md',
     sentence:
       "With `onFailure: 'skip'` and batches of one key, a healthy event behind a bad one of its key waits for two rounds of retries: the batch's, and then the bad event's.",
+    neededBy: ['delivery', 'a batch of one key begins with a bad event'],
   },
   crashSearch: {
     page: 'docs/reference/promises.md',
     sentence: 'During the search for an event that crashes the process, each call holds up all other keys.',
+    neededBy: ['delivery', 'a suspect hangs'],
   },
   formerOwnerWaits: {
     page: 'docs/reference/promises.md',
     sentence: 'A process that has lost ownership cannot take over again until its handlers have ended.',
+    neededBy: ['delivery', 'a former owner has a hung handler'],
   },
   catchUpWindow: {
     page: 'docs/reference/promises.md',
     sentence:
       "After a change of owner, a failed event makes the pipeline read on to its key's dead letters, even if the window is full.",
+    neededBy: ['delivery', 'a repeated event fails a window ahead of its dead letter'],
   },
   overlapWithFormerOwner: {
     page: 'docs/reference/promises.md',
     sentence:
       "Handlers that are running when a process freezes, is disconnected or loses ownership continue until they observe `ctx.signal`, and can overlap with the new owner's.",
+    neededBy: ['delivery', 'a frozen process called handlers before it noticed the new owner'],
   },
   shortFreeze: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'A takeover during a freeze of a second or less is noticed only when the process next hears from a server.',
+    neededBy: ['delivery', 'a standby takes over during a short freeze'],
   },
   unreadHold: {
     page: 'docs/reference/promises.md',
     sentence:
       'An owner that is frozen, or cannot reach the store of the pause and holds, applies a new one only when it has read it.',
+    neededBy: ['delivery', 'a key is held while the offset store is away'],
   },
   raisedThreshold: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'each reopening takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
+    neededBy: ['delivery', 'a second outage follows the first at once'],
   },
 
   // Groups
   beyondWindow: {
     page: 'docs/guides/groups.md',
     sentence: 'Groups take turns only among the events in the window.',
+    neededBy: ['groups', 'a slow group fills the window'],
   },
   fullGroup: {
     page: 'docs/guides/groups.md',
     sentence: 'Retries, dead letters and timed-out calls count.',
+    neededBy: ['delivery', 'a hung handler has the only call of its group'],
   },
   fewFailingKeys: {
     page: 'docs/guides/groups.md',
     sentence: 'Fewer failing keys are retried and parked as usual.',
+    neededBy: ['groups', 'a group with two keys is down'],
   },
 
   // Recovery
   beforeHistory: {
     page: 'docs/reference/promises.md',
     sentence: 'Rows that are older than the history, or committed while it was off, are not checked.',
+    neededBy: ['recovery', 75],
   },
   deletedWithoutTrace: {
     page: 'docs/reference/promises.md',
     sentence:
       'An event that the history never recorded, and whose row was deleted, is reported only if something shows that the outbox deletes its rows.',
+    neededBy: ['recovery', 'the table is truncated during a gap'],
   },
   disguisedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'A new row can pass for an old one with its id if that is older than the history, or was undeliverable, has expired, and had the same key or none.',
+    neededBy: ['recovery', 'a row in a lost log has the id and key of an expired, undeliverable one'],
   },
   takenForSkipped: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       "After `offsets set` has skipped rows, a row that a new server's log omits can pass for one of them, and the pipeline then only warns.",
+    neededBy: ['recovery', 'a new log omits a row with an old id, after an operator has skipped another'],
   },
   uncheckedLog: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       '**Replay instead of moving the offset back** over a change of server, because only the log after the offset is checked against the table.',
+    neededBy: ['recovery', 'the offset was moved back over a parked event that the new log omits'],
   },
   undeletedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'A deleted row that a failover or restore brings back counts as missing, which can stop a start, and a repair repeats it, if the history is in another database and its entry has expired.',
-  },
-  supersededRow: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      'A skipped event counts as delivered once a new row with its id has been read, also if a failover then brings the old row back.',
-  },
-  foundAfterRepair: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      'If `offsets set` moves back to an event whose row a repair could not find, that event follows the rows of the repair.',
+    neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
   deletedDuringRepair: {
     page: 'docs/reference/rare-faults.md',
     sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',
+    neededBy: ['recovery', 'a row was deleted after a repair had read it'],
   },
   outdatedAnswer: {
     page: 'docs/reference/promises.md',
     sentence:
       'A failover, restore, truncation or lost offset while a command runs can make its answer out of date, or make it wait for commits that were lost.',
+    neededBy: ['recovery', 'the offset of a repair was lost while verify ran'],
   },
   pendingThenLost: {
     page: 'docs/reference/promises.md',
     sentence:
       'An event that is still in the log counts as safe. If the log is lost while the command runs, only the next start or `verify` may report that event.',
+    neededBy: ['recovery', 'the log is lost while verify runs'],
   },
   acceptedLoss: {
     page: 'docs/guides/verify.md',
     sentence: 'Then run `strandline verify --accept`, so that the possible loss is not reported again.',
+    neededBy: ['recovery', 'a failover kept the list of a repair and lost its doubts'],
   },
   keylessRow: {
     page: 'docs/reference/promises.md',
     sentence: 'A parked row whose key is unknown is ordered with no key until it gets one.',
+    neededBy: ['recovery', 'a corrected row parked its new key from before an event that was held'],
   },
   confirmedRepair: {
     page: 'docs/guides/verify.md',
     sentence:
       'The repair asks first if it gives up a log or moves to another database, or may deliver a row twice or after newer events of its key.',
+    neededBy: ['recovery', 'the offset goes back into a skipped part, and a repair delivers the rest of it'],
   },
   lateInReplay: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'A row that a repair has warned of as following newer events can be replayed behind them, also if the handler had got it earlier.',
+    neededBy: ['recovery', 'a confirmed repair records a dead letter that the offset was moved past'],
   },
   unplacedLoss: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
+    neededBy: ['recovery', 'a failover lost a row without a key that a repair had read'],
   },
   expiredLoss: {
     page: 'docs/reference/rare-faults.md',
     sentence: 'A lost commit whose entry had expired counts as deleted, which prevents rebuilds.',
+    neededBy: ['recovery', 'a repair parked a row, its entry expired, and a failover lost it'],
   },
   lostDeadLetter: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       "The dead letter of a lost commit has no place in a repair's order, so rows that the repair repeats can follow it.",
+    neededBy: ['projections', 'a repair repeated a row behind the dead letter of a lost commit'],
   },
   restoredSetOffset: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'An offset that an operator has set overrides the checkpoint, also when a restore of the offset store brings it back.',
+    neededBy: ['recovery', 'a restore brought back an offset that an operator had set'],
   },
   unnoticedRestore: {
     page: 'docs/reference/promises.md',
     sentence:
       "If the offset and the checkpoint differ at a start, or the SQL store's server has changed or restarted, the pipeline resumes from the checkpoint. That repeats the events whose dead letters, history or inbox effects may be gone.",
+    neededBy: ['recovery', 'a restore of the store takes the effects of a settled range'],
   },
   lostHold: {
     page: 'docs/reference/promises.md',
     sentence: 'One that no running owner had applied yet is lost unnoticed.',
+    neededBy: ['recovery', 'a failover loses a hold that no owner has seen'],
   },
   forgottenNeighbour: {
     page: 'docs/guides/cleaning-up.md',
     sentence:
       'After the outbox has moved to another server, also list the pipelines that have not followed yet, because the pruner may not recognize them.',
+    neededBy: [
+      'recovery',
+      'a neighbour had missed a failover before the move, and the pruning pipeline had no history',
+    ],
   },
   prunedUnderOldId: {
     page: 'docs/guides/cleaning-up.md',
     sentence: 'Ids must not be reused.',
+    neededBy: ['recovery', 'a skipped row is pruned under the id and key of an expired, undeliverable one'],
   },
   failedDeletion: {
     page: 'docs/guides/cleaning-up.md',
     sentence: 'After a failed deletion, a replay waits for up to a minute.',
+    neededBy: ['recovery', 'a call to the store fails during a deletion by pruning'],
   },
   undoneDeletion: {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'If a failover or restore takes the SQL store back to the middle of a deletion by pruning, a replay waits for up to a minute.',
+    neededBy: [
+      'recovery',
+      'a failover brings back the announcement of a deletion, and a replay waits until it has lapsed',
+    ],
   },
   unacceptedReformat: {
     page: 'docs/runbooks/schema-change.md',
     sentence:
       'Any other row looks like a new one with a reused id: its key cannot be rebuilt, and a repair stops to ask.',
+    neededBy: ['recovery', 'a confirmed repair took restored texts for new rows, and their entries expired'],
   },
   unreplayableRange: {
     page: 'docs/guides/replay.md',
     sentence:
       'A range with missing events is refused before anything is delivered, unless you add `--allow-incomplete`.',
+    neededBy: ['recovery', 'the log is released while a replay that allows omissions is interrupted'],
   },
   expiredEvents: {
     page: 'docs/guides/replay.md',
     sentence:
       'Once events have expired from the history, a replay from `earliest` warns and exits with 5; `--from-table` takes them, and all events before a gap, from the outbox.',
+    neededBy: ['recovery', 'an abandoned plan does not excuse a row that a new server omits'],
   },
 
   // Rebuilds
@@ -243,20 +296,63 @@ export const EXEMPTIONS = {
     page: 'docs/guides/replay.md',
     sentence:
       'A replay that meets a lost log or a repair on the way, or cannot finish a key that it has begun, stops with the same error.',
+    neededBy: ['projections', 'a failover during a rebuild lost every row'],
   },
   onlyInLog: {
     page: 'docs/guides/cleaning-up.md',
     sentence:
       'If rows were deleted before it began, or none are left, a lost log can keep it from finishing.',
+    neededBy: ['projections', 'a replay had read pruned rows from a binlog that was then purged'],
   },
   ranMeanwhile: {
     page: 'docs/guides/operating.md',
     sentence:
       'If the key is being delivered, a skip or discard takes up to two seconds to stop it. Events that ran meanwhile count as handled.',
+    neededBy: ['projections', 'a key is discarded while its dead letters run, and then rebuilt'],
   },
 } as const;
 
-/** Marks the place in an oracle at which an exemption applies. */
-export function exempt(_name: keyof typeof EXEMPTIONS, applies: boolean): boolean {
-  return applies;
+export type Exemption = keyof typeof EXEMPTIONS;
+
+export function isExemption(name: string): name is Exemption {
+  return Object.hasOwn(EXEMPTIONS, name);
+}
+
+/** The exemptions that one schedule has used. */
+export interface Usage {
+  readonly excused: Set<Exemption>;
+  readonly allowedFor: Set<Exemption>;
+  /** The schedule is played without this one. */
+  readonly withdrawn: Exemption | null;
+}
+
+/** A thread has one clock, and so plays one schedule at a time. */
+let usage: Usage = { excused: new Set(), allowedFor: new Set(), withdrawn: null };
+
+/** Returns the record that the next schedule fills. */
+export function trackUsage(withdrawn: Exemption | null): Usage {
+  usage = { excused: new Set(), allowedFor: new Set(), withdrawn };
+  return usage;
+}
+
+/**
+ * Excuses a violation, and counts the schedule. Call it only once the violation is established, as in
+ * `if (isLate && !exempt(...)) broken(...)`. If two exemptions cover a violation, the first one is counted.
+ */
+export function exempt(name: Exemption, applies: boolean): boolean {
+  return use(usage.excused, name, applies);
+}
+
+/**
+ * Relaxes a later check, or changes the schedule, before any violation is known. For example, the oracle forgets a hold that a
+ * failover may have lost. The schedule counts only if it fails when it is played again without the exemption.
+ */
+export function allowFor(name: Exemption, applies: boolean): boolean {
+  return use(usage.allowedFor, name, applies);
+}
+
+function use(used: Set<Exemption>, name: Exemption, applies: boolean): boolean {
+  if (!applies || name === usage.withdrawn) return false;
+  used.add(name);
+  return true;
 }

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { testSeed } from '@strandline/test-kit/seed';
+import { isExemption, type Exemption } from './exemptions.js';
 import type { BrokenSeed, Figures } from './figures.js';
 import { recordSeeds } from './mutants.js';
 import { isSimulationName, simulations, type SimulationName } from './simulations.js';
@@ -17,7 +18,11 @@ const { values } = parseArgs({
     found: { type: 'boolean', default: false },
     /** Plays every schedule, and counts the failures by rule. */
     'keep-going': { type: 'boolean', default: false },
-    /** Plays the mutations instead, and records a seed that finds each. */
+    /** Plays a schedule again where only that shows whether it needs an exemption. */
+    exemptions: { type: 'boolean', default: false },
+    /** Withdraws this exemption, so that the schedules that need it fail. */
+    without: { type: 'string' },
+    /** Plays the mutations instead, and records a schedule that finds each. */
     'record-mutations': { type: 'boolean', default: false },
     /** Prints the figures of each simulation as a line of JSON, and nothing else. */
     json: { type: 'boolean', default: false },
@@ -27,6 +32,7 @@ const { values } = parseArgs({
 const seed = wholeNumber('seed', values.seed, 0);
 const threads = wholeNumber('threads', values.threads, 1);
 const keepGoing = values['keep-going'];
+const counting = { decides: values.exemptions, without: exemptionOf(values.without) };
 const names = Object.keys(simulations)
   .filter(isSimulationName)
   .filter((name) => (values.only ?? name) === name);
@@ -49,8 +55,8 @@ for (const name of names) {
   };
   const began = process.hrtime.bigint();
   const figures = values.found
-    ? await simulation.playFound()
-    : await playOnThreads({ simulation: name, first: seed, runs, keepGoing }, threads, progress);
+    ? await simulation.playFound(Infinity, counting)
+    : await playOnThreads({ simulation: name, first: seed, runs, keepGoing, counting }, threads, progress);
   const seconds = Number(process.hrtime.bigint() - began) / 1e9;
   if (values.json) print(JSON.stringify({ seed, seconds, ...figures }));
   else await report(name, figures, seconds);
@@ -61,25 +67,29 @@ for (const name of names) {
 }
 
 async function report(name: SimulationName, figures: Figures, seconds: number): Promise<void> {
-  const { runs, seen, faults, rows, broken } = figures;
+  const { runs, seen, faults, rows, excused, undecided, broken } = figures;
   print(
     '',
     `${name}: ${String(runs)} schedules from seed ${String(seed)} in ${seconds.toFixed(1)} s: ${String(Math.round(runs / seconds))} a second`,
     `seen: ${listed({ rows, ...seen })}`,
     `faults: ${listed(faults)}`,
+    `schedules that an exemption excused: ${listed(excused) || 'none'}`,
+    `further schedules that may need one (--exemptions decides): ${listed(undecided) || 'none'}`,
     `broken promises: ${String(broken.length)}`,
   );
   if (keepGoing) {
     printRules(broken);
     return;
   }
+  const without = values.without === undefined ? '' : ` --without ${values.without}`;
   for (const { seed: one, name: found, error } of broken)
     print(
       `\n${found ?? `seed ${String(one)}`}: ${error}`,
-      `again: npm run simulate -- --only ${name} ${found === undefined ? `--seed ${String(one)} --runs 1` : '--found'}`,
+      `again: npm run simulate -- --only ${name} ${found === undefined ? `--seed ${String(one)} --runs 1` : '--found'}${without}`,
     );
   const [first] = broken;
-  if (first !== undefined) print(...(await (await simulations[name]()).explain(first.seed, first.name)));
+  if (first !== undefined)
+    print(...(await (await simulations[name]()).explain(first.seed, first.name, counting)));
 }
 
 function printRules(broken: readonly BrokenSeed[]): void {
@@ -104,6 +114,11 @@ function wholeNumber(name: string, text: string, least: number): number {
   const number = Number(text);
   if (Number.isSafeInteger(number) && number >= least) return number;
   return refuse(`--${name} takes a whole number from ${String(least)} on, not ${text}.`);
+}
+
+function exemptionOf(name: string | undefined): Exemption | undefined {
+  if (name === undefined || isExemption(name)) return name;
+  return refuse(`--without takes a name from exemptions.ts, not ${name}.`);
 }
 
 function refuse(problem: string): never {

@@ -1,6 +1,6 @@
 import type { Offset, OutboxEvent, Position, StoredCheckpoint } from '@strandline/core';
 import type { Machine } from './clock.js';
-import { exempt } from './exemptions.js';
+import { allowFor, exempt } from './exemptions.js';
 import { compare, LOG_START, type Log, type Row } from './world/log.js';
 
 /** The observed state of one row. */
@@ -9,6 +9,8 @@ interface RowState {
   /** The last ownership session in which a live handler call for it succeeded. */
   settledIn: number;
   settledAt: number;
+  /** That call was part of a search for an event that crashes the process. */
+  wasSuspect: boolean;
   /** Skipped or discarded, so later rows of its key may pass it. */
   isLeftOut: boolean;
   /** In the dead-letter table. */
@@ -25,7 +27,7 @@ interface Hold {
   readonly known: Set<Machine>;
 }
 
-/** Milliseconds within which an owner must notice a hold from another process, once the faults are over. */
+/** Milliseconds within which an owner must notice a hold from another process. */
 const HOLD_NOTICED_WITHIN = 1_500;
 /** The crashes after which events run alone, and after which one of them may be blamed. */
 const CRASHES = { search: 3, blame: 5 };
@@ -70,8 +72,8 @@ export class Promises {
   /** The last ownership session that has looked for an event that crashes the process. */
   #searchedIn = 0;
   readonly #now: () => number;
-  /** The time at which the faults ended. */
-  quietSince = Infinity;
+  /** When each process was last frozen, or failed to reach the store of the holds. */
+  readonly #cutOffAt = new Map<Machine, number>();
   #owner: Machine | null = null;
   #savedWatermark: Position = LOG_START;
   /** The stored checkpoint, and the one that the saved offset names. */
@@ -124,7 +126,7 @@ export class Promises {
   #fallBack({ watermark, completed, epoch }: Offset): void {
     const stored = this.#overtaken?.watermark === watermark ? this.#overtaken : this.#checkpoint;
     if (stored === null || this.#named === undefined) return;
-    if (!exempt('resumeAtCheckpoint', this.#named !== stored.id)) return;
+    if (!allowFor('resumeAtCheckpoint', this.#named !== stored.id)) return;
     if (compare(stored.watermark, this.#savedWatermark) < 0) this.#savedWatermark = stored.watermark;
     const covered = new Set(this.#covered(watermark, completed));
     const takenBack = this.#log.rows.filter((row) => !covered.has(row) && this.#of(row).isAcknowledged);
@@ -137,6 +139,11 @@ export class Promises {
   held(key: string): void {
     this.#trace(() => `held: ${key}`);
     if (!this.#holds.has(key)) this.#holds.set(key, { since: this.#now(), known: new Set() });
+  }
+
+  /** Until now, the process could not read the holds. */
+  wasCutOff(machine: Machine): void {
+    this.#cutOffAt.set(machine, this.#now());
   }
 
   /** A process has confirmed that it applies the hold. */
@@ -179,6 +186,7 @@ export class Promises {
    * more window of events that an earlier owner settled but did not save, and the rows that a checkpoint has taken back.
    */
   holds(unsettled: number, limit: number): void {
+    if (unsettled <= limit) return;
     const mayCatchUp = exempt('catchUpWindow', this.seen.terms > 1 && this.seen.parked > 0);
     const window = mayCatchUp ? 2 * limit + this.#takenBack : limit;
     this.#require(
@@ -187,7 +195,7 @@ export class Promises {
     );
   }
 
-  ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean): void {
+  ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean, isSuspect: boolean): void {
     const key = rows[0]?.event.key ?? '';
     this.#trace(() => `${machine.name} ${hasSucceeded ? 'is done with' : 'fails with'} ${namesOf(rows)}`);
     this.#runningIn(machine).delete(key);
@@ -195,12 +203,8 @@ export class Promises {
     for (const row of rows) {
       const state = this.#of(row);
       state.hasSucceeded = true;
-      if (
-        this.#owner !== machine ||
-        state.letter !== 'none' ||
-        exempt('repeatedSuspect', this.#searchedIn === this.seen.terms)
-      )
-        continue;
+      if (this.#owner !== machine || state.letter !== 'none') continue;
+      state.wasSuspect = isSuspect && this.#searchedIn === this.seen.terms;
       state.settledIn = this.seen.terms;
       state.settledAt = this.#now();
     }
@@ -247,10 +251,15 @@ export class Promises {
     if (this.#owner !== machine) return;
     const covered = new Set(this.#covered(watermark, completed));
     const forgotten = this.#log.rows.find((row) => {
-      const { settledIn, settledAt, isAcknowledged, letter } = this.#of(row);
+      const { settledIn, settledAt, wasSuspect, isAcknowledged, letter } = this.#of(row);
       // A row can settle between the reading of the watermark and the send, though no time passes.
       const isSettled = (settledIn === this.seen.terms && settledAt < this.#now()) || isAcknowledged;
-      return isSettled && !covered.has(row) && !exempt('repeatedDeadLetter', letter !== 'none');
+      return (
+        isSettled &&
+        !covered.has(row) &&
+        !exempt('repeatedSuspect', wasSuspect && !isAcknowledged) &&
+        !exempt('repeatedDeadLetter', letter !== 'none')
+      );
     });
     this.#require(
       forgotten === undefined,
@@ -339,7 +348,9 @@ export class Promises {
 
   /** The faults are over and all work is done. */
   finished(offset: Offset | null): void {
-    const lost = this.#waitingBut(new Set());
+    const lost = this.#log.rows.find(
+      (row) => !this.hasSucceeded(row) && !exempt('leftOut', this.#of(row).isLeftOut),
+    );
     this.#require(
       lost === undefined,
       `1: row ${String(lost?.n)} of key ${String(lost?.event.key)} never reached its handler`,
@@ -353,8 +364,9 @@ export class Promises {
 
   #checkHold(machine: Machine, key: string, hold: Hold | undefined): void {
     if (hold === undefined) return;
-    const since = exempt('unreadHold', hold.since < this.quietSince) ? this.quietSince : hold.since;
-    const heard = this.#now() - since > HOLD_NOTICED_WITHIN;
+    const isOverdue = (since: number): boolean => this.#now() - since > HOLD_NOTICED_WITHIN;
+    const heard =
+      isOverdue(hold.since) && !exempt('unreadHold', !isOverdue(this.#cutOffAt.get(machine) ?? -Infinity));
     this.#require(
       !hold.known.has(machine) && !heard,
       `of operators: a handler of key ${key} starts though it is held, and its process knows`,
@@ -365,9 +377,9 @@ export class Promises {
     const state = this.#keyOf(key);
     const [head] = rows;
     if (
-      exempt('repeatedSuffix', state.term !== this.seen.terms) &&
       head !== undefined &&
-      head.nth <= state.last
+      head.nth <= state.last &&
+      exempt('repeatedSuffix', state.term !== this.seen.terms)
     ) {
       // Each new session may repeat a suffix of the handled events once.
       state.last = head.nth - 1;
@@ -377,7 +389,7 @@ export class Promises {
     for (const row of rows) {
       this.#require(row.event.key === key, `2: row ${String(row.n)} in a turn of key ${key}`);
       this.#require(
-        row.nth <= this.#next(key, last),
+        row.nth <= last + 1 || exempt('leftOut', row.nth <= this.#next(key, last)),
         `2: row ${String(row.n)} of key ${key} starts before the one before it has settled`,
       );
       this.#require(row.nth > last, `2: row ${String(row.n)} of key ${key} starts again behind later ones`);
@@ -389,13 +401,11 @@ export class Promises {
     const state = this.#of(row);
     if (state.starts > 0 && state.hasSucceeded) this.seen.redelivered += 1;
     state.starts += 1;
+    if (!state.isAcknowledged) return;
     const isOver =
       state.letter === 'handled' ||
       (state.hasSucceeded && !exempt('repeatedDeadLetter', state.letter === 'waiting'));
-    this.#require(
-      !(state.isAcknowledged && isOver),
-      `5: row ${String(row.n)} is delivered again though it was saved as settled`,
-    );
+    this.#require(!isOver, `5: row ${String(row.n)} is delivered again though it was saved as settled`);
   }
 
   /** The index of the key's first event after `last` that was not skipped or discarded. */
@@ -403,7 +413,7 @@ export class Promises {
     const rows = this.#log.ofKey(key);
     for (let nth = last + 1; nth < rows.length; nth += 1) {
       const row = rows[nth];
-      if (row !== undefined && !exempt('leftOut', this.#of(row).isLeftOut)) return nth;
+      if (row !== undefined && !this.#of(row).isLeftOut) return nth;
     }
     return Infinity;
   }
@@ -411,7 +421,7 @@ export class Promises {
   #waitingBut(keys: ReadonlySet<string>): Row | undefined {
     return this.#log.rows.find((row) => {
       const { hasSucceeded, isLeftOut } = this.#of(row);
-      return !keys.has(row.event.key) && !hasSucceeded && !exempt('leftOut', isLeftOut);
+      return !keys.has(row.event.key) && !hasSucceeded && !isLeftOut;
     });
   }
 
@@ -430,6 +440,7 @@ export class Promises {
       hasSucceeded: false,
       settledIn: 0,
       settledAt: 0,
+      wasSuspect: false,
       isLeftOut: false,
       letter: 'none',
       isAcknowledged: false,

@@ -61,6 +61,8 @@ export interface Scenario {
   readonly behaviour: HandlerBehaviour;
   /** The index of a row whose handler crashes the process until the faults are over. */
   readonly poison: number | null;
+  /** A call that hangs until the faults are over: the index of its first row, and how many calls that row has had before. */
+  readonly hanging?: { readonly row: number; readonly call: number };
   /** The number of processes. */
   readonly processes: number;
   /** After a disconnect, a `slot` is unconfirmed until the client reconnects (Postgres), and a `lock` is lost (MySQL). */

@@ -1,4 +1,5 @@
-import { add, noFigures, type Figures } from './figures.js';
+import { trackUsage, type Exemption } from './exemptions.js';
+import { add, noFigures, tally, type Figures } from './figures.js';
 import { play, type Playable } from './play.js';
 import { shrunk, type Shrinkable } from './shrink.js';
 
@@ -14,6 +15,14 @@ export interface Definition<Scenario> extends Shrinkable<Scenario> {
   figuresOf(scenario: Scenario): Pick<Figures, 'rows' | 'faults'>;
 }
 
+/** How schedules treat the exemptions. */
+export interface Counting {
+  /** Plays a schedule again without each exemption that it has only allowed for. */
+  readonly decides?: boolean;
+  /** An exemption that does not apply. */
+  readonly without?: Exemption | undefined;
+}
+
 /** Plays and minimizes the schedules of one kind. */
 export class Simulation<Scenario extends { readonly seed: number }> {
   readonly #definition: Definition<Scenario>;
@@ -27,31 +36,32 @@ export class Simulation<Scenario extends { readonly seed: number }> {
   }
 
   /** Plays `runs` seeds from `first`, and stops when `enough` of them have broken a promise. */
-  async playSeeds(first: number, runs: number, enough: number): Promise<Figures> {
+  async playSeeds(first: number, runs: number, enough: number, counting: Counting = {}): Promise<Figures> {
     const figures = noFigures();
     for (let seed = first; seed < first + runs && figures.broken.length < enough; seed += 1)
-      add(figures, await this.#playOne(this.#definition.scenarioOf(seed)));
+      add(figures, await this.#playOne(this.#definition.scenarioOf(seed), counting));
     return figures;
   }
 
-  async playFound(enough = Infinity): Promise<Figures> {
+  async playFound(enough = Infinity, counting: Counting = {}): Promise<Figures> {
     const figures = noFigures();
     for (const { name, scenario } of this.#definition.found) {
       if (figures.broken.length >= enough) break;
-      add(figures, await this.#playOne(scenario, name));
+      add(figures, await this.#playOne(scenario, counting, name));
     }
     return figures;
   }
 
   /** Plays one seed, or the regression schedule with this name if there is one. */
-  async playSchedule(schedule: number | string): Promise<Figures> {
-    if (typeof schedule === 'number') return this.playSeeds(schedule, 1, 1);
+  async playSchedule(schedule: number | string, counting: Counting = {}): Promise<Figures> {
+    if (typeof schedule === 'number') return this.playSeeds(schedule, 1, 1, counting);
     const found = this.#definition.found.find(({ name }) => name === schedule);
-    return found === undefined ? noFigures() : this.#playOne(found.scenario, found.name);
+    return found === undefined ? noFigures() : this.#playOne(found.scenario, counting, found.name);
   }
 
   /** The smallest schedule that still fails, and its trace. */
-  async explain(seed: number, name: string | undefined): Promise<string[]> {
+  async explain(seed: number, name: string | undefined, { without }: Counting = {}): Promise<string[]> {
+    trackUsage(without ?? null);
     const definition = this.#definition;
     const broken = definition.found.find((one) => one.name === name)?.scenario ?? definition.scenarioOf(seed);
     const errorOf = (scenario: Scenario): Promise<Error | null> => play(definition.worldOf(scenario));
@@ -72,13 +82,36 @@ export class Simulation<Scenario extends { readonly seed: number }> {
     ];
   }
 
-  async #playOne(scenario: Scenario, name?: string): Promise<Figures> {
+  async #playOne(
+    scenario: Scenario,
+    { decides = false, without }: Counting,
+    name?: string,
+  ): Promise<Figures> {
+    const { excused, allowedFor } = trackUsage(without ?? null);
     const world = this.#definition.worldOf(scenario);
     const error = await play(world);
     const broken =
       error === null
         ? []
         : [{ seed: scenario.seed, ...(name !== undefined && { name }), error: error.message }];
-    return { runs: 1, ...this.#definition.figuresOf(scenario), seen: { ...world.seen }, broken };
+    const seen = { ...world.seen };
+    const undecided: Exemption[] = [];
+    for (const exemption of [...allowedFor].filter((one) => !excused.has(one))) {
+      if (!decides || error !== null) undecided.push(exemption);
+      else if (await this.#failsWithout(exemption, scenario)) excused.add(exemption);
+    }
+    return {
+      runs: 1,
+      ...this.#definition.figuresOf(scenario),
+      seen,
+      excused: tally([...excused]),
+      undecided: tally(undecided),
+      broken,
+    };
+  }
+
+  async #failsWithout(exemption: Exemption, scenario: Scenario): Promise<boolean> {
+    trackUsage(exemption);
+    return (await play(this.#definition.worldOf(scenario))) !== null;
   }
 }

@@ -40,7 +40,7 @@ function schedule(
   return { ...timed, keys: [...new Set(commits.flatMap(({ keys }) => keys))], commits, ...rest };
 }
 
-/** Schedules with groups that have failed before, or that detect a mutation that few seeds do. */
+/** Schedules with groups that have failed before, detect a mutation that few seeds do, or need an exemption. */
 export const found: readonly FoundScenario[] = [
   {
     name: 'a rate limit holds through several takeovers in a second',
@@ -108,5 +108,19 @@ export const found: readonly FoundScenario[] = [
         ],
       },
     ),
+  },
+  {
+    name: 'a group with two keys is down',
+    scenario: schedule([writes(1, 'a', named('a', 2))], {
+      faults: [{ at: 0, kind: 'group outage', group: 'a', lasts: 4_000 }],
+    }),
+  },
+  {
+    name: 'a slow group fills the window',
+    scenario: schedule([writes(1, 'a', named('a', 60)), writes(2, 'b', ['b0'])], {
+      faults: [],
+      options: { ...timed.options, concurrency: 1 },
+      grouping: { slow: { a: 400 }, timed: { overflows: false } },
+    }),
   },
 ];

@@ -1,4 +1,4 @@
-import { exempt } from '../exemptions.js';
+import { allowFor } from '../exemptions.js';
 import type { Grouping } from '../scenario.js';
 import type { Call } from '../world/handlers.js';
 import type { World } from '../world/world.js';
@@ -56,7 +56,7 @@ export class Limits {
       const { member, session, ctx } = call;
       if (groupOf(call) !== group || member.isDead) return false;
       if (session === promises.seen.terms) return true;
-      return !exempt('overlapWithFormerOwner', member.stream?.isCut === true || ctx.signal.aborted);
+      return !allowFor('overlapWithFormerOwner', member.stream?.isCut === true || ctx.signal.aborted);
     }).length;
   }
 
@@ -72,7 +72,7 @@ export class Limits {
     const { hung, log } = this.#world;
     const groups = [...hung].map(({ call }) => groupOf(call));
     const isFull = (group: string): boolean => groups.filter((one) => one === group).length >= this.#cap;
-    return log.rows.filter(({ group }) => exempt('fullGroup', isFull(group))).map(({ event }) => event.key);
+    return log.rows.filter(({ group }) => allowFor('fullGroup', isFull(group))).map(({ event }) => event.key);
   }
 
   #throttledUntil(group: string): number {

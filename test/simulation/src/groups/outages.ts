@@ -1,4 +1,4 @@
-import { exempt } from '../exemptions.js';
+import { allowFor } from '../exemptions.js';
 import type { Call } from '../world/handlers.js';
 import type { Row } from '../world/log.js';
 import type { Member } from '../world/member.js';
@@ -119,7 +119,7 @@ export class Outages {
 
   #isExcused(group: string): boolean {
     const keys = this.#current().refusedKeys.get(group)?.size ?? 0;
-    return !exempt('fewFailingKeys', keys < this.#threshold);
+    return keys > 0 && !allowFor('fewFailingKeys', keys < this.#threshold);
   }
 
   #countProbe(group: string): void {

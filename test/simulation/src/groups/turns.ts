@@ -1,4 +1,4 @@
-import { exempt } from '../exemptions.js';
+import { allowFor } from '../exemptions.js';
 import type { Grouping } from '../scenario.js';
 import type { Call } from '../world/handlers.js';
 import type { Row } from '../world/log.js';
@@ -154,9 +154,13 @@ export class Turns {
       if (isLeftOut || isSaved || this.#succeededIn.get(row) === promises.seen.terms) continue;
       const isInWindow = behind < horizon;
       const isHealthy = !destination.isDown(row.group) && !poisoned.has(row.group);
-      const isHidden = exempt('beyondWindow', !isInWindow && !this.#overflows);
       if (clock.now < (this.#backoffEnds.get(row) ?? 0)) blocked.add(key);
-      if (!blocked.has(key) && !hasSucceeded && isHealthy && !isHidden)
+      if (
+        !blocked.has(key) &&
+        !hasSucceeded &&
+        isHealthy &&
+        !allowFor('beyondWindow', !isInWindow && !this.#overflows)
+      )
         due.push({
           row,
           behind,

@@ -1,7 +1,6 @@
 import { PermanentError, SNAPSHOT_PREFIX, type OutboxEvent } from '@strandline/core';
 import type { ReplayStart } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf, type Pipeline } from '@strandline/pipeline/parsed';
-import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { nameOf, PIPELINE } from './oracle.js';
@@ -111,8 +110,7 @@ export class Client {
     await process.call(this.#store, () => {
       world.say(() => `${process.name} handles ${nameOf(row)} at ${event.position}`);
       const isRepaired = event.position.startsWith(SNAPSHOT_PREFIX);
-      // A session that began before a restore cannot know of it yet. Its events must come again.
-      if (!exempt('unnoticedRestore', restoresAtOpen !== world.storeRestores)) world.oracle.applying(row);
+      world.oracle.applying(row, restoresAtOpen !== world.storeRestores);
       world.seen.corrected += Number(isDamaged(row));
       world.seen.repaired += Number(isRepaired);
       world.effects.push({

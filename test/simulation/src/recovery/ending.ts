@@ -22,13 +22,10 @@ export async function finish(world: World): Promise<void> {
   const wasIntact =
     !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
   const first = await verdict(world);
-  const mayBeForgotten = exempt(
-    'undeletedRow',
-    world.rows.some((row) => world.mayBeForgotten(row)),
-  );
+  const mayBeForgotten = world.rows.some((row) => world.mayBeForgotten(row));
   // A receiver may have dropped a row that took an earlier one's id, so that doubt is due.
   const isDoubtDue = first === 'unknown' && new Set(world.rows.map(({ id }) => id)).size < world.rows.length;
-  if (wasIntact && first !== 'complete' && !mayBeForgotten && !isDoubtDue)
+  if (wasIntact && first !== 'complete' && !isDoubtDue && !exempt('undeletedRow', mayBeForgotten))
     oracle.broken('verify raises a false alarm', first);
   // Only a repair tells a replay that the part of the log behind a moved offset had no events.
   if (first === 'missing' || faults.wasOffsetSet) {
@@ -66,30 +63,32 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
   const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));
   const outcome = await replayAll(world, 'none');
-  if (exempt('unacceptedReformat', isUnaccepted)) return;
-  if (exempt('unreplayableRange', !isVerified || world.wasHistoryOff || lacksPayload)) return;
+  const hasGap = !isVerified || world.wasHistoryOff || lacksPayload;
   const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));
-  if (!exempt('expiredEvents', hasExpired)) judge(world, 'a whole history cannot be replayed', outcome);
-  else if (outcome.kind === 'failed' && !exempt('unreplayableRange', wouldClearTooMuch(outcome.message)))
-    oracle.broken('a history that expires cannot be replayed', outcome.message);
-  if (!hasExpired || exempt('unreplayableRange', deleted.length > 0)) return;
-  if (exempt('unacceptedReformat', world.wereTakenForNew)) return;
+  const isRefusedForHook = hasExpired && outcome.kind === 'failed' && wouldClearTooMuch(outcome.message);
+  judge(
+    world,
+    hasExpired ? 'a history that expires cannot be replayed' : 'a whole history cannot be replayed',
+    outcome,
+    () =>
+      exempt('expiredEvents', hasExpired && outcome.kind === 'done') ||
+      exempt('unreplayableRange', hasGap || isRefusedForHook) ||
+      exempt('unacceptedReformat', isUnaccepted),
+  );
+  if (!hasExpired || hasGap) return;
   // `repaired` lacks a parked row whose entry is gone.
-  const lost = [...world.faults.lostFromRepair];
-  if (
-    exempt(
-      'expiredLoss',
-      lost.some((row) => world.mayHaveExpired(row)),
-    )
-  )
-    return;
-  if (
-    !exempt(
-      'undeletedRow',
-      rows.some((row) => world.mayBeForgotten(row)),
-    )
-  )
-    judge(world, 'the table does not make up for expired events', await replayAll(world, 'fromTable'));
+  const hasExpiredLoss = [...world.faults.lostFromRepair].some((row) => world.mayHaveExpired(row));
+  const mayBeForgotten = rows.some((row) => world.mayBeForgotten(row));
+  judge(
+    world,
+    'the table does not make up for expired events',
+    await replayAll(world, 'fromTable'),
+    () =>
+      exempt('unreplayableRange', deleted.length > 0) ||
+      exempt('unacceptedReformat', isUnaccepted || world.wereTakenForNew) ||
+      exempt('expiredLoss', hasExpiredLoss) ||
+      exempt('undeletedRow', mayBeForgotten),
+  );
 }
 
 function wouldClearTooMuch(refusal: string): boolean {
@@ -100,9 +99,16 @@ function replayAll(world: World, option: ReplayCommand['option']): Promise<Outco
   return replay(world, { kind: 'replay', from: 'earliest', key: null, option, killAfter: null });
 }
 
-function judge({ oracle }: World, rule: string, outcome: Outcome<ReplaySummary>): void {
-  if (outcome.kind === 'failed') oracle.broken(rule, outcome.message);
-  if (outcome.kind === 'done' && !outcome.value.complete)
+/** @param mayLackEvents excuses a refusal or an incomplete result, and no other failure */
+function judge(
+  { oracle }: World,
+  rule: string,
+  outcome: Outcome<ReplaySummary>,
+  mayLackEvents: () => boolean,
+): void {
+  if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && mayLackEvents()))
+    oracle.broken(rule, `${outcome.code}: ${outcome.message}`);
+  if (outcome.kind === 'done' && !outcome.value.complete && !mayLackEvents())
     oracle.broken(rule, `it is not complete: ${outcome.value.omissions.join(' ')}`);
 }
 
@@ -110,11 +116,10 @@ async function catchUp(world: World): Promise<void> {
   const { oracle, operator, clock, service } = world;
   const began = clock.now;
   // The operator's last command may be a replay that waits for a failed deletion.
-  const deadline = (): number =>
-    CATCH_UP + (exempt('failedDeletion', world.deletionLapsesAt > began) ? world.deletionLapsesAt : began);
+  const isInTime = (): boolean => clock.now < began + CATCH_UP || world.excusesWaitAt(clock.now - CATCH_UP);
   const target = world.database.end;
   let caughtUpAt = Infinity;
-  for (let check = 0; clock.now < deadline(); check += 1) {
+  for (let check = 0; isInTime(); check += 1) {
     const effects = world.effects.length;
     await world.sleep(CHECK);
     // A command can be waiting for a hold that a restore has brought back.

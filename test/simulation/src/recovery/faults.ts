@@ -1,4 +1,4 @@
-import { exempt } from '../exemptions.js';
+import { allowFor } from '../exemptions.js';
 import { FORKED, lastEventOf } from './continuity.js';
 import type { Row } from './database.js';
 import { nameOf, PIPELINE } from './oracle.js';
@@ -100,12 +100,12 @@ export class Faults {
     const hidden = [...this.#unshifted].flatMap(([row, point]) =>
       point > read && row.point <= read ? row : [],
     );
-    if (exempt('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted, ...hidden]);
+    if (allowFor('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted, ...hidden]);
   }
 
   /** The offset may have passed these rows before the log was checked. */
   movingBack(): void {
-    if (exempt('uncheckedLog', this.#omittedLate.size > 0))
+    if (allowFor('uncheckedLog', this.#omittedLate.size > 0))
       for (const row of this.#omittedLate) this.#world.database.omitted.delete(row);
   }
 
@@ -147,7 +147,7 @@ export class Faults {
           this.rewinds += 1;
           this.#loseOffsets(restore);
           // A slot may have been released beyond it.
-          this.mayStop ||= exempt('restoredSetOffset', isSet && this.#world.scenario.setup.log === 'slot');
+          this.mayStop ||= allowFor('restoredSetOffset', isSet && this.#world.scenario.setup.log === 'slot');
         };
       }
       case 'lose offsets':
@@ -221,6 +221,7 @@ export class Faults {
     const { database, oracle, offsets } = world;
     const { incarnation } = database;
     const standby = database.standby();
+    const copiedAt = world.clock.now;
     const restoreStore = world.scenario.setup.sharedStore ? world.backUpStore() : null;
     if (isPrepared) database.horizon = Math.min(database.horizon, database.end);
     world.say(() => 'the standby stops receiving');
@@ -254,12 +255,16 @@ export class Faults {
       const lastEvent = isCurrent && 'lastEvent' in saved.identity ? lastEventOf(saved) : null;
       this.isLossUnreported =
         discarded.some(({ point }) => point === lastEvent) &&
-        !exempt('outdatedAnswer', world.isRepairing && world.storeRestores > (restoreStore === null ? 0 : 1));
+        !allowFor(
+          'outdatedAnswer',
+          world.isRepairing && world.storeRestores > (restoreStore === null ? 0 : 1),
+        );
       // A hold that the standby lacks survives only if the owner has noted it in the offset.
       const isWatched = isPrepared && world.service.isRunning && world.scenario.setup.failingCalls === 0;
       const openedAt = world.owners.get(PIPELINE)?.openedAt ?? Infinity;
-      for (const [key, heldAt] of world.holds)
-        if (exempt('lostHold', !isWatched || world.clock.now - Math.max(heldAt, openedAt) < HOLD_NOTED))
+      const lacking = [...world.holds].filter(([, heldAt]) => restoreStore !== null && heldAt >= copiedAt);
+      for (const [key, heldAt] of lacking)
+        if (allowFor('lostHold', !isWatched || world.clock.now - Math.max(heldAt, openedAt) < HOLD_NOTED))
           world.holds.delete(key);
     };
   }

@@ -1,5 +1,6 @@
 import { deletedRows } from './found/deleted-rows.js';
 import { failovers } from './found/failovers.js';
+import { limits } from './found/limits.js';
 import { parkedKeys } from './found/parked-keys.js';
 import { pruning } from './found/pruning.js';
 import { reformatted } from './found/reformatted.js';
@@ -16,4 +17,5 @@ export const found: readonly Found[] = [
   ...pruning,
   ...replays,
   ...reformatted,
+  ...limits,
 ];

@@ -1,4 +1,4 @@
-import { exempt } from '../exemptions.js';
+import { allowFor, exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 
 export const PIPELINE = 'orders';
@@ -29,8 +29,6 @@ export interface Facts {
   showsDeletions(): boolean;
   /** It has the id of a row from before the history, of which only the id is recorded. */
   isDisguised(row: Row): boolean;
-  /** Whether a failover has brought it back after a newer row had taken its id. */
-  isSuperseded(row: Row): boolean;
   /** A failover has undone its deletion, and not the expiry of its entry. */
   mayBeForgotten(row: Row): boolean;
   readonly hasNeighbour: boolean;
@@ -64,8 +62,8 @@ export class Oracle {
   unrecordedBelow = 0;
   readonly #facts: Facts;
   readonly #handedOver = new Set<Row>();
-  /** Rows that were neither in the table nor dead letters when a repair began. */
-  readonly #notFound = new Set<Row>();
+  /** The other rows with the excuse `accepted` have left no trace. */
+  readonly #acceptedByOperator = new Set<Row>();
   /** Rows that a pipeline has ever handled or stored, whatever a restore has made of that. */
   readonly #read = new Set<string>();
   /** The command that has reported each row as safe. */
@@ -102,18 +100,22 @@ export class Oracle {
     this.#read.add(`${pipeline} ${String(row.n)}`);
   }
 
-  /** The live handler's effect is about to be stored. */
-  applying(row: Row): void {
+  /**
+   * The live handler's effect is about to be stored.
+   *
+   * @param missedRestore its session began before a restore and cannot know of it yet, so its events must come again
+   */
+  applying(row: Row, missedRestore: boolean): void {
     // A repair takes its rows from the table.
-    this.#handedOver.add(row);
-    if (!this.owed.includes(row) || !isOrdered(row)) return;
-    for (const earlier of this.#unsettled().filter(
-      (one) => isOrdered(one) && one.key === row.key && one.n < row.n,
-    )) {
+    if (!missedRestore) this.#handedOver.add(row);
+    if (!this.owed.includes(row)) return;
+    for (const earlier of this.#unsettled().filter((one) => one.key === row.key && one.n < row.n)) {
+      const isWaiting = this.#facts.letterOf(earlier) === 'waiting';
+      if (!isWaiting && this.excuses.has(earlier)) continue;
+      if (exempt('keylessRow', !isOrdered(row) || !isOrdered(earlier))) continue;
+      if (exempt('unnoticedRestore', missedRestore)) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
-      if (exempt('foundAfterRepair', this.#notFound.has(earlier) && this.excuses.has(earlier))) continue;
-      if (this.#facts.letterOf(earlier) === 'waiting') this.broken('a dead letter is overtaken', detail);
-      else if (!this.excuses.has(earlier)) this.broken(this.#lossOf(earlier), detail);
+      this.broken(isWaiting ? 'a dead letter is overtaken' : this.#lossOf(earlier), detail);
     }
   }
 
@@ -146,13 +148,16 @@ export class Oracle {
         'declared',
       );
     if (verdict !== 'complete') return;
-    for (const row of open.filter((one) => this.#isJudged(one))) {
-      if (this.#isTraceless(row)) {
+    for (const row of open) {
+      // Success is no violation yet while the row can still come.
+      const accepts = this.#facts.isComing(row) ? allowFor : exempt;
+      if (!this.#isJudged(row, accepts)) continue;
+      if (this.#isTraceless(row, accepts)) {
         this.excuses.set(row, 'accepted');
         continue;
       }
       if (
-        exempt(
+        accepts(
           'deletedDuringRepair',
           this.#facts.isInRepair && !this.#facts.isInTable(row) && this.excuses.has(row),
         )
@@ -172,14 +177,15 @@ export class Oracle {
   doubted(rows: readonly Row[], excuse: 'declared' | 'accepted'): void {
     for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
       const isLost = this.excuses.has(row) || !this.#facts.isComing(row);
-      if (rows.includes(row) && isLost && this.excuses.get(row) !== 'accepted') this.excuses.set(row, excuse);
+      if (!rows.includes(row) || !isLost || this.excuses.get(row) === 'accepted') continue;
+      this.excuses.set(row, excuse);
+      if (excuse === 'accepted') this.#acceptedByOperator.add(row);
     }
   }
 
   /** A repair cannot deliver a deleted row, or tell one from before the history. It must then not claim success. */
   repairing(): void {
     for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
-      if (!this.#facts.isInTable(row) && this.#facts.letterOf(row) === null) this.#notFound.add(row);
       const isOutOfReach = !this.#facts.isInTable(row) || row.n < this.unrecordedBelow;
       const excuse = isOutOfReach || this.#facts.isDisguised(row) ? 'declared' : undefined;
       if (excuse !== undefined && !this.excuses.has(row)) this.excuses.set(row, excuse);
@@ -188,12 +194,13 @@ export class Oracle {
 
   /** An automatic repair may pass over no row, except those that `verify` cannot see either. */
   repairingAutomatically(): void {
-    for (const row of this.#unsettled()) if (this.#isTraceless(row)) this.excuses.set(row, 'accepted');
+    for (const row of this.#unsettled())
+      if (this.#isTraceless(row, allowFor)) this.excuses.set(row, 'accepted');
   }
 
   /** A repair has moved the offset past these rows, so the log will not deliver them. */
   leftToRepair(rows: readonly Row[]): void {
-    for (const row of rows) if (this.#isDeletedWithoutTrace(row)) this.traceless.add(row);
+    for (const row of rows) if (this.#isDeletedWithoutTrace(row, allowFor)) this.traceless.add(row);
     for (const row of this.#unsettled())
       if (rows.includes(row) && this.traceless.has(row) && this.#facts.letterOf(row) === null)
         this.excuses.set(row, 'accepted');
@@ -203,12 +210,11 @@ export class Oracle {
     if (!this.owed.includes(row)) return;
     const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);
     const isAwaited =
-      this.#facts.hasNeighbour && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour);
-    if (isAwaited && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row))
+      this.#facts.hasNeighbour && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row);
+    if (isAwaited && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour))
       this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
-    const hasOldId = this.#facts.hasOldId(row);
-    if (exempt('prunedUnderOldId', hasOldId && this.excuses.has(row))) return;
-    if (!hasRead(PIPELINE) && this.#facts.letterOf(row) === null && this.#isJudged(row))
+    if (hasRead(PIPELINE) || this.#facts.letterOf(row) !== null || !this.#isJudged(row, exempt)) return;
+    if (!exempt('prunedUnderOldId', this.#facts.hasOldId(row) && this.excuses.has(row)))
       this.broken('prune deletes an unread row', nameOf(row));
   }
 
@@ -220,10 +226,11 @@ export class Oracle {
       const effects = this.effectsOf(key).filter(({ row }) => isOrdered(row));
       const newest = this.owed.findLast((row) => effects.some((effect) => effect.row === row));
       const last = effects.at(-1);
-      if (last === undefined || newest === undefined || last.row === newest) continue;
+      if (last === undefined || newest === undefined || last.row === newest || this.excuses.has(newest))
+        continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
       if (exempt('undeletedRow', this.#facts.mayBeForgotten(last.row))) continue;
-      if (!exempt('confirmedRepair', last.isReviewed) && !this.excuses.has(newest))
+      if (!exempt('confirmedRepair', last.isReviewed))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }
   }
@@ -251,23 +258,22 @@ export class Oracle {
   }
 
   /** A row that the operator has passed over is still missing, if the table and the history can show that. */
-  #isJudged(row: Row): boolean {
+  #isJudged(row: Row, accepts: typeof exempt): boolean {
     const excuse = this.excuses.get(row);
-    if (exempt('supersededRow', excuse === 'passed' && this.#facts.isSuperseded(row))) return false;
     if (excuse === 'passed')
-      return this.#facts.isInTable(row) && !exempt('beforeHistory', row.n < this.unrecordedBelow);
-    return !exempt('acceptedLoss', excuse === 'accepted');
+      return this.#facts.isInTable(row) && !accepts('beforeHistory', row.n < this.unrecordedBelow);
+    return excuse !== 'accepted' || (this.#acceptedByOperator.has(row) && !accepts('acceptedLoss', true));
   }
 
-  #isTraceless(row: Row): boolean {
+  #isTraceless(row: Row, accepts: typeof exempt): boolean {
     const isComing = this.#facts.isComing(row);
-    if (exempt('disguisedRow', this.#facts.isDisguised(row) && (this.excuses.has(row) || !isComing)))
+    if (accepts('disguisedRow', this.#facts.isDisguised(row) && (this.excuses.has(row) || !isComing)))
       return true;
-    return !isComing && this.#isDeletedWithoutTrace(row);
+    return !isComing && this.#isDeletedWithoutTrace(row, accepts);
   }
 
-  #isDeletedWithoutTrace(row: Row): boolean {
-    return exempt('deletedWithoutTrace', !this.#facts.isInTable(row) && !this.#facts.showsDeletions());
+  #isDeletedWithoutTrace(row: Row, accepts: typeof exempt): boolean {
+    return accepts('deletedWithoutTrace', !this.#facts.isInTable(row) && !this.#facts.showsDeletions());
   }
 
   #kindOf(row: Row): string {
@@ -285,7 +291,7 @@ export class Oracle {
 
 /** A row without a key cannot hold up the later rows of the key that its correction gives it. */
 export function isOrdered({ fate }: Row): boolean {
-  return !exempt('keylessRow', fate === 'keyless');
+  return fate !== 'keyless';
 }
 
 export function nameOf({ n, id, key }: Row): string {

@@ -6,9 +6,11 @@ import { KEYS } from './scenario.js';
 /** The rows that a replay must have, by the live handler's effects before it began. */
 export class ReplayOracle {
   readonly #oracle: Oracle;
+  readonly #broken: Oracle['broken'];
   readonly #expected: readonly Row[];
 
-  constructor(oracle: Oracle, isInRange: (row: Row) => boolean) {
+  constructor(oracle: Oracle, isInRange: (row: Row) => boolean, broken: Oracle['broken']) {
+    this.#broken = broken;
     this.#oracle = oracle;
     this.#expected = KEYS.flatMap((key) => oracle.effectsOf(key).map(({ row }) => row)).filter(isInRange);
   }
@@ -16,18 +18,19 @@ export class ReplayOracle {
   /**
    * @param replayed the rows that the replay has handled, in order
    * @param isDue whether the replay must have this row of its range
+   * @param mayLack whether an exemption covers a due row that is absent
    */
   completed(
     replayed: readonly Row[],
     isDue: (row: Row) => boolean,
+    mayLack: (row: Row) => boolean,
     isDiscarded: (row: Row) => boolean,
   ): void {
-    const oracle = this.#oracle;
     const discarded = replayed.find(isDiscarded);
-    if (discarded !== undefined) oracle.broken('a replay has a commit that was lost', nameOf(discarded));
+    if (discarded !== undefined) this.#broken('a replay has a commit that was lost', nameOf(discarded));
     const due = this.#expected.filter(isDue);
-    const absent = due.find((row) => !replayed.includes(row));
-    if (absent !== undefined) oracle.broken('a complete replay lacks an event', nameOf(absent));
+    const absent = due.find((row) => !replayed.includes(row) && !mayLack(row));
+    if (absent !== undefined) this.#broken('a complete replay lacks an event', nameOf(absent));
     for (const key of KEYS)
       this.#checkOrder(
         key,
@@ -38,23 +41,14 @@ export class ReplayOracle {
   /** Where a repair has changed the live order, either order will do. */
   #checkOrder(key: string, replayed: readonly Row[]): void {
     const live = this.#oracle.effectsOf(key);
-    if (
-      exempt(
-        'confirmedRepair',
-        live.some(({ isReviewed }) => isReviewed),
-      ) ||
-      !isInOrder(live.map(({ row }) => row))
-    )
-      return;
-    if (
-      exempt(
-        'lateInReplay',
-        replayed.some((row) => this.#oracle.late.has(row)),
-      )
-    )
-      return;
-    if (!isInOrder(replayed))
-      this.#oracle.broken(
+    if (isInOrder(replayed) || !isInOrder(live.map(({ row }) => row))) return;
+    // The rows of which no repair has warned must still be in order.
+    const unreviewed = replayed.filter(
+      (row) => !live.some((effect) => effect.row === row && effect.isReviewed),
+    );
+    const timely = unreviewed.filter((row) => !this.#oracle.late.has(row));
+    if (!exempt('confirmedRepair', isInOrder(unreviewed)) && !exempt('lateInReplay', isInOrder(timely)))
+      this.#broken(
         'a complete replay is out of order',
         `key ${key}: rows ${replayed.map(({ n }) => n).join(' ')}`,
       );

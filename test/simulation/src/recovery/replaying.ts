@@ -26,9 +26,14 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     ...(option === 'fromTable' && after === undefined && { fromTable: true }),
   };
   const { rewinds } = faults;
+  const broken = (rule: string, detail: string): void => {
+    if (!exempt('outdatedAnswer', faults.rewinds !== rewinds)) oracle.broken(rule, detail);
+  };
+  const traceless = new Set(oracle.owed.filter((row) => isTraceless(world, row)));
   const expected = new ReplayOracle(
     oracle,
-    (row) => row.n > (after?.n ?? -1) && (key ?? row.key) === row.key && !isTraceless(world, row),
+    (row) => row.n > (after?.n ?? -1) && (key ?? row.key) === row.key,
+    broken,
   );
   const isPoisonSkipped = oracle.owed.every((row) =>
     isDamaged(row) ? row.n < world.healedBelow : row.fate !== 'poison' || world.letterOf(row) === 'skipped',
@@ -51,11 +56,10 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   };
   let outcome = await run(killAfter ?? COMMAND_TIMEOUT);
   if (outcome.kind === 'killed') outcome = await run(COMMAND_TIMEOUT);
-  if (exempt('outdatedAnswer', faults.rewinds !== rewinds)) return outcome;
 
   const start = clients.findLast(({ replayStart }) => replayStart !== null)?.replayStart;
   if (start?.complete === false && world.hasHistory && option === 'none')
-    oracle.broken('onReplayStart runs for an incomplete replay', 'allowIncomplete was not set');
+    broken('onReplayStart runs for an incomplete replay', 'allowIncomplete was not set');
   if (
     outcome.kind === 'failed' &&
     outcome.code === 'REPLAY_FAILED' &&
@@ -63,7 +67,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     world.rows.length === rowsBefore &&
     !mayFail
   )
-    oracle.broken('a skipped event stops a replay', outcome.message);
+    broken('a skipped event stops a replay', outcome.message);
   if (outcome.kind !== 'done' || outcome.value.state !== 'completed') return outcome;
   const isComplete = outcome.value.complete;
   world.seen.completeReplays += Number(isComplete);
@@ -77,18 +81,17 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   // A resumed replay reports what it has lost since the hook ran.
   const isWhole = isComplete || clients.at(-1)?.replayStart?.complete === true;
   // A replay that was not refused may lack only the events that the history lacks, that have expired, or that the table was to serve.
-  const isKept = (row: Row): boolean =>
-    option !== 'allowIncomplete' &&
-    world.hasHistory &&
-    recorded.has(row) &&
-    !exempt('placeOfRepair', after !== undefined && world.database.omitted.has(row)) &&
-    !exempt(
-      'expiredEvents',
-      world.mayHaveExpired(row) || (options.fromTable === true && mayHaveGap(world) && !world.isInTable(row)),
-    );
+  const isKept = (row: Row): boolean => option !== 'allowIncomplete' && world.hasHistory && recorded.has(row);
+  const isExpired = (row: Row): boolean =>
+    world.mayHaveExpired(row) || (options.fromTable === true && mayHaveGap(world) && !world.isInTable(row));
+  const mayLack = (row: Row): boolean =>
+    exempt('deletedWithoutTrace', traceless.has(row)) ||
+    exempt('expiredEvents', !isWhole && isExpired(row)) ||
+    exempt('placeOfRepair', !isWhole && after !== undefined && world.database.omitted.has(row));
   expected.completed(
     kept.flatMap(({ replayed }) => replayed),
     (row) => isWhole || isKept(row),
+    mayLack,
     (row) => world.discarded.has(row) && !isUnplaced(world, row),
   );
   return outcome;
@@ -105,7 +108,7 @@ function isTraceless(world: World, row: Row): boolean {
   const isRecorded = world.store.history
     .all(PIPELINE)
     .some(({ position }) => position === positionOf(row.point));
-  return exempt('deletedWithoutTrace', !isRecorded);
+  return !isRecorded;
 }
 
 /** It was read from the table, or the pipeline left its cluster before it had followed the failover. */

@@ -1,5 +1,5 @@
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
-import { exempt } from '../exemptions.js';
+import { allowFor } from '../exemptions.js';
 import { Client } from './client.js';
 import { COMMAND_TIMEOUT } from './process.js';
 import type { Outcome, World } from './world.js';
@@ -35,10 +35,10 @@ class Judgement {
   judge(command: string, verdict: string, { gap }: VerifyReport): void {
     const { oracle, faults, seen } = this.#world;
     if (gap !== null) faults.reported(gap.code, gap.problem);
-    if (verdict === 'complete' && exempt('outdatedAnswer', faults.rewinds !== this.#rewinds)) return;
+    if (verdict === 'complete' && allowFor('outdatedAnswer', faults.rewinds !== this.#rewinds)) return;
     seen.verdicts += 1;
-    const lost = faults.lostOnTheWay.slice(this.#losses);
-    const vouched = this.#rows.filter((row) => !exempt('pendingThenLost', lost.includes(row)));
+    const lost = verdict === 'complete' ? faults.lostOnTheWay.slice(this.#losses) : [];
+    const vouched = this.#rows.filter((row) => !allowFor('pendingThenLost', lost.includes(row)));
     oracle.verdict(command, verdict, verdict === 'complete' ? vouched : oracle.owed, this.missing);
   }
 }

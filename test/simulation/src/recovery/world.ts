@@ -81,8 +81,9 @@ export class World implements Facts {
   wereTakenForNew = false;
   /** The table has had reformatted rows that were not accepted, and the pipeline has not stopped since. */
   hasUnaccepted = false;
-  /** When a prune command last failed, or the store went back to a time at which one was running. */
+  /** When a prune command last failed, and when the store last went back to a time at which one was running. */
   pruneFailedAt = -Infinity;
+  #pruneUndoneAt = -Infinity;
   isPruning = false;
   /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
   healedBelow = 0;
@@ -234,16 +235,19 @@ export class World implements Facts {
           resolve(outcome);
         });
       };
-      const lapse = Math.max(0, this.deletionLapsesAt - this.clock.now);
-      this.clock.after(
-        exempt('failedDeletion', timeout === COMMAND_TIMEOUT) ? timeout + lapse : timeout,
-        () => {
-          const hangs = !process.isDead && timeout === COMMAND_TIMEOUT;
-          if (hangs && !exempt('outdatedAnswer', this.lostEnds > lostEnds))
-            this.oracle.broken('a command hangs', process.name);
-          end({ kind: 'killed' });
-        },
-      );
+      const began = this.clock.now;
+      const lapse = Math.max(this.pruneFailedAt, this.#pruneUndoneAt) + DELETION_LAPSE - began;
+      const hangs = (): boolean => !process.isDead && timeout === COMMAND_TIMEOUT;
+      const kill = (): void => {
+        if (hangs() && !exempt('outdatedAnswer', this.lostEnds > lostEnds))
+          this.oracle.broken('a command hangs', process.name);
+        end({ kind: 'killed' });
+      };
+      this.clock.after(timeout, () => {
+        const mayWait = lapse > 0 && process.name.startsWith('replay');
+        if (hangs() && mayWait && this.excusesWaitAt(began)) this.clock.after(lapse, kill);
+        else kill();
+      });
       this.clock.answer(process, 0, () => {
         command(pipeline).then(
           (value) => {
@@ -258,9 +262,12 @@ export class World implements Facts {
     });
   }
 
-  /** Until then, a replay may wait for a deletion by pruning that has failed. */
-  get deletionLapsesAt(): number {
-    return this.pruneFailedAt + DELETION_LAPSE;
+  /** Whether a replay that is overdue may have been waiting at that time for a deletion by pruning that never ended. */
+  excusesWaitAt(time: number): boolean {
+    return (
+      exempt('failedDeletion', time < this.pruneFailedAt + DELETION_LAPSE) ||
+      exempt('undoneDeletion', time < this.#pruneUndoneAt + DELETION_LAPSE)
+    );
   }
 
   /** Returns a function that restores the SQL store, with the handler's effects. */
@@ -268,7 +275,7 @@ export class World implements Facts {
     const restore = this.store.backUp();
     const [effects, { isPruning }] = [[...this.effects], this];
     return () => {
-      if (exempt('undoneDeletion', isPruning)) this.pruneFailedAt = this.clock.now;
+      if (isPruning) this.#pruneUndoneAt = this.clock.now;
       for (const row of this.rows) if (this.letterOf(row) !== null) this.oracle.read(PIPELINE, row);
       restore();
       this.effects = effects;
@@ -354,10 +361,6 @@ export class World implements Facts {
     const { forgetsKeys = false } = this.scenario.setup;
     const alike = damaged.filter((row) => forgetsKeys || row.fate === 'keyless' || row.key === key);
     return [...older, ...alike].some((row) => row.id === id);
-  }
-
-  isSuperseded(row: Row): boolean {
-    return this.faults.undeleted.has(row) && this.rows.some(({ id, n }) => id === row.id && n > row.n);
   }
 
   get hasNeighbour(): boolean {

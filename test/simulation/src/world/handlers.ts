@@ -5,7 +5,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
-import { exempt } from '../exemptions.js';
+import { allowFor, exempt } from '../exemptions.js';
 import { byKey, succeededOf, SUCCESS, type CallResult } from './call-result.js';
 import type { Row } from './log.js';
 import type { Member } from './member.js';
@@ -22,6 +22,8 @@ export interface Call {
   readonly session: number;
   /** The delay that it asks of its group, or null. */
   readonly throttle: number | null;
+  /** It began during a search for an event that crashes the process. */
+  readonly isSuspect: boolean;
 }
 
 /** The share of the calls with reported failures that also throw. */
@@ -55,13 +57,13 @@ export class Handlers {
     const nth = head === undefined ? 0 : promises.startsOf(head);
     const groups = scenario.batching?.acrossKeys && head !== undefined ? byKey(rows).values() : [rows];
     for (const group of groups) promises.started(this.#member, this.#member.mayNotStart, group);
-    const { unsettled, breaker } = this.#member.pipeline.status();
+    const { unsettled, breaker, suspecting: isSuspect } = this.#member.pipeline.status();
     promises.holds(unsettled, scenario.options.window);
     this.#checkOverlap(rows);
     this.#checkBatch(rows, ctx.attempt);
     if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
     const [session, throttle] = [promises.seen.terms, destination.throttleOf(head?.group ?? '')];
-    const call = { member: this.#member, events, rows, ctx, began: clock.now, session, throttle };
+    const call = { member: this.#member, events, rows, ctx, began: clock.now, session, throttle, isSuspect };
     this.#world.groups?.started(call, breaker?.openings ?? 0);
     // The breaker takes a timeout for a failure, whatever the call does afterwards.
     if (scenario.unattended?.kind === 'outage' && scenario.options.handlerTimeout < Infinity)
@@ -107,8 +109,9 @@ export class Handlers {
 
   #work(call: Call, nth: number): unknown {
     const { destination, draws, scenario, isQuiet } = this.#world;
-    const { behaviour, poison } = scenario;
+    const { behaviour, poison, hanging } = scenario;
     const n = call.rows[0]?.n ?? 0;
+    if (!isQuiet && hanging?.row === n && hanging.call === nth) return this.#hang(call, false);
     const drawn = draws.unit('handler', n, nth);
     const result = this.#drawResult(call, drawn, nth);
     const fatal = isQuiet ? undefined : call.rows.find((row) => row.n === poison);
@@ -178,7 +181,7 @@ export class Handlers {
     const { hung } = this.#world;
     const keys = call.rows.flatMap((row) => {
       const others = this.#suspects.get(row) ?? [];
-      return exempt('sharedBatch', others.length > 0) ? others : [row.event.key];
+      return allowFor('sharedBatch', others.length > 1) ? others : [row.event.key];
     });
     const entry = { member: this.#member, call, keys, end: (): void => undefined };
     hung.add(entry);
@@ -221,6 +224,7 @@ export class Handlers {
         this.#member,
         succeeded.length > 0 ? succeeded : group,
         succeeded.length > 0,
+        call.isSuspect,
       );
     }
   }

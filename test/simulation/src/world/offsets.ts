@@ -44,7 +44,9 @@ export class SimulatedOffsets implements UsedMethods {
     });
     // Without operator commands the controls bypass the network, so that their polls do not change a seed's draws.
     this.controls = world.scenario.faults.some(isCommand)
-      ? faultyControls(world.offsets.controls, this.#calls)
+      ? faultyControls(world.offsets.controls, this.#calls, () => {
+          world.promises.wasCutOff(member);
+        })
       : world.offsets.controls;
   }
 
@@ -90,10 +92,15 @@ function withAhead(offset: Offset): Offset {
   return { ...offset, completed };
 }
 
-function faultyControls(controls: ControlStore, calls: FaultyCalls): ControlStore {
+function faultyControls(controls: ControlStore, calls: FaultyCalls, failed: () => void): ControlStore {
+  const call = <T>(work: () => Promise<T>): Promise<T> => {
+    const answer = calls.call(work);
+    answer.catch(failed);
+    return answer;
+  };
   return {
-    load: (pipeline) => calls.call(() => controls.load(pipeline)),
-    newer: (pipeline, revision) => calls.call(() => controls.newer(pipeline, revision)),
-    change: (pipeline, read, by) => calls.call(() => controls.change(pipeline, read, by)),
+    load: (pipeline) => call(() => controls.load(pipeline)),
+    newer: (pipeline, revision) => call(() => controls.newer(pipeline, revision)),
+    change: (pipeline, read, by) => call(() => controls.change(pipeline, read, by)),
   };
 }

@@ -6,7 +6,7 @@ import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';
 import { ALL_KEYS, Promises, type Seen } from '../promises.js';
 import { Draws } from '../draws.js';
-import { exempt } from '../exemptions.js';
+import { allowFor, exempt } from '../exemptions.js';
 import { GroupOracle } from '../groups/oracle.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
 import { Destination, problemOfOutage } from './destination.js';
@@ -18,6 +18,8 @@ import { UnfinishedWork } from './unfinished-work.js';
 
 /** Milliseconds after which the server disconnects a silent client. */
 const SERVER_TIMEOUT = 1_200;
+/** Milliseconds of the longest freeze after which a process does not confirm its ownership. */
+const SHORT_FREEZE = 1_000;
 /** Milliseconds after which a supervisor kills a process that does not stop. */
 const STOP_TIMEOUT = 300;
 /** Milliseconds within which all work must finish after the faults. */
@@ -63,6 +65,7 @@ export class World {
   lettersAway = 0;
   isQuiet = false;
   readonly #processes: (Member | null)[] = [];
+  readonly #brieflyFrozen = new Set<Member>();
   readonly #storage = new Map<string, Offset>();
   readonly #config: PipelineConfig;
   #lives = 0;
@@ -123,7 +126,6 @@ export class World {
     if (this.scenario.grouping?.timed) await this.#groupsAreServed();
     this.#traceLine(() => 'the faults are over');
     this.isQuiet = true;
-    this.promises.quietSince = this.clock.now;
     if (this.scenario.unattended === undefined) await this.#isolated();
     if (this.scenario.unattended?.kind === 'poison') await this.#poisonIsSetAside();
     if (this.scenario.unattended?.kind === 'burst') await this.#burstIsPassed();
@@ -209,7 +211,7 @@ export class World {
         return;
       case 'cut':
         this.#with(fault.member, (member) => {
-          if (!exempt('shortFreeze', member.isPaused)) member.stream?.cut(fault.lasts);
+          if (!allowFor('shortFreeze', this.#brieflyFrozen.has(member))) member.stream?.cut(fault.lasts);
         });
         return;
       case 'skew':
@@ -278,13 +280,17 @@ export class World {
       const { breakerKeys } = scenario.unattended;
       const threshold = Math.max(breakerKeys, before.threshold, this.#threshold());
       const raisedBy = threshold / breakerKeys;
-      if (exempt('raisedThreshold', raisedBy > 1 && destination.refusedKeys.size < threshold)) return;
-      promises.broken ??= problemOfOutage({
+      const problem = problemOfOutage({
         lasted: lasts,
         openings: promises.seen.terms * raisedBy,
         givenUp: this.#givenUp() - before.givenUp,
         calls: destination.refusedCalls,
       });
+      if (
+        problem !== null &&
+        !exempt('raisedThreshold', raisedBy > 1 && destination.refusedKeys.size < threshold)
+      )
+        promises.broken ??= problem;
     });
   }
 
@@ -314,11 +320,16 @@ export class World {
     const { rows } = this.log;
     const { options, burst, batching } = this.scenario;
     const isBatchOfOneKey = options.batch > 1 && (batching?.acrossKeys ?? null) === null;
-    const rounds = exempt('retriedWhole', isBatchOfOneKey && burst?.onlyFirst === true) ? 2 : 1;
-    const allowed = rounds * ISOLATED + PER_WINDOW * Math.ceil(rows.length / options.window);
+    let allowed = ISOLATED + PER_WINDOW * Math.ceil(rows.length / options.window);
     const healthy = rows.filter((row) => !isPoison(row));
     const waiting = (): Row | undefined => healthy.find((row) => !this.promises.hasSucceeded(row));
     await this.#until(() => waiting() === undefined, allowed);
+    const late = healthy.filter((row) => !this.promises.hasSucceeded(row));
+    const areBehindBad = burst?.onFailure === 'skip' && late.every(({ event }) => poisonKeys.has(event.key));
+    if (late.length > 0 && exempt('retriedWhole', isBatchOfOneKey && areBehindBad)) {
+      allowed += ISOLATED;
+      await this.#until(() => waiting() === undefined, ISOLATED);
+    }
     const row = waiting();
     if (row !== undefined)
       this.promises.broken ??= `a healthy event waits behind failing keys: row ${String(row.n)} of ${row.event.key}, after ${String(allowed)} ms`;
@@ -415,7 +426,9 @@ export class World {
   #pause(member: Member, lasts: number): void {
     const { stream } = member;
     // A disconnected client must time out before the server releases its lock, and a frozen process could not.
-    if (member.isPaused || exempt('shortFreeze', stream?.isUnaware === true)) return;
+    if (member.isPaused || allowFor('shortFreeze', lasts <= SHORT_FREEZE && stream?.isUnaware === true))
+      return;
+    if (lasts <= SHORT_FREEZE) this.#brieflyFrozen.add(member);
     member.isPaused = true;
     const isDropped = lasts > SERVER_TIMEOUT && stream !== null && !stream.isCut;
     if (isDropped)
@@ -424,6 +437,8 @@ export class World {
       });
     this.clock.after(lasts, () => {
       member.isPaused = false;
+      this.#brieflyFrozen.delete(member);
+      this.promises.wasCutOff(member);
       this.clock.resume(member);
       if (isDropped)
         this.clock.answer(member, 0, () => {
@@ -455,19 +470,28 @@ export class World {
   async #isolated(): Promise<void> {
     const { concurrency, window, maxPerKey, overflow } = this.scenario.options;
     const stuck = new Set([...this.hung].flatMap(({ keys }) => keys));
-    if (stuck.size === 0) return;
+    if (stuck.size === 0 || this.promises.isDoneBut(stuck)) return;
     for (const key of this.groups?.limits.keysBehindHungCalls() ?? []) stuck.add(key);
-    const calls = this.promises.seen.parked > 0 ? Math.min(concurrency, PARKING_CONCURRENCY) : concurrency;
-    if (exempt('noFreeCall', this.hung.size >= calls)) return;
+    const backlogs = [...stuck].map((key) => this.log.ofKey(key));
+    const stored = backlogs.filter((rows) =>
+      rows.some((row) => this.promises.stateOf(row).letter !== 'none'),
+    );
+    const calls =
+      stored.length >= PARKING_CONCURRENCY ? Math.min(concurrency, PARKING_CONCURRENCY) : concurrency;
+    if (allowFor('noFreeCall', this.hung.size >= calls)) return;
+    // Reading resumes when an eighth of the window is free.
+    const fillsWindow =
+      window < this.log.rows.length && backlogs.flat().length >= Math.floor((window * 7) / 8);
     // Every other value of `overflow` comes with the option `maxPerKey`.
-    if (exempt('fullWindow', overflow !== 'automatic' && window < this.log.rows.length)) return;
-    if (exempt('fullKey', overflow === 'pause' && maxPerKey < Infinity)) return;
+    if (allowFor('fullWindow', overflow !== 'automatic' && fillsWindow)) return;
+    if (allowFor('fullKey', overflow === 'pause' && backlogs.some(({ length }) => length >= maxPerKey)))
+      return;
     // Either can begin during the wait.
     const allWork = (): boolean =>
       [...this.hung].every(
         ({ member }) =>
-          !exempt('formerOwnerWaits', !this.#owns(member)) &&
-          !exempt('crashSearch', member.pipeline.status().suspecting),
+          !allowFor('formerOwnerWaits', !this.#owns(member)) &&
+          !allowFor('crashSearch', member.pipeline.status().suspecting),
       );
     if (!allWork()) return;
     await this.#until(() => this.promises.isDoneBut(stuck) || !allWork(), ISOLATED);
@@ -526,7 +550,7 @@ export class World {
     for (const key of [ALL_KEYS, ...ordered]) void this.#order(key, false);
     const helped =
       this.scenario.unattended === undefined ? this.scenario.keys : [...this.destination.needOperator];
-    if (!exempt('needsOperator', helped.length > 0)) return;
+    if (helped.length === 0 || (this.#givenUp() > 0 && !allowFor('needsOperator', true))) return;
     for (const key of helped) void this.#operate('retry', key);
     for (const member of this.#processes)
       if (member !== null && !member.isPaused && member.pipeline.status().halted > 0) this.#stop(member);

@@ -186,9 +186,12 @@ export class Application {
     // As in `Table`: a repair has delivered the corrected row, and its dead letter without a key still waits.
     const isParkedToo =
       row.fate === 'keyless' && this.#facts.isParkedUnsaved(row) && this.#world.letterOf(row) === 'waiting';
-    if (exempt('repeatedDeadLetter', isParkedToo)) return;
     // A rebuild's process is dead after any command, so its own repeats cannot be told from those after a kill.
-    if (before.replay === null && !exempt('repeatedSuffix', this.#facts.hasCrashed(before)))
+    if (
+      before.replay === null &&
+      !exempt('repeatedSuffix', this.#facts.hasCrashed(before)) &&
+      !exempt('repeatedDeadLetter', isParkedToo)
+    )
       this.#facts.broken('a rebuild gives a handled event as new', `${nameOf(row)} in ${by.process.name}`);
   }
 

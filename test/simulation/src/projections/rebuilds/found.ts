@@ -79,6 +79,17 @@ const PRUNED: Omit<RebuildScenario, 'steps'> = {
 };
 
 const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
+  'a key is discarded while its dead letters run, and then rebuilt': {
+    ...PRUNED,
+    setup: { ...PLAIN_SETUP, log: 'slot', slowest: 400 },
+    commits: [{ at: 0, rows: (['flaky', 'ok', 'ok', 'ok'] as const).map((fate) => ({ key: 'a', fate })) }],
+    steps: [
+      { at: 900, kind: 'heal' },
+      { at: 1_000, kind: 'retry' },
+      { at: 1_300, kind: 'discard', key: 'a' },
+      { ...killedRebuild(5_000), interruption: null },
+    ],
+  },
   'a repair repeated a rebuilt event that was in the offset, and not yet in a checkpoint': {
     ...PRUNED,
     setup: { ...PLAIN_SETUP, log: 'slot', onGap: 'repair' },

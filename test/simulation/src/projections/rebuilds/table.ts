@@ -1,4 +1,4 @@
-import { exempt } from '../../exemptions.js';
+import { allowFor, exempt } from '../../exemptions.js';
 import type { Row } from '../../recovery/database.js';
 import { nameOf } from '../../recovery/oracle.js';
 import type { Process } from '../../recovery/process.js';
@@ -139,5 +139,5 @@ export class Table {
 }
 
 export function isOrdered({ fate }: Row): boolean {
-  return !exempt('keylessRow', fate === 'keyless');
+  return !allowFor('keylessRow', fate === 'keyless');
 }
