@@ -39,10 +39,11 @@ export const CI = {
     'integration/packaging/released-*',
     'integration/upgrades/*',
     'integration/packaging/package-install',
-    // The simulations of recovery, rebuilds and bursts
+    // The simulations of recovery, rebuilds and bursts, and the schedule that needs each exemption
     'simulation/test/recovery',
     'simulation/test/projections',
     'simulation/test/bursts',
+    'simulation/test/exemptions',
     // The long unit suites, except that of outages
     'packages/cli/*',
     'packages/core/*',
