@@ -130,6 +130,7 @@ export class FailoverStage implements AsyncDisposable {
 
   /** Resolves when the writer has committed more events, by default enough to reach every key. */
   async untilWritten(events = 15): Promise<void> {
+    this.writer.hurry();
     await using session = await this.#session();
     const goal = sumOf(await committedVersions(session)) + events;
     await this.until(

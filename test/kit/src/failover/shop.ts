@@ -8,8 +8,13 @@ export const HELD_KEY = 'held';
 const KEYS = [PARKED_KEY, HELD_KEY, ...Array.from({ length: 10 }, (_, n) => `order-${String(n)}`)];
 
 const CONNECTIONS = 2;
-/** Milliseconds between two transactions of a connection. A busy machine keeps up with these 40 events a second. */
+/** Milliseconds between two transactions of a connection. That gives 40 events a second. */
 const PAUSE = 50;
+/**
+ * After this many events, the pause is ten times as long. At a fixed rate, a slow recovery leaves more rows to compare and deliver,
+ * which makes the next one slower still, and a busy machine never catches up.
+ */
+const BURST = 200;
 /** Milliseconds. */
 const RECONNECT_DELAY = 20;
 
@@ -62,6 +67,7 @@ export class ShopWriter {
   #loops: Promise<void>[] = [];
   #running = false;
   #next = 0;
+  #leftOfBurst = 0;
 
   constructor(serverUrl: () => string) {
     this.#serverUrl = serverUrl;
@@ -71,7 +77,13 @@ export class ShopWriter {
     return this.#running;
   }
 
+  /** Writes the next events at the full rate. */
+  hurry(): void {
+    this.#leftOfBurst = BURST;
+  }
+
   start(): void {
+    this.hurry();
     if (this.#running) return;
     this.#running = true;
     this.#loops = Array.from({ length: CONNECTIONS }, () => this.#loop());
@@ -91,7 +103,8 @@ export class ShopWriter {
     while (this.#running) {
       this.#next = (this.#next + 1) % KEYS.length;
       await changeOrder(session, KEYS[this.#next] ?? PARKED_KEY);
-      await delay(PAUSE);
+      this.#leftOfBurst -= 1;
+      await delay(this.#leftOfBurst > 0 ? PAUSE : 10 * PAUSE);
     }
   }
 }
