@@ -48,7 +48,10 @@ export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promi
       await join.addRows(page.map(({ id }) => id));
     if (join.rows === 0) return false;
     const reader = await timeline.openLog(state.earliest ?? stretch.after);
-    await readIds(reader, state.head, (ids) => join.addKnown('delivered', ids), opening.signal);
+    // An event that has expired at 20 may lie at 25 in this log. If the history serves from 20 on, neither part has it.
+    await readIds(reader, stretch.through, (ids) => join.addKnown('delivered', ids), opening.signal, {
+      skips: (position) => timeline.compare(position, stretch.through) > 0,
+    });
     return (await join.join(opening.signal)).delivered < join.rows;
   } finally {
     await join.close();

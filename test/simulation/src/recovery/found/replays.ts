@@ -1031,4 +1031,21 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the log of a new server had an expired event in the part that a replay took from the history',
+    scenario: scenario(
+      403_885_091,
+      { log: 'binlog', sharedStore: true, expires: true, checks: true, offersServer: false, orderedBy: 'id' },
+      {
+        commits: [
+          commit(316, 'a'),
+          {
+            at: 2_721,
+            rows: [...commit(0, 'c').rows, { key: 'a', fate: 'keyless' }, { key: 'c', fate: 'keyless' }],
+          },
+        ],
+        faults: [{ at: 3_165, kind: 'shift positions', down: 0, commits: 1 }],
+      },
+    ),
+  },
 ];
