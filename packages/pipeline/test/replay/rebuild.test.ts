@@ -169,6 +169,15 @@ test.each([false, true])('a rebuild says which parked events were overtaken (bat
   await pass(2_000);
   await owner.deadLetters?.retry({ key: 'a', state: 'skipped' });
   await pass(2_000);
+  const refuseNew: Handler = (_, { replay }) => replay || Promise.reject(new PermanentError('Still down.'));
+  cluster.rebuild(['a', 'b'], { handle: refuseNew, onPartialReplay: 'refuse' });
+  await pass(10_000);
+  expect(
+    JSON.stringify(cluster.logs.lines)
+      .match(/rebuilt (without it|up to)/g)
+      ?.toSorted(),
+  ).toEqual(['rebuilt up to', 'rebuilt without it']);
+
   const calls: Record<string, string> = {};
   const handle: Handler = (input, { replay, replayRun }) => {
     for (const { id } of [input].flat())

@@ -193,7 +193,9 @@ export class Handover {
     if (!this.leftKeys.has(event.key))
       log.warn(
         { key: event.key, id: event.id },
-        'This key is rebuilt up to an event that the live pipeline has not handled either.',
+        this.#backlog.isOvertaken(event)
+          ? 'This parked event has failed again. If later events of its key were handled, they are rebuilt without it, and its retry follows them. Rebuild the key again to restore commit order.'
+          : 'This key is rebuilt up to an event that the live pipeline has not handled either.',
       );
     this.leftKeys.add(event.key);
     this.#run = run;
