@@ -156,7 +156,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
       expect(await inboxCheck()).toMatchObject({ result: 'pass' });
 
       let log = '';
-      const start = (): ReturnType<typeof spawn> => {
+      const start = () => {
         const child = spawn(process.execPath, [STRANDLINE, 'run'], {
           cwd: folder.path,
           env: { ...process.env, ...env },
@@ -170,7 +170,10 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
         expect(child.exitCode, log.slice(-3_000)).toBeNull();
         return Number((await runSql(app, 'select count(*) as n from payments'))[0]?.['n']);
       };
-      await waitUntil('it runs', async () => (await applied()) === 0 && log.includes('"running"'));
+      const closed = once(child, 'close');
+      while (!log.includes('"running"') && (child.exitCode ?? child.signalCode) === null)
+        await Promise.race([once(child.stderr, 'data'), closed]);
+      expect(await applied()).toBe(0);
       const amounts = Array.from({ length: 45 }, (_unused, n) => n + 1);
       const keys = Array.from({ length: KEYS }, (_unused, n) => String(100 + n));
       const kill = async (): Promise<void> => {
