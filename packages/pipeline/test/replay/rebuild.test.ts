@@ -160,40 +160,43 @@ test('a dead letter that is handled as the rebuild begins counts as handled, how
   expect([state(), cluster.mails]).toEqual(['completed', ['1']]);
 });
 
-test.each([false, true])('a rebuild says which parked events were overtaken (batch: %s)', async (isBatch) => {
-  const owner = await cluster.start({ onFailure: 'park' });
-  cluster.beforeCall = (id) => id !== '2' && Promise.reject(new PermanentError('The mail server is down.'));
-  await cluster.insert(['a', 'a', 'a', 'b', 'b']);
-  await pass(2_000);
-  await owner.deadLetters?.skip('a');
-  await pass(2_000);
-  await owner.deadLetters?.retry({ key: 'a', state: 'skipped' });
-  await pass(2_000);
-  const refuseNew: Handler = (_, { replay }) => replay || Promise.reject(new PermanentError('Still down.'));
-  cluster.rebuild(['a', 'b'], { handle: refuseNew, onPartialReplay: 'refuse' });
-  await pass(10_000);
-  expect(
-    JSON.stringify(cluster.logs.lines)
-      .match(/rebuilt (without it|up to)/g)
-      ?.toSorted(),
-  ).toEqual(['rebuilt up to', 'rebuilt without it']);
+test.each([false, true])(
+  'a rebuild says which keys have an overtaken parked event (batch: %s)',
+  async (isBatch) => {
+    const owner = await cluster.start({ onFailure: 'park' });
+    cluster.beforeCall = (id) => id !== '2' && Promise.reject(new PermanentError('The mail server is down.'));
+    await cluster.insert(['a', 'a', 'a', 'b', 'b']);
+    await pass(2_000);
+    await owner.deadLetters?.skip('a');
+    await pass(2_000);
+    await owner.deadLetters?.retry({ key: 'a', state: 'skipped' });
+    await pass(2_000);
+    const refuseNew: Handler = (_, { replay }) => replay || Promise.reject(new PermanentError('Still down.'));
+    cluster.rebuild(['a', 'b'], { handle: refuseNew, onPartialReplay: 'refuse' });
+    await pass(10_000);
+    expect(
+      JSON.stringify(cluster.logs.lines)
+        .match(/rebuilt (without it|up to)/g)
+        ?.toSorted(),
+    ).toEqual(['rebuilt up to', 'rebuilt without it']);
 
-  const calls: Record<string, string> = {};
-  const handle: Handler = (input, { replay, replayRun }) => {
-    for (const { id } of [input].flat())
-      calls[id] = replay ? 'replayed' : replayRun?.isOvertaken ? 'overtaken' : 'new';
-  };
-  const state = cluster.rebuild(['a', 'b'], {
-    handle,
-    onPartialReplay: 'refuse',
-    ...(isBatch && ({ batch: { max: 10 } } as object)),
-  });
-  await pass(10_000);
-  expect([state(), calls]).toEqual([
-    'completed',
-    { 1: 'overtaken', 2: 'replayed', 3: 'new', 4: 'new', 5: 'new' },
-  ]);
-});
+    const calls: Record<string, string> = {};
+    const handle: Handler = (input, { replay, replayRun }) => {
+      for (const { id } of [input].flat())
+        calls[id] = replay ? 'replayed' : replayRun?.isOvertaken ? 'overtaken' : 'new';
+    };
+    const state = cluster.rebuild(['a', 'b'], {
+      handle,
+      onPartialReplay: 'refuse',
+      ...(isBatch && ({ batch: { max: 10 } } as object)),
+    });
+    await pass(10_000);
+    expect([state(), calls]).toEqual([
+      'completed',
+      { 1: 'overtaken', 2: 'replayed', 3: 'overtaken', 4: 'new', 5: 'new' },
+    ]);
+  },
+);
 
 test('a rebuild of many keys stays within the limits that the ports have promised', async () => {
   const keys = Array.from({ length: 2_400 }, (_, n) => `k${String(n)}`);

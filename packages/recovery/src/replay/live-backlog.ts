@@ -45,6 +45,8 @@ export class LiveBacklog {
   readonly #waiting = new Map<string, string>();
   /** The names of those that no handled event of their key follows. Null if no handler is told. */
   readonly #last: Set<string> | null;
+  /** By key, the first answer of `isOvertaken`. */
+  readonly #overtaken = new Map<string, boolean>();
   readonly #hold: LiveHold | null;
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
@@ -133,9 +135,16 @@ export class LiveBacklog {
     return this.#isPending(event) || isAmong(this.#waiting, event);
   }
 
-  /** For a parked or pending event: whether later events of its key may have been handled. */
+  /**
+   * For a parked or pending event, asked in order: whether later events of its key may have been handled. A key's first answer also
+   * holds for its other parked events. A receiver clears the key at the first yes, which therefore must not follow a no.
+   */
   isOvertaken(event: OutboxEvent): boolean {
-    return this.#last?.has(nameOf(event)) === false && !this.#isPending(event);
+    if (this.#last === null) return false;
+    const isParked = !this.#isPending(event);
+    const ofKey = this.#overtaken.get(event.key) ?? (isParked && !this.#last.has(nameOf(event)));
+    this.#overtaken.set(event.key, ofKey);
+    return ofKey && isParked;
   }
 
   /** Whether the event comes again. */
