@@ -143,7 +143,7 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     ? await timelinePosition(recorded.timeline, { identity, watermark: range.until })
     : range.until;
   const opened = await (
-    recorded?.open({ ...request, from, until, before: range.before }) ??
+    recorded?.open({ ...request, from, until, before: range.before, isResumed: true }) ??
     openLog(replay, from, { identity, watermark: until }, null)
   ).catch((error: unknown) => adviseRestart(error, request.mode));
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];

@@ -52,6 +52,8 @@ export interface RangeRequest extends Pick<
   /** The time that the range ends at, if it has one. */
   readonly before: string | null;
   readonly group?: KeyGroupRange;
+  /** `from` is a replay's saved progress. If that is at the end, nothing is left. */
+  readonly isResumed?: boolean;
 }
 
 /** A range that is limited to several keys. It is opened whatever it lacks, because the caller judges key by key. */
@@ -190,9 +192,15 @@ async function openRange(
     if (firstInLog === undefined) await kept?.close();
     else log = kept === null ? await openLog(firstInLog.after) : skippingTo(firstInLog.after, kept);
     const release = (): Promise<unknown> => Promise.all([close(), pin.release()]);
+    // A repair's rows lie at one position. If nothing was logged since, a range that began there would count as finished at once.
+    const isOnlyRepair =
+      start.rows === null &&
+      from !== 'now' &&
+      range.isResumed !== true &&
+      legs.every(({ step }) => step?.isTable === true);
     const reader = new RouteReader({
       ...route,
-      start: start.position,
+      start: (isOnlyRepair ? legs[0]?.after : undefined) ?? start.position,
       until,
       rows: start.rows,
       legs,

@@ -49,6 +49,7 @@ const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
   'a rebuild was killed before it could be refused, and nothing advised the release of its hold': 770281,
   'a replay had read pruned rows from a log that was then lost, after their payloads had expired': 651001081,
   'a restart gave up the log for an undeliverable event that its pinned entries covered': 657000637,
+  'a range that began and ended at a repair lacked its rows': 800002645,
 };
 
 /** A rebuild of all keys that is killed just after it has cleared them. */
