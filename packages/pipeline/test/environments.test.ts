@@ -1,4 +1,4 @@
-import type { Offset, Source } from '@strandline/core';
+import { StrandlineError, type Offset, type Source } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
 import fc from 'fast-check';
@@ -78,4 +78,35 @@ test('in any schedule, a database with its own outbox reaches the pipeline only 
     ),
     { numRuns: 40 },
   );
+});
+
+test("a start does not take another database's SQL store when it cannot look for that outbox", async () => {
+  const sql = new MemorySqlStore();
+  const define = (name: string, more: Partial<Source> = {}) =>
+    definePipeline({
+      name: 'orders',
+      source: overlay<Source>(new ScriptedLog([event('a', 1)]), {
+        urlDatabase: {
+          name,
+          foreignTable: null,
+          seesOutboxOf: () => Promise.reject(new StrandlineError('MYSQL_CONNECT', 'No connection.', 'None.')),
+          inspect: () => Promise.resolve({ hasOwnTable: true }),
+        },
+        ...more,
+      }),
+      offsets: memoryOffsets(),
+      deadLetters: sql.store({ state: false }),
+      log: recordingLog().log,
+      handle: () => undefined,
+    });
+  const shop = define('shop');
+  await shop.start();
+  await vi.advanceTimersByTimeAsync(500);
+  await Promise.all([shop.stop(), vi.advanceTimersByTimeAsync(2_000)]);
+
+  const staging = define('staging', {
+    compareIdentity: () => Promise.resolve({ differences: ['table shop.outbox'], mayHaveMoved: false }),
+  });
+  await expect(staging.start()).rejects.toMatchObject({ code: 'MYSQL_CONNECT' });
+  await staging.stop();
 });

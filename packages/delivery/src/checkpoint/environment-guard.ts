@@ -144,7 +144,7 @@ export class EnvironmentGuard {
     const recorded = recordsOf(checkpoint.identity).urlDatabase;
     if (recorded === undefined ? database.foreignTable !== null : recorded === database.name) return false;
     const isThere = database.seesOutboxOf(checkpoint, this.#signal);
-    return (await (intent === 'repair' ? isThere : isThere.catch(unknown))) === true;
+    return (await (intent === 'stop' ? isThere.catch(unknown) : isThere)) === true;
   }
 
   /** How the outbox of a saved position differs from the configured one; null unless it lies in another database. */
