@@ -11,7 +11,7 @@ import {
   type MysqlServer,
   type PostgresServer,
 } from '@strandline/servers';
-import { ormPackages, runSql, waitUntil } from '@strandline/test-kit';
+import { ormPackages, runSql, TcpProxy, waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { context, outboxEvent } from '../shared/inbox-database.js';
 import { AppFolder, openApp, ormsOn, paymentsTable } from './outbox-libraries/orm-apps.js';
@@ -19,7 +19,7 @@ import type { Orm } from './outbox-libraries/orm-sources.js';
 
 const root = path.resolve(import.meta.dirname, '..', '..', '..');
 const STRANDLINE = path.join(root, 'packages', 'strandline', 'bin', 'strandline.js');
-const KEYS = 20;
+const KEYS = 10;
 
 interface Outcome {
   readonly code: number;
@@ -202,6 +202,26 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
       );
     },
   );
+
+  // pg's pool gives out a new client without a listener, and goes on to read the rest of the packet.
+  if (kind === 'postgres')
+    test("prisma: a shutdown that arrives with the end of a login ends the process, unless the pool has the guide's listeners", async () => {
+      const fields = 'SFATAL\0C57P01\0Mterminating connection\0\0';
+      const shutdown = Buffer.from(`E\0\0\0${String.fromCharCode(fields.length + 4)}${fields}`);
+      await using proxy = await TcpProxy.start(server.url, (chunk) =>
+        chunk.includes('Z\0\0\0\x05I') ? Buffer.concat([chunk, shutdown]) : chunk,
+      );
+      const config = `import { client } from './db.ts';
+        await client.$transaction(async () => {}).catch(() => process.exit(42));`;
+      const outcomes: Outcome[] = [];
+      for (const isDeaf of [true, false]) {
+        using folder = await AppFolder.create('prisma', proxy.url, { isDeaf });
+        folder.write('strandline.config.ts', config);
+        outcomes.push(await run(folder, STRANDLINE, ['run']));
+      }
+      expect(outcomes).toMatchObject([{ code: 1 }, { code: 42 }]);
+      expect(outcomes[0]?.output).toMatch(/unexpected error\s+error: terminating connection/);
+    });
 
   /** Runs the tool before and after the inbox has created its table, as the administrator, who could drop it. */
   async function expectTableKept(

@@ -47,7 +47,7 @@ interface Helpers {
 export interface AppOptions {
   /** The size of its pool. Default: the library's own. */
   readonly connections?: number;
-  /** Whether Kysely's pool lacks the listeners that the guide asks for. */
+  /** Whether the pool of Kysely or Prisma lacks the listeners that the guide asks for. */
   readonly isDeaf?: boolean;
 }
 

@@ -4,7 +4,7 @@ interface Settings {
   readonly url: string;
   readonly kind: DatabaseKind;
   readonly connections: number | undefined;
-  /** The guide's statements for Kysely's pool on Postgres. */
+  /** The guide's statements for the pool of Kysely or Prisma on Postgres. */
   readonly listeners: string;
 }
 
@@ -22,11 +22,12 @@ const TX = `import type { TransactionOf } from 'strandline';
 type Tx = TransactionOf<typeof client>;
 type Work = (tx: Tx) => Promise<unknown>;`;
 
-function prisma({ url, kind, connections }: Settings): string {
+function prisma(settings: Settings): string {
+  const { url, kind, connections, listeners } = settings;
   const { hostname, port, username, password, pathname } = new URL(url);
   const adapter =
     kind === 'postgres'
-      ? `new PrismaPg({ connectionString: '${url}', ${sized('max', connections)} })`
+      ? 'new PrismaPg(pool, { disposeExternalPool: true })'
       : `new PrismaMariaDb({ host: '${hostname}', port: ${port}, user: '${username}', password: '${password}',
           database: '${pathname.slice(1)}', allowPublicKeyRetrieval: true, ${sized('connectionLimit', connections)} })`;
   return `${TX}
@@ -34,6 +35,8 @@ import { createRequire } from 'node:module';
 import { PrismaMariaDb } from '@prisma/adapter-mariadb';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { prismaExecutor } from '@strandline/outbox';
+import pg from 'pg';
+${kind === 'postgres' ? `const pool = ${pgPool(settings)};\n${listeners}` : ''}
 const generated: typeof import('../../prisma-${kind}/index.js') = createRequire(import.meta.url)('../../prisma-${kind}');
 export const prisma = new generated.PrismaClient({ adapter: ${adapter} });
 export const client = prisma;
