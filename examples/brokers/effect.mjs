@@ -30,7 +30,7 @@ async function recordIfNew(client, { key, idempotencyKey, rebuild }) {
   await client.query('select pg_advisory_xact_lock(hashtextextended($1, 0))', [key]);
   const { rows } = await client.query('select run from rebuilds where key = $1 order by sequence', [key]);
   const runs = rows.map(({ run }) => run);
-  if (rebuild && !runs.includes(rebuild)) {
+  if (rebuild && !runs.includes(rebuild) && !precedes(rebuild, runs.at(-1))) {
     // Clear your effects here. onReplayStart is too early: older messages can still be in the queue.
     await client.query('delete from order_events where key = $1', [key]);
     await client.query('insert into rebuilds (key, run) values ($1, $2)', [key, rebuild]);
@@ -40,6 +40,11 @@ async function recordIfNew(client, { key, idempotencyKey, rebuild }) {
   const record = 'insert into applied_events values ($1) on conflict do nothing';
   const { rowCount } = await client.query(record, [[idempotencyKey, ...runs.slice(-1)].join(' ')]);
   return rowCount === 1;
+}
+
+/** A killed rebuild's first message can arrive after the next rebuild. Runs sort by their start if both are UUIDv7. */
+function precedes(run, latest = '') {
+  return run[14] === '7' && latest[14] === '7' && run < latest;
 }
 
 function decode(all, body) {

@@ -272,14 +272,20 @@ test.each(Object.entries(RECIPES))(
 
     owner.child.kill('SIGTERM');
     await owner.exitCode();
-    await expectRebuilds(folder, db, { ...direct, ...written }, async (key) => {
-      await consumers.until('the consumers run', 'select');
-      const effects = await db.pool.query<{ version: number; mark: number }>(
-        `select (convert_from(payload, 'utf8')::json->>'version')::int as version, sequence::int as mark
+    await expectRebuilds(
+      folder,
+      db,
+      { ...direct, ...written },
+      async (key) => {
+        await consumers.until('the consumers run', 'select');
+        const effects = await db.pool.query<{ version: number; mark: number }>(
+          `select (convert_from(payload, 'utf8')::json->>'version')::int as version, sequence::int as mark
          from order_events where key = $1 order by sequence`,
-        [key],
-      );
-      return effects.rows;
-    });
+          [key],
+        );
+        return effects.rows;
+      },
+      { isLateRunUnseen: name !== 'nats', interrupts: name === 'nats' },
+    );
   },
 );

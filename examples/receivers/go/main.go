@@ -103,6 +103,7 @@ type orders struct {
 	runs     map[string]string // the latest rebuild of each key
 	replaced map[inRun]bool    // the earlier ones
 	begun    map[string]int64  // when the latest began, by its sender's clock. No request outlasts this process.
+	applied  map[string]int64  // when the key's last applied request was sent
 	handled  map[inRun]bool
 	versions map[inRun]int64
 	counts   counts
@@ -119,6 +120,7 @@ func openOrders(path string) (*orders, error) {
 		runs:     map[string]string{},
 		replaced: map[inRun]bool{},
 		begun:    map[string]int64{},
+		applied:  map[string]int64{},
 		handled:  map[inRun]bool{},
 		versions: map[inRun]int64{},
 		journal:  journal,
@@ -162,8 +164,8 @@ func (o *orders) isNew(e event) bool {
 	return true
 }
 
-// errOutdated refuses a request that was sent before its key's latest rebuild began. A sender that still waits sends it anew.
-var errOutdated = errors.New("the request precedes a rebuild of its key")
+// errOutdated refuses a request that precedes its key's latest rebuild, or would clear later effects. A waiting sender sends it anew.
+var errOutdated = errors.New("later requests have overtaken this one")
 
 // handle is the effect. It is called once for each event and rebuild, and in order for each key.
 func (o *orders) handle(e event, sent int64) error {
@@ -180,8 +182,12 @@ func (o *orders) handle(e event, sent int64) error {
 		return errOutdated
 	}
 	if o.runOf(e) != o.runs[e.Key] {
+		if sent < o.applied[e.Key] {
+			return errOutdated
+		}
 		o.begun[e.Key] = sent
 	}
+	o.applied[e.Key] = sent
 	l := line{e.IdempotencyKey, e.Key, data.Version, o.runOf(e)}
 	written, err := json.Marshal(l)
 	if err != nil {

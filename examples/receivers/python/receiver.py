@@ -39,7 +39,7 @@ class Refused(Exception):
 
 
 class Outdated(Exception):
-    """The request was sent before its key's latest rebuild began. A sender that still waits for it sends it anew."""
+    """The request precedes its key's latest rebuild, or would clear later effects. A waiting sender sends it anew."""
 
 
 def verify(secrets, headers, body):
@@ -75,6 +75,8 @@ class Orders:
         self._runs = {}
         # When each key's latest rebuild began, by its sender's clock. No request outlasts this process.
         self._begun = {}
+        # When each key's last applied request was sent.
+        self._applied = {}
         self.counts = {"handled": 0, "duplicates": 0, "refused": 0, "outOfOrder": 0}
         self._journal = open(path, "a+", encoding="utf-8")
         self._journal.seek(0)
@@ -94,7 +96,10 @@ class Orders:
                 if sent < self._begun.get(event["key"], 0):
                     raise Outdated
                 if run and run not in self._runs.get(event["key"], []):
+                    if sent < self._applied.get(event["key"], 0):
+                        raise Outdated
                     self._begun[event["key"]] = sent
+                self._applied[event["key"]] = sent
                 return True
             self.counts["duplicates"] += 1
             return False

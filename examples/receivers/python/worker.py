@@ -20,6 +20,7 @@ from receiver import LARGEST, Outdated, Refused, Server, verify
 SCHEMA = """
 create table if not exists handled (idempotency_key text primary key);
 create table if not exists rebuilds (number integer primary key, key text, run text, sent integer, unique (key, run));
+create table if not exists last_applied (key text primary key, sent integer);
 create table if not exists effects (number integer primary key autoincrement, key text, data text, worker integer);
 create index if not exists effects_key on effects (key);
 """
@@ -62,6 +63,8 @@ class Worker(BaseHTTPRequestHandler):
         sent = int(self.headers["webhook-timestamp"])
         is_outdated = db.execute("select 1 from rebuilds where key = ? and sent > ?", [key, sent]).fetchone()
         if rebuild and rebuild not in runs:
+            if db.execute("select 1 from last_applied where key = ? and sent > ?", [key, sent]).fetchone():
+                raise Outdated
             self.clear(db, key)
             db.execute("insert into rebuilds (key, run, sent) values (?, ?, ?)", [key, rebuild, sent])
             runs.append(rebuild)
@@ -71,6 +74,8 @@ class Worker(BaseHTTPRequestHandler):
         is_new = db.execute("insert into handled values (?) on conflict do nothing", [record]).rowcount == 1
         if is_new and is_outdated:
             raise Outdated  # This rolls the transaction back.
+        if is_new:
+            db.execute("replace into last_applied values (?, ?)", [key, sent])
         return is_new
 
     def clear(self, db, key):

@@ -36,12 +36,18 @@ function faulty(send) {
   }, send);
 }`;
 
-/** Rebuilds a key at a receiver or consumer. The folder has the config of `init --create-table`, whose pipeline is stopped. */
+/**
+ * Rebuilds a key at a receiver or consumer. The folder has the config of `init --create-table`, whose pipeline is stopped.
+ *
+ * @param options.isLateRunUnseen the late messages are of a run that the destination has never seen
+ * @param options.interrupts also resume a rebuild, which the destination cannot tell from one that continues
+ */
 export async function expectRebuilds(
   folder: CommandFolder,
   db: TestDatabase,
   env: Variables,
   effectsOf: EffectsOf,
+  { isLateRunUnseen = false, interrupts = true } = {},
 ): Promise<void> {
   const config = readFileSync(folder.file(CONFIG), 'utf8').replace(
     /^ {2}handle: (.*),$/m,
@@ -100,32 +106,38 @@ export async function expectRebuilds(
   expect(output.match(/drops it/g)).toHaveLength(1);
   expect(output).toContain('sent 1 false');
   await expectOnce('a rebuild whose first event was skipped, and awaits its retry');
-  await rebuild(0, { STALE: /sent 2 true (\S+)/.exec(output)?.[1] ?? expect.fail(output) });
-  await expectOnce('a second rebuild, with late messages of the first');
+  const firstRun = /sent 2 true (\S+)/.exec(output)?.[1] ?? expect.fail(output);
+  await rebuild(0, { STALE: isLateRunUnseen ? firstRun.replace(/\w{12}$/, '0'.repeat(12)) : firstRun });
+  await expectOnce('a second rebuild, with late messages of an earlier one');
 
   await write();
   expect(await rebuild(0)).toContain('sent 5 false');
   await expectOnce('a rebuild with a pending event');
 
-  // Only a rebuild of all keys resumes within a key, and only once an earlier one has marked the events after the checkpoint.
-  const all = ['rebuild', '--yes'];
-  await command(all, 0);
-  await command(all, 3, { FAULT: 'SIGINT 2' });
-  expect(await command(all, 0)).not.toContain('sent 1 ');
-  await expectOnce('an interrupted and resumed rebuild');
+  if (interrupts) {
+    // Only a rebuild of all keys resumes within a key, and only once an earlier one has marked the events after the checkpoint.
+    const all = ['rebuild', '--yes'];
+    await command(all, 0);
+    await command(all, 3, { FAULT: 'SIGINT 2' });
+    expect(await command(all, 0)).not.toContain('sent 1 ');
+    await expectOnce('an interrupted and resumed rebuild');
+  }
 
   await write();
-  await rebuild(null, { FAULT: 'SIGKILL 8' });
-  expect(await rebuild(0)).toContain('sent 8 false');
+  await rebuild(null, { FAULT: `SIGKILL ${String(versions.length)}` });
+  expect(await rebuild(0)).toContain(`sent ${String(versions.length)} false`);
   await expectOnce('a rebuild that starts over after its pending event was applied');
 
   expect(
     await command(['replay', '--from', 'earliest', '--key', KEY, '--yes'], 0, { PLAIN: 'true' }),
-  ).toContain('sent 9 true');
+  ).toContain(`sent ${String(versions.length)} true`);
   await expectOnce('a plain replay', false);
 }
 
-/** A live request, and the first one of a killed rebuild, arrive after the next rebuild has begun. */
+/**
+ * A live request, and the first one of a killed rebuild, arrive after the next rebuild has begun. Then one that a later rebuild has
+ * given up arrives after live events.
+ */
 async function expectStalledRefused(url: string, secret: string, effectsOf: EffectsOf): Promise<void> {
   const post = async (version: number, age: number, rebuild?: string): Promise<number> => {
     const [id, seconds] = [`stalled-${String(version)}`, Math.floor(Date.now() / 1_000) - age];
@@ -139,12 +151,13 @@ async function expectStalledRefused(url: string, secret: string, effectsOf: Effe
     return (await fetch(url, { method: 'POST', headers, body })).status;
   };
   expect([
-    await post(1, 0, 'next'),
+    await post(1, 150, 'next'),
     await post(3, 200),
-    await post(2, 0, 'next'),
+    await post(2, 150, 'next'),
     await post(1, 200, 'killed'),
     await post(3, 0),
-  ]).toEqual([204, 409, 204, 409, 204]);
+    await post(1, 100, 'given up'),
+  ]).toEqual([204, 409, 204, 409, 204, 409]);
   expect(await effectsOf('stalled')).toMatchObject([1, 2, 3].map((version) => ({ version })));
 }
 

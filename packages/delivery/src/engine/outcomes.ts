@@ -1,4 +1,11 @@
-import { deferralOf, isInboxWait, isUndeliverable, withoutEventText, type Strand } from '@strandline/core';
+import {
+  deferralOf,
+  isInboxWait,
+  isKnownOutage,
+  isUndeliverable,
+  withoutEventText,
+  type Strand,
+} from '@strandline/core';
 import type { HandlerCallOutcome } from '../telemetry/handler-call.js';
 import type { GateCharge } from './call-gate.js';
 import { failureFields } from './failures.js';
@@ -94,6 +101,8 @@ export class Outcomes {
       isUndeliverable(strand.head.event) ||
       (expectsFailure !== undefined &&
         ctx.rateLimited === null &&
+        // A message that a broker has not answered may still arrive, after the key's later ones.
+        !isKnownOutage(error) &&
         strand.inFlightEvents().some(expectsFailure));
     if (!isExpected) return gate.failed(strand, ctx, error, hasSuccessor);
     gate.withdrawn(ctx);

@@ -198,6 +198,36 @@ test.each([false, true])(
   },
 );
 
+// An unanswered message may still arrive. If it is the first of its run, it would then clear the key's later effects.
+test.each(['park', 'skip'] as const)(
+  "a rebuild waits for a broker's answer to an event that has failed before (%s)",
+  async (onFailure) => {
+    await cluster.start({ onFailure });
+    cluster.beforeCall = () => Promise.reject(new PermanentError('The message is too large.'));
+    await cluster.insert(['a']);
+    await pass(2_000);
+    const outage = Object.assign(new Error('No answer.'), { isKnownOutage: true });
+    const handle = vi.fn<Handler>().mockRejectedValueOnce(outage).mockRejectedValueOnce(outage);
+    const state = cluster.rebuild(['a'], { handle, onPartialReplay: 'refuse' });
+    await pass(60_000);
+    expect([state(), handle.mock.calls.length]).toEqual(['completed', 3]);
+  },
+);
+
+test('the ids of runs sort by their start', async () => {
+  await recordOneEvent();
+  await cluster.insert(['sorted']);
+  const runs: string[] = [];
+  const handle: Handler = (_, { replayRun }) => void runs.push(replayRun?.id ?? '');
+  for (let n = 0; n < 8; n += 1) {
+    const keys = n % 2 === 0 ? { key: 'sorted' } : { keys: ['sorted'] };
+    void cluster.define({ handle }).replay({ from: 'earliest', ...keys });
+    await pass(10_000);
+  }
+  expect(new Set(runs).size).toBe(8);
+  expect(runs).toEqual(runs.toSorted());
+});
+
 test('a rebuild of many keys stays within the limits that the ports have promised', async () => {
   const keys = Array.from({ length: 2_400 }, (_, n) => `k${String(n)}`);
   const [store, offsets] = [cluster.sql.store({ state: false }), cluster.offsets()];

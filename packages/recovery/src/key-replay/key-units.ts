@@ -1,6 +1,6 @@
-import { randomUUID } from 'node:crypto';
 import type { Offset, Position } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
+import { v7 as uuidv7 } from 'uuid';
 import { pinWhileUnfinished } from '../history/pin.js';
 import { forgetOffset, taken } from '../replay/open-replay.js';
 import { withRange } from '../replay/range.js';
@@ -156,7 +156,7 @@ export class KeyUnits implements Units {
   readonly #claim: KeyGroupOptions['claim'] = async ({ watermark, identity }, until) => {
     const { config, request, plan } = this.#options;
     const { asked, server } = plan.settings;
-    const range = { asked, server, after: watermark, until, before: null, run: randomUUID() };
+    const range = { asked, server, after: watermark, until, before: null, run: uuidv7() };
     const seed = { identity: withRange(identity, range), watermark };
     const saved = await this.#loadOwnOffset();
     if (

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import {
   StrandlineError,
   type Logger,
@@ -20,6 +19,7 @@ import {
   type PipelineConfig,
   type SharedLimits,
 } from '@strandline/delivery';
+import { v7 as uuidv7 } from 'uuid';
 import { openUpTo } from '../history/open-log.js';
 import { pinWhileUnfinished, unpin } from '../history/pin.js';
 import { Restorer } from '../history/restore.js';
@@ -105,7 +105,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       until: (await state.stamp?.(end.until)) ?? end.until,
       asked: storedRequest(asked.text, config),
       after: reader.start,
-      run: randomUUID(),
+      run: uuidv7(),
       omissions,
       server,
     };
