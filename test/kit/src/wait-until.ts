@@ -1,7 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** Milliseconds to which an expensive check can stretch the pause after it. */
-const LONGEST_PAUSE = 100;
+/**
+ * Milliseconds between two checks. One that opens a connection would otherwise keep a core busy, and slow down the work that it
+ * waits for. Beyond 100, the pause adds at most a fifth to the wait.
+ */
+function pauseAfter(checkBegan: number, waitBegan: number): number {
+  const now = performance.now();
+  return Math.min(4 * (now - checkBegan), Math.max(100, (now - waitBegan) / 5), 1_000);
+}
 
 export interface WaitOptions {
   /** A count of finished work. The deadline starts again when it grows, so it detects a stall and not a slow machine. */
@@ -21,6 +27,7 @@ export async function waitUntil<T>(
   look: () => Promise<T> | T,
   { deadlineMs = 20_000, everyMs = 10, progress }: WaitOptions = {},
 ): Promise<NonNullable<T>> {
+  const began = performance.now();
   let giveUpAt = Date.now() + deadlineMs;
   let done = progress?.() ?? 0;
   for (;;) {
@@ -32,8 +39,7 @@ export async function waitUntil<T>(
       giveUpAt = Date.now() + deadlineMs;
     }
     if (Date.now() > giveUpAt) throw new Error(`Waited ${String(deadlineMs)} ms in vain until ${what}.`);
-    // A check that opens a connection would otherwise keep a core busy, and slow down the work that it waits for.
-    await delay(Math.max(everyMs, Math.min(LONGEST_PAUSE, 4 * (performance.now() - startedAt))));
+    await delay(Math.max(everyMs, pauseAfter(startedAt, began)));
   }
 }
 
@@ -48,7 +54,8 @@ export async function watchFor(
 ): Promise<void> {
   const until = Date.now() + forMs;
   while (Date.now() < until) {
+    const startedAt = performance.now();
     if (!(await look())) throw new Error(`It did not stay so for ${String(forMs)} ms: ${what}.`);
-    await delay(10);
+    await delay(Math.max(10, pauseAfter(startedAt, startedAt)));
   }
 }

@@ -108,7 +108,7 @@ function initialisation(
       ...['-D', data, '-U', superuser, `--pwfile=${path.join(home, passwordFile)}`, '--auth=scram-sha-256'],
       ...['--encoding=UTF8', '--locale=C', '--no-sync'],
       // A run logs in tens of thousands of times, and the password is random. Older versions lack this setting.
-      ...(version === undefined ? ['-c', 'scram_iterations=16'] : []),
+      ...(version === undefined || parseInt(version, 10) >= 16 ? ['-c', 'scram_iterations=16'] : []),
     ],
   };
 }
