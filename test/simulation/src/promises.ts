@@ -85,6 +85,8 @@ export class Promises {
   #takenBack = 0;
   /** The epoch of the last such resume. */
   #fellBackIn = 0;
+  /** The rows that have failed under the present owner. */
+  #failed: Row[] = [];
 
   /** @param trace receives the lines of the trace */
   constructor(log: Log, now: () => number, trace: (line: () => string) => void) {
@@ -107,6 +109,7 @@ export class Promises {
     this.#trace(() => `${owner.name} owns epoch ${String(offset.epoch)} from ${rangesOf(offset)}`);
     this.#owner = owner;
     this.seen.terms += 1;
+    this.#failed = [];
     // A new owner reads the existing holds before its first handler call.
     for (const { known } of this.#holds.values()) known.add(owner);
     this.#fallBack(offset);
@@ -187,7 +190,7 @@ export class Promises {
    */
   holds(unsettled: number, limit: number): void {
     if (unsettled <= limit) return;
-    const mayCatchUp = exempt('catchUpWindow', this.seen.terms > 1 && this.seen.parked > 0);
+    const mayCatchUp = exempt('catchUpWindow', this.seen.terms > 1 && this.#hasFailedBeforeLetter());
     const window = mayCatchUp ? 2 * limit + this.#takenBack : limit;
     this.#require(
       unsettled <= window,
@@ -195,11 +198,27 @@ export class Promises {
     );
   }
 
+  #hasFailedBeforeLetter(): boolean {
+    return this.#log.rows.some(
+      (row) =>
+        this.#of(row).letter !== 'none' &&
+        this.#failed.some(({ event, n }) => event.key === row.event.key && n <= row.n),
+    );
+  }
+
+  /** A call has failed, or hangs until its timeout. */
+  failed(machine: Machine, rows: readonly Row[]): void {
+    if (this.#owner === machine) this.#failed.push(...rows);
+  }
+
   ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean, isSuspect: boolean): void {
     const key = rows[0]?.event.key ?? '';
     this.#trace(() => `${machine.name} ${hasSucceeded ? 'is done with' : 'fails with'} ${namesOf(rows)}`);
     this.#runningIn(machine).delete(key);
-    if (!hasSucceeded) return;
+    if (!hasSucceeded) {
+      this.failed(machine, rows);
+      return;
+    }
     for (const row of rows) {
       const state = this.#of(row);
       state.hasSucceeded = true;

@@ -12,6 +12,8 @@ export interface Row extends PlannedRow {
   readonly system: number;
   /** On the present server. */
   point: number;
+  /** A reader has been given the row before it had a key. */
+  wasReadKeyless?: true;
   readonly transaction: string;
   /** Unix milliseconds. */
   readonly time: number;

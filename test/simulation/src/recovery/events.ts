@@ -29,10 +29,12 @@ export function eventOf(
   isReformatted = false,
 ): OutboxEvent {
   const isUndeliverable = isDamaged(row) && !isCorrected;
+  const isKeyless = isUndeliverable && row.fate === 'keyless';
+  if (isKeyless) row.wasReadKeyless = true;
   const payloadText = samePayloads ? '{}' : `{"n":${String(row.n)}${isReformatted ? '.0' : ''}}`;
   const event = restoreEvent({
     ...reference,
-    key: isUndeliverable && row.fate === 'keyless' ? `unordered:${reference.position}` : row.key,
+    key: isKeyless ? `unordered:${reference.position}` : row.key,
     type: sameTypes === true ? `use-${String(row.twins)}` : `row-${String(row.n)}`,
     payloadText: isUndeliverable ? null : payloadText,
     payloadFormat: 'json',

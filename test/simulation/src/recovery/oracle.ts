@@ -66,6 +66,8 @@ export class Oracle {
   readonly #acceptedByOperator = new Set<Row>();
   /** Rows that a pipeline has ever handled or stored, whatever a restore has made of that. */
   readonly #read = new Set<string>();
+  /** The rows that the table had while a repair ran. */
+  readonly #metByRepair = new Set<Row>();
   /** The command that has reported each row as safe. */
   readonly #vouchedBy = new Map<Row, string>();
 
@@ -159,7 +161,10 @@ export class Oracle {
       if (
         accepts(
           'deletedDuringRepair',
-          this.#facts.isInRepair && !this.#facts.isInTable(row) && this.excuses.has(row),
+          this.#facts.isInRepair &&
+            this.#metByRepair.has(row) &&
+            !this.#facts.isInTable(row) &&
+            this.excuses.has(row),
         )
       )
         continue;
@@ -185,6 +190,7 @@ export class Oracle {
 
   /** A repair cannot deliver a deleted row, or tell one from before the history. It must then not claim success. */
   repairing(): void {
+    this.#noteTable();
     for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
       const isOutOfReach = !this.#facts.isInTable(row) || row.n < this.unrecordedBelow;
       const excuse = isOutOfReach || this.#facts.isDisguised(row) ? 'declared' : undefined;
@@ -194,12 +200,14 @@ export class Oracle {
 
   /** An automatic repair may pass over no row, except those that `verify` cannot see either. */
   repairingAutomatically(): void {
+    this.#noteTable();
     for (const row of this.#unsettled())
       if (this.#isTraceless(row, allowFor)) this.excuses.set(row, 'accepted');
   }
 
   /** A repair has moved the offset past these rows, so the log will not deliver them. */
   leftToRepair(rows: readonly Row[]): void {
+    this.#noteTable();
     for (const row of rows) if (this.#isDeletedWithoutTrace(row, allowFor)) this.traceless.add(row);
     for (const row of this.#unsettled())
       if (rows.includes(row) && this.traceless.has(row) && this.#facts.letterOf(row) === null)
@@ -238,6 +246,10 @@ export class Oracle {
   /** Without the rows that a failover has discarded. */
   effectsOf(key: string): Effect[] {
     return this.#facts.effects.filter(({ row }) => row.key === key && this.owed.includes(row));
+  }
+
+  #noteTable(): void {
+    for (const row of this.owed) if (this.#facts.isInTable(row)) this.#metByRepair.add(row);
   }
 
   #unsettled(): Row[] {
@@ -290,8 +302,8 @@ export class Oracle {
 }
 
 /** A row without a key cannot hold up the later rows of the key that its correction gives it. */
-export function isOrdered({ fate }: Row): boolean {
-  return fate !== 'keyless';
+export function isOrdered({ wasReadKeyless }: Row): boolean {
+  return wasReadKeyless !== true;
 }
 
 export function nameOf({ n, id, key }: Row): string {

@@ -185,6 +185,7 @@ export class Handlers {
     });
     const entry = { member: this.#member, call, keys, end: (): void => undefined };
     hung.add(entry);
+    this.#world.promises.failed(this.#member, call.rows);
     return new Promise((resolve, reject) => {
       entry.end = () => {
         if (!hung.delete(entry)) return;

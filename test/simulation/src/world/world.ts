@@ -551,7 +551,12 @@ export class World {
     const helped =
       this.scenario.unattended === undefined ? this.scenario.keys : [...this.destination.needOperator];
     if (helped.length === 0 || (this.#givenUp() > 0 && !allowFor('needsOperator', true))) return;
-    for (const key of helped) void this.#operate('retry', key);
+    // A key that has only overflowed must return by itself.
+    const failed = this.letters
+      .all(PIPELINE)
+      .filter(({ reason, failure }) => reason !== 'overflow' || failure !== null);
+    for (const key of helped)
+      if (failed.some(({ event }) => event.key === key)) void this.#operate('retry', key);
     for (const member of this.#processes)
       if (member !== null && !member.isPaused && member.pipeline.status().halted > 0) this.#stop(member);
   }

@@ -138,6 +138,6 @@ export class Table {
   }
 }
 
-export function isOrdered({ fate }: Row): boolean {
-  return !allowFor('keylessRow', fate === 'keyless');
+export function isOrdered({ wasReadKeyless }: Row): boolean {
+  return !allowFor('keylessRow', wasReadKeyless === true);
 }
