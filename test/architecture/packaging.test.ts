@@ -40,6 +40,10 @@ test('imports of an embedded library lead to its copy, which gets the names that
   ]);
 });
 
+test('an import without a clause is linked too', () => {
+  expect(link('packages/a/dist/b.js', 'import "uuid";')).toBe("import './embedded/uuid.js';");
+});
+
 test('an import of a workspace that is not bundled is refused', () => {
   expect(() => link('a.js', "import { a } from '@strandline/core';")).toThrow('no package has');
 });

@@ -2,17 +2,17 @@ import path from 'node:path';
 import { EMBEDDED, embeddedFile } from './embed.js';
 import { isOurs } from './workspaces.js';
 
-/** tsc and Rolldown print each import on one line. */
-export const IMPORT_LINE = /^import\b(.*) from ['"]([^'"]+)['"];/gm;
+/** tsc and Rolldown print each import on one line. A chunk also imports, without a clause, the libraries of the chunks that it imports. */
+export const IMPORT_LINE = /^import\b(?:(.*) from)? ['"]([^'"]+)['"];/gm;
 
 /** Points a built module, given by its path from the root, at the embedded libraries. Its lines stay where its source map expects them. */
 export function link(file: string, text: string): string {
-  return text.replaceAll(IMPORT_LINE, (line, clause: string, name: string) => {
+  return text.replaceAll(IMPORT_LINE, (line, _clause: unknown, name: string) => {
     if (isOurs(name))
       throw new Error(`${file} imports the workspace ${name}, which no package has. Bundle it.`);
     if (!(name in EMBEDDED)) return line;
     const folder = file.slice(0, file.indexOf('/dist/'));
-    return `import${clause} from '${relativeTo(file, embeddedFile(folder, name))}';`;
+    return line.replace(/['"][^'"]+['"];$/, `'${relativeTo(file, embeddedFile(folder, name))}';`);
   });
 }
 
