@@ -114,7 +114,7 @@ export class Oracle {
     for (const earlier of this.#unsettled().filter((one) => one.key === row.key && one.n < row.n)) {
       const isWaiting = this.#facts.letterOf(earlier) === 'waiting';
       if (!isWaiting && this.excuses.has(earlier)) continue;
-      if (exempt('keylessRow', !isOrdered(row) || !isOrdered(earlier))) continue;
+      if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
       this.broken(isWaiting ? 'a dead letter is overtaken' : this.#lossOf(earlier), detail);
