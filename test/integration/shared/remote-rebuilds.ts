@@ -47,7 +47,7 @@ export async function expectRebuilds(
   db: TestDatabase,
   env: Variables,
   effectsOf: EffectsOf,
-  { isLateRunUnseen = false, interrupts = true } = {},
+  { isLateRunUnseen = false, interrupts = false } = {},
 ): Promise<void> {
   const config = readFileSync(folder.file(CONFIG), 'utf8').replace(
     /^ {2}handle: (.*),$/m,
