@@ -35,8 +35,9 @@ async function tablesIn(kind: DatabaseKind): Promise<HistoryBackend> {
 // The twin searches all of its entries for each id, so its time grows with the square of the size.
 describeSuite('memory as a history store', historyStoreSuite(inMemory, { entries: 600, seed: testSeed }));
 
+// MariaDB runs the statements of MySQL, and `history-chunks` fills its table.
 for (const kind of databaseKinds)
   describeSuite(
     `${kind} as a history store`,
-    historyStoreSuite(() => tablesIn(kind), { seed: testSeed }),
+    historyStoreSuite(() => tablesIn(kind), { seed: testSeed, ...(kind === 'mariadb' && { entries: 600 }) }),
   );
