@@ -83,7 +83,7 @@ export class CrashDetector {
       if (!this.active && !this.#isWatching) return handle(input, ctx);
       const [head] = eventsIn(input);
       if (head === undefined || !(this.active || this.#watched.has(head))) return handle(input, ctx);
-      return this.#recorded(head, () => handle(input, ctx)).finally(() => {
+      return this.#recorded(head, ctx, () => handle(input, ctx)).finally(() => {
         if (this.#left === 1) this.#end();
         else if (this.active) this.#left -= 1;
       });
@@ -111,19 +111,22 @@ export class CrashDetector {
   }
 
   /** Makes a call with its event on record. Returns `NOT_CALLED` if ownership was lost or the key held during the write. */
-  async #recorded(event: OutboxEvent, call: () => unknown): Promise<unknown> {
-    const { executor, guard } = this.#context;
+  async #recorded(event: OutboxEvent, ctx: object, call: () => unknown): Promise<unknown> {
+    const { executor, guard, untimed } = this.#context;
     const identity = nameOf(event);
     if (identity === this.#culprit) {
       this.#culprit = null;
       throw new HandlerCrashError(this.#crashes);
     }
+    untimed.add(ctx);
     await this.#table.call((store, fence) => store.suspect(fence, identity));
     try {
       await guard.untilConfirmed(this.#aborted.signal);
       if (this.#aborted.signal.aborted || !executor.holds.mayRun(event.key)) return NOT_CALLED;
+      untimed.delete(ctx);
       return await call();
     } finally {
+      untimed.add(ctx);
       await this.#table.call((store, fence) => store.suspect(fence, null));
     }
   }

@@ -158,10 +158,11 @@ export class InFlight {
   };
 
   readonly #sweep = (): void => {
-    const { executor, happenings } = this.#context;
+    const { executor, happenings, untimed } = this.#context;
     const sweeps = this.#hasTimeout ? SWEEPS : HUNG_AFTER / HUNG_SWEEP_INTERVAL;
     for (const slot of this.#busy) {
       const { strand, batch, ctx } = slot;
+      if (ctx !== null && untimed.has(ctx)) continue;
       slot.sweeps += 1;
       if (slot.sweeps <= sweeps || slot.stuckAt !== null || strand === null || ctx === null) continue;
       const { event } = strand.head;

@@ -78,6 +78,8 @@ export class SessionContext {
   readonly scope: HandlerScope;
   /** Included in every diagnostics message. */
   readonly labels: PipelineLabels;
+  /** The contexts of calls that wait for the SQL store, before or after their handler. `handlerTimeout` does not run for them. */
+  readonly untimed = new WeakSet<object>();
   /** Admission waits for capacity, so no batch can grow until a call ends. */
   isLogPaused = false;
 
