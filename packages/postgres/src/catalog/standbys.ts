@@ -84,12 +84,13 @@ export interface StandbysState {
 
 export async function readStandbys(sql: pg.Client): Promise<StandbysState> {
   const physical = (await readSlots(sql)).filter(({ type }) => type === 'physical');
-  // A logical WAL sender is connected to a database.
+  // A logical WAL sender is connected to a database. The views are read at different moments, so one that has just begun or ended
+  // can be missing from pg_stat_activity.
   const slotless = await selectRow<{ count: number }>(
     sql,
     `select count(*) from pg_stat_get_wal_senders() w
      where w.pid not in (select active_pid from pg_replication_slots where active_pid is not null)
-       and w.pid not in (select pid from pg_stat_activity where datname is not null)`,
+       and w.pid in (select pid from pg_stat_activity where datid is null)`,
   );
   return {
     count: physical.length + slotless.count,
