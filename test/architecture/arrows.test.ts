@@ -17,8 +17,9 @@ const ARROWS: Readonly<Record<string, string>> = {
   pipeline: 'recovery delivery core outbox',
   recovery: 'delivery core',
   delivery: 'core',
-  postgres: 'source-kit sql core',
-  mysql: 'source-kit sql core',
+  // With `defaults`, the SQL store is on the source's connection.
+  postgres: 'stores source-kit sql core',
+  mysql: 'stores source-kit sql core',
   kafka: 'source-kit core',
   stores: 'sql core',
   handlers: 'sql core outbox',

@@ -17,12 +17,12 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/core/src': 'mistakes *',
   'packages/admin/src': '* api guard audit health live page errors.ts',
 
-  'packages/cli/src': 'main.ts commands admin init inspect command-kit config process output errors.ts',
+  'packages/cli/src': 'main.ts commands admin setup init inspect command-kit config process output errors.ts',
 
   'packages/conformance/src': 'dead-letter-store history-store offset-store log-reader source *',
 
   'packages/delivery/src':
-    '* commands runners status partitions session checkpoint dead-letters threads engine state telemetry config support',
+    '* commands runners status partitions session checkpoint dead-letters threads engine state environment telemetry config support',
 
   'packages/handlers/src': 'inbox webhook relay *',
   'packages/handlers/src/relay': 'aws nats pubsub rabbitmq shared *',
@@ -42,7 +42,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/postgres/src': `* setup ${DATABASE}`,
 
   'packages/recovery/src':
-    '* start-from key-replay verify replay coverage repair prune history ledger support',
+    '* first-start start-from key-replay verify replay coverage repair prune history ledger support',
 
   'packages/source-kit/src': 'setup diagnose stream snapshot prune table mapping options *',
 

@@ -15,6 +15,7 @@ type AddCommands = (program: Command, runner: CommandRunner) => void;
  */
 const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promise<AddCommands>])[] = [
   [['init'], async () => (await import('./commands/init.js')).addInit],
+  [['setup'], async () => (await import('./commands/setup.js')).addSetup],
   [['run'], async () => (await import('./commands/run/command.js')).addRun],
   [['health'], async () => (await import('./commands/health/command.js')).addHealth],
   [['status'], async () => (await import('./commands/status/command.js')).addStatus],

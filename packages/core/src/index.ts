@@ -196,3 +196,16 @@ export type { GroupOptions, Groups } from './groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { LinkedSet, type Linked } from './linked-set.js';
 export type { Progress } from './progress.js';
+export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './inbox-needs.js';
+export {
+  databaseOf,
+  defaultsOf,
+  RESET_REMEDY,
+  schemaOf,
+  SOURCE_DATABASE,
+  SOURCE_DEFAULTS,
+  type DatabaseIdentity,
+  type SourceDatabase,
+  type SourceDefaults,
+  type SourceSettings,
+} from './source-database.js';

@@ -2,6 +2,7 @@ import { invariant, RateLimiter } from '@strandline/core';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from './config/config.js';
+import { withDefaults } from './config/defaults.js';
 import { PipelineFilter } from './config/filter.js';
 import { groupsConfig } from './config/groups.js';
 import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from './config/options.js';
@@ -9,6 +10,7 @@ import { Mistakes } from './config/mistakes.js';
 import { isPartitioned, parseOptions } from './config/schema.js';
 import { warnIfStub } from './config/stub-handler.js';
 import { UserCode } from './config/user-code.js';
+import { inEnvironment } from './environment/environment.js';
 import { AggregateLog } from './partitions/aggregate-log.js';
 import { ThreadPool } from './threads/pool.js';
 import { CallOrigin } from './support/call-origin.js';
@@ -16,7 +18,7 @@ import { withOwnEvents } from './support/own-events.js';
 
 /** Parses the options, then builds their adapters: a thread pool for handler modules, one log for a partitioned source. */
 export function configure(options: AnyPipelineOptions | LoadingPipelineOptions): PipelineConfig {
-  const parsed = parseOptions(options);
+  const parsed = parseOptions(withDefaults(options));
   const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
   const { retryable } = retry;
   const mistakes = new Mistakes(parsed.onMistake === 'fail');
@@ -47,9 +49,16 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   // Declares the table, so that `migrate` and `doctor` cover it.
   if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
   if ('keyMapping' in source) deadLetters?.keyMappings?.();
+  const parts = {
+    source: isPartitioned(source) ? new AggregateLog(source) : source,
+    offsets: parsed.offsets,
+    deadLetters,
+  };
   return Object.freeze({
     ...parsed,
-    source: isPartitioned(source) ? new AggregateLog(source) : source,
+    ...(parsed.defaults === undefined
+      ? parts
+      : inEnvironment(parsed.name, parts, options.deadLetters === undefined)),
     partitioned: isPartitioned(source) ? source : undefined,
     threads: pool,
     dispatchSlice: 10,
@@ -64,7 +73,6 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     origin,
     mistakes,
     batch,
-    deadLetters,
     log,
     history: store && parsed.history && Object.freeze({ ...parsed.history, store }),
     prune: prune && Object.freeze(prune),

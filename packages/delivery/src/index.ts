@@ -216,3 +216,4 @@ export { Happenings, type KeyHistoryEntry, type KeyHistoryKind } from './telemet
 export type { HungCall } from './telemetry/hung-calls.js';
 export { hashedKey } from './telemetry/logger.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
+export { PROTECTIONS } from './config/defaults.js';

@@ -1,7 +1,29 @@
-import type { Source, UrlDatabase } from '@strandline/core';
-import { anyKeyMapping, sourceOnDemand, tableKeyMappings, TablePattern } from '@strandline/source-kit';
+import {
+  defaultsOf,
+  SOURCE_DATABASE,
+  type Source,
+  type SourceDatabase,
+  type SourceDefaults,
+  type UrlDatabase,
+} from '@strandline/core';
+import {
+  anyKeyMapping,
+  commonSettings,
+  sourceOnDemand,
+  tableKeyMappings,
+  tableNameOf,
+  TablePattern,
+} from '@strandline/source-kit';
+import { ownDatabaseOf } from '@strandline/sql';
+import { impliedStore } from '@strandline/stores/sql';
 import { foldKey } from './catalog/key-collation.js';
-import { parseMysqlOptions, type MysqlConfig, type MysqlSourceOptions } from './config/config.js';
+import {
+  endpointOf,
+  parseMysqlOptions,
+  withDefaults,
+  type MysqlConfig,
+  type MysqlSourceOptions,
+} from './config/config.js';
 import type { MysqlSource } from './source.js';
 
 /**
@@ -9,17 +31,45 @@ import type { MysqlSource } from './source.js';
  */
 export function mysql(options: MysqlSourceOptions): Source {
   const config = parseMysqlOptions(options);
-  const load = async (): Promise<MysqlSource> => new (await import('./source.js')).MysqlSource(config);
-  const source = sourceOnDemand('mysql', load);
-  const { database: name = '' } = config.connection.settings.options;
+  const { url = '', connection } = options;
+  return sourceOf(config, connection === undefined ? { url } : { connection });
+}
+
+function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' | 'connection'>): Source {
+  const load = async (defaults?: SourceDefaults): Promise<MysqlSource> =>
+    new (await import('./source.js')).MysqlSource(defaults === undefined ? config : withDefaults(config));
+  const login = config.connection.settings.options;
+  const { database: name = '' } = login;
   const urlDatabase: UrlDatabase = {
     name,
     foreignTable: foreignTableOf(config, name),
-    inspect: async (request) => (await load()).inspectUrlDatabase(request),
+    inspect: async (request) => (await load(defaultsOf(request))).inspectUrlDatabase(request),
     seesOutboxOf: async (saved, signal) => (await load()).seesOutboxOf(saved, signal),
   };
-  const fold = options.foldKeys === true ? foldKey : undefined;
-  return { ...source, urlDatabase, keyMapping: anyKeyMapping(tableKeyMappings(config, fold)) };
+  const application = name === '' ? ((config.outbox && tableNameOf(config.outbox).schema) ?? '') : name;
+  const start = config.start ?? config.firstStart ?? null;
+  const database: SourceDatabase = {
+    kind: 'mysql',
+    settings: () => ({
+      ...commonSettings(config, login),
+      url: address.url ?? null,
+      start,
+      slot: null,
+      publication: null,
+    }),
+    store: (place) =>
+      impliedStore({ mysql: address, schema: place === 'own' ? ownDatabaseOf(application) : application }),
+    identify: async (request) => (await load()).identify(request),
+    at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }),
+    // `firstStart` would leave a record behind.
+    throwaway: () => sourceOf({ ...config, start: 'now', firstStart: undefined, serverId: null }, address),
+  };
+  const fold = (config.outbox ?? config.outboxes[0])?.foldKeys === true ? foldKey : undefined;
+  const keyMapping = anyKeyMapping(tableKeyMappings(config, fold));
+  return Object.assign(
+    { ...sourceOnDemand('mysql', load), urlDatabase, keyMapping },
+    { [SOURCE_DATABASE]: database },
+  );
 }
 
 /** The table of `outbox` decides alone, because the lock and the offset are named after it. */

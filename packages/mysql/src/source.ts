@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   OwnershipLostError,
   StrandlineError,
+  type DatabaseIdentity,
   type DiagnosisRequest,
   type Finding,
   type IdentityMismatch,
@@ -41,6 +42,7 @@ import { isTransient, statementError } from './connection/connect-errors.js';
 import { createConnector, randomServerId, withSession, type Connector } from './connection/connection.js';
 import { lockHolder, lockName, Ownership } from './connection/lock.js';
 import { compareIdentity } from './continuity/compare-identity.js';
+import { identifyDatabase } from './continuity/environment.js';
 import { identityOf } from './continuity/identity.js';
 import { refuseOtherPipeline } from './continuity/other-pipeline.js';
 import { readLogState } from './continuity/log-state.js';
@@ -127,7 +129,11 @@ export class MysqlSource implements Source {
   reader(request: LogReaderRequest): Promise<LogReader> {
     return this.#asObserver(request, async (connector) => {
       const live = await this.#prepare(connector, request);
-      const ownLive = { ...live, serverId: randomServerId(live.serverId) };
+      // Whoever reads from a time or from the oldest binlog continues no position that a drop could have outdated.
+      const { from } = request;
+      const config =
+        typeof from === 'object' && 'after' in from ? live.config : { ...live.config, stopsAtDrop: false };
+      const ownLive = { ...live, config, serverId: randomServerId(live.serverId) };
       return MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
     });
   }
@@ -149,6 +155,10 @@ export class MysqlSource implements Source {
   compareIdentity(request: IdentityRequest): Promise<IdentityMismatch | null> {
     if (!request.connect) return compareIdentity(null, this.#config, request.saved);
     return this.#inSession(request, (sql) => compareIdentity(sql, this.#config, request.saved));
+  }
+
+  identify(request: Pick<LogReaderRequest, 'signal'>): Promise<DatabaseIdentity> {
+    return identifyDatabase(this.#config, (operation) => this.#inSession(request, operation));
   }
 
   inspectUrlDatabase(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<UrlDatabaseFacts> {

@@ -153,3 +153,6 @@ export type { DestroyItem, DestroyOptions } from './operations/destroy/destroy.j
 export { InvalidEventError } from './api/routing/errors.js';
 export { route, routeEffect } from './api/routing/route.js';
 export type { CompleteRoutes, RouteOptions, Router, Routes, TypedEvent } from './api/routing/types.js';
+export { internalsOf, type PipelineInternals } from './api/internals.js';
+export { PROTECTIONS } from '@strandline/delivery';
+export { recordSetup } from '@strandline/recovery';

@@ -1,11 +1,21 @@
-import type { KeyMapping, Source } from '@strandline/core';
-import { anyKeyMapping, sourceOnDemand, tableKeyMappings } from '@strandline/source-kit';
 import {
+  SOURCE_DATABASE,
+  type KeyMapping,
+  type Source,
+  type SourceDatabase,
+  type SourceDefaults,
+} from '@strandline/core';
+import { anyKeyMapping, commonSettings, sourceOnDemand, tableKeyMappings } from '@strandline/source-kit';
+import { OWN_SCHEMA } from '@strandline/sql';
+import { impliedStore } from '@strandline/stores/sql';
+import {
+  endpointOf,
   parsePostgresOptions,
   type OutboxMessages,
   type PostgresConfig,
   type PostgresOptions,
 } from './config/config.js';
+import type { PostgresSource } from './source.js';
 
 /**
  * Creates a source that reads an outbox table, or logical messages, from Postgres logical replication. Throws
@@ -13,11 +23,45 @@ import {
  */
 export function postgres(options: PostgresOptions): Source {
   const config = parsePostgresOptions(options);
-  const source = sourceOnDemand('postgres', async () => {
-    const { PostgresSource } = await import('./source.js');
-    return new PostgresSource(config);
-  });
-  return { ...source, keyMapping: keyMappingOf(config) };
+  const { url = '', connection, start = null } = options;
+  // The table also has the rows that a publication's filter leaves to other pipelines.
+  return sourceOf(
+    config,
+    connection === undefined ? { url } : { connection },
+    config.filtered ? 'now' : start,
+  );
+}
+
+/** @param start as the options have it */
+function sourceOf(
+  config: PostgresConfig,
+  address: Pick<PostgresOptions, 'url' | 'connection'>,
+  start: PostgresConfig['start'] | null,
+): Source {
+  const { slot, publication, connection } = config;
+  const load = async (defaults?: SourceDefaults): Promise<PostgresSource> =>
+    new (await import('./source.js')).PostgresSource({ ...config, defaults });
+  const database: SourceDatabase = {
+    kind: 'postgres',
+    settings: () => ({
+      ...commonSettings(config, connection.options),
+      url: address.url ?? null,
+      start,
+      slot,
+      publication,
+    }),
+    store: (place) => impliedStore({ postgres: address, ...(place === 'own' && { schema: OWN_SCHEMA }) }),
+    identify: async (request) => (await load()).identify(request),
+    at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }, start),
+    throwaway: (shared) =>
+      sourceOf(
+        { ...config, slot: null, publication: shared, start: 'now', create: true, retention: null },
+        address,
+        'now',
+      ),
+  };
+  const source = { ...sourceOnDemand('postgres', load), keyMapping: keyMappingOf(config) };
+  return Object.assign(source, { [SOURCE_DATABASE]: database });
 }
 
 /** A source may read tables, logical messages, or both. */

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   StrandlineError,
+  type DatabaseIdentity,
   type DiagnosisRequest,
   type Finding,
   type IdentityMismatch,
@@ -17,6 +18,7 @@ import {
   type PrunerRequest,
   type ResourcesRequest,
   type Source,
+  type SourceIdentity,
   type SourceResources,
   type SourceStream,
 } from '@strandline/core';
@@ -56,6 +58,8 @@ import { explainStreamFailure } from './stream/stream-errors.js';
 import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/compare-identity.js';
+import { explainRefusal, mayHaveLostDefaults } from './stream/refused-start.js';
+import { chooseSlot, identifyDatabase, refuseSecondSlot } from './continuity/environment.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
 import { isFailoverUnproven, onNewSession, relateLog } from './continuity/relate.js';
@@ -74,6 +78,8 @@ export class PostgresSource implements Source {
   readonly #config: PostgresConfig;
   /** The version of the server that was last opened. */
   #version = 0;
+  /** With `defaults`: the pipeline's slot, once it is known. */
+  #slot: string | undefined;
 
   constructor(config: PostgresConfig) {
     this.#config = config;
@@ -101,7 +107,8 @@ export class PostgresSource implements Source {
   }
 
   async open(open: StartRequest): Promise<SourceStream> {
-    const request = { ...this.#sessionRequest(open), dryRun: open.dryRun === true };
+    const { slot } = await this.#asObserver(open, (named) => Promise.resolve(named));
+    const request = { ...this.#sessionRequest(open), slot, dryRun: open.dryRun === true };
     for (;;) {
       try {
         return await this.#open(request, open);
@@ -109,10 +116,17 @@ export class PostgresSource implements Source {
         // 53400: a dry run decodes a copy of the slot, which a start does not need.
         if (request.dryRun && (error instanceof DryRunEnd || codeOf(error) === '53400')) throw error;
         const again = error instanceof StartOverError || isSlotInUse(error);
-        if (open.signal.aborted || !again) throw await explainStreamFailure(error, request);
+        if (open.signal.aborted || !again)
+          throw await explainRefusal(await explainStreamFailure(error, request), request, open);
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
       }
     }
+  }
+
+  identify(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<DatabaseIdentity> {
+    return this.#asObserver(open, ({ connector }) =>
+      withSession(connector, (sql) => identifyDatabase(connector, sql)),
+    );
   }
 
   async reader(open: LogReaderRequest): Promise<LogReader> {
@@ -128,13 +142,22 @@ export class PostgresSource implements Source {
   }
 
   async compareIdentity(asked: IdentityRequest): Promise<IdentityMismatch | null> {
-    return this.#asObserver(asked, (request) => compareIdentity(request, asked));
+    // Only the server can choose the slot under `defaults`.
+    const slot = asked.connect ? undefined : asked.saved.identity['slot'];
+    return this.#asObserver(asked, (request) => compareIdentity(request, asked), slot);
   }
 
   async diagnose(asked: DiagnosisRequest): Promise<readonly Finding[]> {
     // The user's `create` applies, so objects that the first start would create may be missing.
-    return this.#asObserver(asked, (request) =>
-      diagnose({ ...request, config: this.#config }, asked, () => dryStart(asked, (open) => this.open(open))),
+    const check = (request: SessionRequest): Promise<readonly Finding[]> =>
+      diagnose({ ...request, config: this.#config }, asked, () => dryStart(asked, (open) => this.open(open)));
+    // The server is checked even while a store is down, and the checks explain a login that fails.
+    const saved = (): Promise<SourceIdentity | null> => Promise.resolve(asked.offset?.identity ?? null);
+    const request = this.#sessionRequest(asked);
+    return this.#asObserver(
+      asked,
+      check,
+      await this.#slotOf(request, asked.pipeline, saved).catch(() => request.slot),
     );
   }
 
@@ -187,18 +210,38 @@ export class PostgresSource implements Source {
     return Promise.resolve({ gapOf, findKeptLog, relate, isUnproven, lock, restart, undoRestart });
   }
 
-  /** Runs an operation beside the owner, with `create: false` so that it creates no publication or slot. */
+  /**
+   * Runs an operation beside the owner, with `create: false` so that it creates no publication or slot.
+   *
+   * @param presumed stands in for a slot that `defaults` has yet to choose
+   */
   async #asObserver<T>(
     open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>,
     operation: (request: SessionRequest) => Promise<T>,
+    presumed?: string,
   ): Promise<T> {
     const request = this.#sessionRequest(open);
     open.signal.throwIfAborted();
     try {
-      return await operation({ ...request, config: { ...this.#config, create: false } });
+      const { defaults, slot: named } = this.#config;
+      const slot =
+        defaults === undefined || named !== null
+          ? request.slot
+          : (presumed ??
+            (this.#slot ??= await this.#slotOf(request, open.pipeline, () => defaults.savedIdentity())));
+      return await operation({ ...request, slot, config: { ...this.#config, create: false } });
     } catch (error) {
       throw open.signal.aborted ? open.signal.reason : await explainStreamFailure(error, request);
     }
+  }
+
+  async #slotOf(
+    { connector, slot }: SessionRequest,
+    pipeline: string,
+    saved: () => Promise<SourceIdentity | null>,
+  ): Promise<string> {
+    if (this.#config.defaults === undefined || this.#config.slot !== null) return slot;
+    return withSession(connector, (sql) => chooseSlot(sql, pipeline, saved));
   }
 
   async #open(request: SessionRequest, open: OpenRequest): Promise<SourceStream> {
@@ -208,6 +251,8 @@ export class PostgresSource implements Source {
     let live: LiveLog | null = null;
     let start: StartingPoint | null = null;
     try {
+      if (saved === null && session.slot === null && mayHaveLostDefaults(this.#config))
+        await refuseSecondSlot(session.sql, open.pipeline);
       const waited = await waitForSlot({
         connector: request.connector,
         slot: request.slot,

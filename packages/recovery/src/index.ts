@@ -56,3 +56,4 @@ export type {
   VerifyOptions,
   VerifyReport,
 } from './verify/report.js';
+export { recordSetup } from './first-start/setup-record.js';

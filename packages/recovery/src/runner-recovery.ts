@@ -19,6 +19,8 @@ import {
   type SavedProgress,
   type Session,
 } from '@strandline/delivery';
+import { warnOfInactivePipelines } from './first-start/earlier-state.js';
+import { FirstStart } from './first-start/first-start.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
@@ -31,7 +33,7 @@ import { Pruning } from './prune/pruning.js';
 import { Baseline } from './repair/baseline.js';
 import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
-import { planFirstStart, warnOfSecondBuild } from './start-from/first-start.js';
+import { warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
 import { isUnproven } from './verify/change-of-server.js';
 import { readBy } from './verify/lost-events.js';
@@ -53,6 +55,7 @@ export class OwnerRecovery implements RunnerRecovery {
   readonly #lists: IdListStore | undefined;
   /** A partition has no table to compare with. */
   readonly #onGap: OnGap | undefined;
+  readonly #firstStart: FirstStart;
   /** Only with `startFrom`. */
   readonly #start: StartProgress | undefined;
   readonly #tasks = new Tasks();
@@ -74,13 +77,14 @@ export class OwnerRecovery implements RunnerRecovery {
     this.#repairOnly = repairOnly;
     this.#lists = listsOf(config);
     this.#onGap = config.partition === undefined ? new OnGap(config, signal, log) : undefined;
+    this.#firstStart = new FirstStart(config, { pipeline: config.name, signal, log });
     this.#start = config.startFrom && this.#lists && new StartProgress(config, this.#lists, log);
   }
 
   async beforeOpen(): Promise<boolean> {
-    const { config, signal, log } = this.#runner;
-    if (config.startFrom !== undefined) {
-      await planFirstStart(config, config.startFrom, { pipeline: config.name, signal, log });
+    const { environment, startFrom } = this.#runner.config;
+    if (environment !== undefined || startFrom !== undefined) {
+      await this.#firstStart.prepare();
       await this.#start?.load();
     }
     return this.#isNewServer;
@@ -96,6 +100,7 @@ export class OwnerRecovery implements RunnerRecovery {
           server?.isUnproven === undefined || (await isUnproven(server, progress()).catch(() => true));
         if (mayHaveChanged && (await this.#onGap?.mustCheck(progress())) === true)
           throw new UncheckedServer();
+        this.#firstStart.claiming(progress());
         return request.claim(seed, server);
       },
     });
@@ -142,6 +147,7 @@ export class OwnerRecovery implements RunnerRecovery {
     if (lists !== undefined) this.#lastRepair = (await Ledger.read(lists, config.name)).get(LAST_REPAIR);
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);
+    if (this.#firstStart.claimed()) await warnOfInactivePipelines(config, offset.identity, log);
     if (lists === undefined || this.#history === null) return;
     const baseline = new Baseline({ pipeline: config.name, config, lists, log });
     await baseline.start(offset, this.#history.continues, background);
@@ -176,6 +182,7 @@ export class OwnerRecovery implements RunnerRecovery {
   }
 
   async close(error: unknown, last: Session | null): Promise<void> {
+    if (isOwn(error)) this.#firstStart.explain(error);
     if (isOwn(error)) await this.#onGap?.explain(error, last && readBy(last));
     await this.#tasks.idle();
   }

@@ -88,3 +88,4 @@ export {
   type OutboxSession,
 } from './table/sql-outbox-reader.js';
 export { PageMeter } from './table/page-meter.js';
+export { commonSettings } from './options/source-settings.js';

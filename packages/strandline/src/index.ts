@@ -10,6 +10,7 @@ import { InvalidEventError, PipelineError } from '@strandline/pipeline';
 import { PostgresSourceError } from '@strandline/postgres';
 import { LettersError } from '@strandline/stores/sql';
 
+export { setup, type SetupOptions, type SetupReport } from '@strandline/cli/setup';
 export {
   DeferError,
   OwnershipLostError,

@@ -19,9 +19,11 @@ With --apply it then runs the checks of doctor as the pipeline's role, and says 
 that this user may not run are manual steps: do them in the order printed. In the JSON a step has "text", "why", "by" (what a
 manual step requires, or null), "as" (a role that can run it), "optional" and "done".
 
-An existing config is kept unless you give --force, and no other is written beside it unless you give --out.
+An existing config is kept unless you give --force, and no other is written beside it unless you give --out. init then sets up
+that config's pipelines, as strandline setup does.
 
-For a second pipeline on the same database, give another --name and --role, and in the same folder also --out and --variables.
+For a second pipeline, add it to the config and run strandline setup. For one with its own config and role, give another --name and
+--role, and in the same folder also --out and --variables.
 
 Exit codes:
   0    the config exists; with --apply, the statements that this user may run have run. Manual steps may remain, and Redis
@@ -46,7 +48,8 @@ export function addInit(program: Command, runner: CommandRunner): void {
   withInitOptions(program.command('init'))
     .description('find the outbox, write a config and set up the database')
     .addHelpText('after', HELP)
-    .action(async ({ id: ids = [], ...options }: InitFlags) => {
+    .action(async ({ id: ids = [], ...flags }: InitFlags, command: Command) => {
+      const options = { ...flags, hasStart: command.getOptionValueSource('start') !== 'default' };
       try {
         const [id, ...others] = new Set(ids);
         if (others.length > 0) throw compositeIdError();

@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import type { Pipeline } from '@strandline/pipeline';
-import { importUserModule } from '@strandline/delivery/modules';
+import { importUserModule, reportLoaded } from '@strandline/delivery/modules';
 import { CliError } from '../errors.js';
 import { pipelinesOf } from './pipelines-of.js';
 import { firstLineOf, isStrandlineError } from '../output/print-error.js';
@@ -10,6 +10,7 @@ import { firstLineOf, isStrandlineError } from '../output/print-error.js';
  * `CLI_CONFIG_INVALID`, and the errors of `definePipeline`, `postgres` and the other factories for invalid options.
  */
 export async function loadConfig(file: string): Promise<readonly Pipeline[]> {
+  reportLoaded(file);
   if (/\.ya?ml$/i.test(file)) {
     const { loadYaml } = await import('./yaml/load-yaml.js');
     return loadYaml(file);

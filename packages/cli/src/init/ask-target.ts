@@ -30,7 +30,7 @@ export async function askTarget(given: string | undefined, asker: Asker | null):
 }
 
 /** If the URL has no password, uses the variable that psql or mysql would read. */
-function withPassword(text: string): ConnectionTarget {
+export function withPassword(text: string): ConnectionTarget {
   const connection = parseTarget(text);
   return parseTarget(text, process.env[connection.protocol === 'postgres' ? 'PGPASSWORD' : 'MYSQL_PWD']);
 }

@@ -2,7 +2,7 @@ import { formatJsonPath, formatTableName } from '@strandline/source-kit';
 import type { Choice, ServerKind, MappedField } from '@strandline/source-kit/setup';
 import type { KeyChoice } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
-import { DEFAULT_KEEP } from './options.js';
+import { DEFAULT_KEEP, ROLE_VARIABLE } from './options.js';
 import { BROKERS, expectedTopology, type RelayChoice } from './relay.js';
 
 export type OffsetsChoice = { readonly redis: string } | { readonly directory: string };
@@ -11,8 +11,14 @@ export interface ConfigRequest {
   readonly flavour: ServerKind;
   readonly choice: Choice;
   readonly offsets: OffsetsChoice;
-  /** The schema or database of the SQL store, unless it is the connection's. */
-  readonly storeSchema?: string | null;
+  /** From which the config takes the role's URL. */
+  readonly variable?: string;
+  /** The name of this environment's database, which the config must not have. */
+  readonly database?: string;
+  /** The user has chosen the start, even if it is `now`. */
+  readonly hasStart?: boolean;
+  /** The SQL store must be among the application's tables. */
+  readonly isStoreShared?: boolean;
   /** Generate a webhook handler instead of a stub. */
   readonly webhook: boolean;
   readonly relay?: RelayChoice | null;
@@ -27,11 +33,11 @@ export interface ConfigRequest {
 
 /** The text of `strandline.config.ts`. It holds no secret: those are read from the environment. */
 export function configText(request: ConfigRequest): string {
-  const { choice, flavour, relay = null } = request;
+  const { choice, flavour, relay = null, variable = ROLE_VARIABLE } = request;
   const source = flavour === 'postgres' ? 'postgres' : 'mysql';
   const store = 'redis' in request.offsets ? 'redisOffsets' : 'fileOffsets';
   const names = [
-    ...(choice.deadLetters ? ['deadLetters'] : []),
+    ...(choice.deadLetters && request.isStoreShared === true ? ['deadLetters'] : []),
     'definePipeline',
     'env',
     source,
@@ -39,32 +45,46 @@ export function configText(request: ConfigRequest): string {
     ...(request.webhook ? ['webhook'] : []),
     ...(relay === null ? [] : [BROKERS[relay.broker].factory]),
   ].toSorted();
+  const url = `env(${text(variable)})`;
+  const protections = choice.deadLetters
+    ? storeLines(request, `${source}: { url: ${url} }`)
+    : WITHOUT_DEFAULTS;
   return `import { ${names.join(', ')} } from 'strandline';
-
-// Read from DATABASE_URL, or from the file that DATABASE_URL_FILE names.
-const url = env('DATABASE_URL');
 
 export default definePipeline({
   // Identifies the saved offset${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.
-  name: ${text(choice.name)},
+  name: ${text(choice.name)},${choice.deadLetters ? DEFAULTS : ''}
 
   source: ${source}({
-    url,
-    ${choice.several === undefined ? 'outbox' : 'outboxes'}: {
-${outboxLines(request)}
-    },
-${startLines(request)}
+    // For another environment, run strandline setup on its database, and set this variable or ${variable}_FILE.
+    url: ${url},
+${[outboxOption(request), ...startLines(request)].join('\n')}
   }),
 
-${offsetsLines(request.offsets)}
-${[letterLines(request, source), pruneLines(request), ...gapLines(request)].join('\n')}
-  // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
-  handlerTimeout: 60_000,
-  // An event fails if its handler has plainly not done its work, as when it returns an error instead of throwing it.
-  onMistake: 'fail',
+${[offsetsLines(request.offsets), ...protections, pruneLines(request), ...gapLines(request)].join('\n')}
 ${relay === null ? handleLines(request.webhook) : relayLines(relay)}
 });
 `;
+}
+
+const DEFAULTS = `
+  // Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.
+  defaults: '0.6',`;
+
+const WITHOUT_DEFAULTS = [
+  '  // Without deadLetters, an event that keeps failing halts its key and holds back the log.',
+  '  // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.',
+  '  handlerTimeout: 60_000,',
+  '  // An event fails if its handler has plainly not done its work, as when it returns an error instead of throwing it.',
+  "  onMistake: 'fail',",
+];
+
+function outboxOption(request: ConfigRequest): string {
+  const { create, table, several, snapshotWhere, snapshotOrder = ['created_at'] } = request.choice;
+  const isOnPath = request.flavour !== 'postgres' || table.schema === 'public';
+  if (create && isOnPath && snapshotWhere === undefined && snapshotOrder.join() === 'created_at')
+    return "    outbox: { preset: 'strandline' },";
+  return `    ${several === undefined ? 'outbox' : 'outboxes'}: {\n${outboxLines(request)}\n    },`;
 }
 
 const PAYLOAD_FORMATS = {
@@ -72,11 +92,16 @@ const PAYLOAD_FORMATS = {
   auto: '// event.payload is parsed if the row holds JSON, and is the text or the bytes otherwise.',
 };
 
-function outboxLines({ choice, key, onGap }: ConfigRequest): string {
+function outboxLines({ flavour, database = '', choice, key, onGap }: ConfigRequest): string {
   const { table, several, mapping, snapshotWhere, snapshotOrder = onGap?.snapshotOrder } = choice;
   const { type, payload, payloadFormat, headers } = mapping;
+  // On MySQL, a table's schema is the database.
+  const own = `${formatTableName({ schema: null, name: database })}.`;
+  const tables = (several?.patterns ?? [formatTableName(table)]).map((name) =>
+    flavour !== 'postgres' && name.startsWith(own) ? name.slice(own.length) : name,
+  );
   return [
-    `table: ${listText(several?.patterns ?? [formatTableName(table)])},`,
+    `table: ${listText(tables)},`,
     '// Stays the same when an event is redelivered, so handlers can deduplicate on it.',
     `id: ${fieldText(mapping.id)},`,
     '// Events with the same key are handled in order. Different keys run in parallel.',
@@ -112,7 +137,8 @@ const STARTS: Readonly<Record<Choice['start'], string>> = {
   earliest: 'The first start begins at the oldest binlog that the server still has.',
 };
 
-function startLines({ flavour, choice: { start } }: ConfigRequest): string {
+function startLines({ flavour, hasStart = false, choice: { start, deadLetters } }: ConfigRequest): string[] {
+  if (deadLetters && start === 'now' && !hasStart) return [];
   return [
     `// ${STARTS[start]}`,
     ...(flavour === 'postgres'
@@ -121,9 +147,7 @@ function startLines({ flavour, choice: { start } }: ConfigRequest): string {
           '// That start is recorded in the table strandline_starts. After it, a missing offset is an error.',
           `firstStart: ${text(start)},`,
         ]),
-  ]
-    .map((line) => `    ${line}`)
-    .join('\n');
+  ].map((line) => `    ${line}`);
 }
 
 function offsetsLines(offsets: OffsetsChoice): string {
@@ -133,22 +157,20 @@ function offsetsLines(offsets: OffsetsChoice): string {
   offsets: fileOffsets({ directory: ${text(offsets.directory)} }),`;
 }
 
-function letterLines(
-  { choice, deletesRows = false, storeSchema = null }: ConfigRequest,
-  source: 'postgres' | 'mysql',
-): string {
-  if (!choice.deadLetters)
-    return '  // Without deadLetters, an event that keeps failing halts its key and holds back the log.';
-  const schema = storeSchema === null ? '' : `, schema: ${text(storeSchema)}`;
-  return `  // Stores an event that keeps failing, and the later events of its key. Other keys continue.
-  deadLetters: deadLetters({ ${source}: { url }${schema} }),
-  // A row that cannot be mapped, such as one without a key, is stored there too. 'stop' would stop all keys at it.
-  onUndeliverable: 'park',
-  // Records each event in that database for 7 days, for replay and verify: about 25 to 75 bytes an event, plus any payloads.
-  // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
-  history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },
-  // If you add onReplayStart to clear a projection, it runs only when all events of the cleared keys will follow.
-  onPartialReplay: 'refuse',`;
+/** The options in which this database differs from `defaults`. */
+function storeLines(
+  { isStoreShared = false, deletesRows = false }: ConfigRequest,
+  connection: string,
+): string[] {
+  const shared = [
+    "  // Strandline's tables are in the application's database.",
+    `  deadLetters: deadLetters({ ${connection} }),`,
+  ];
+  const payloads = [
+    '  // The application deletes outbox rows, so a replay needs the payloads in the history.',
+    '  history: { payloads: true },',
+  ];
+  return [...(isStoreShared ? shared : []), ...(deletesRows ? payloads : [])];
 }
 
 function pruneLines({ choice: { prune }, createdAt }: ConfigRequest): string {

@@ -21,12 +21,15 @@ import {
   type BrokerName,
   type RelayChoice,
 } from './relay.js';
+import { specialReads } from './special-reads.js';
 import { tableText } from './table-text.js';
 import type { Asker } from './asker.js';
 
 /** The result of the flags, the guesses and the answers. */
 export interface Decision {
   readonly choice: Choice;
+  /** The user has not chosen the pipeline's name. */
+  readonly hasProposedName: boolean;
   readonly offsets: OffsetsChoice;
   readonly webhook: string | null;
   readonly relay: RelayChoice | null;
@@ -36,6 +39,9 @@ export interface Decision {
   /** Every inspected table that the pipeline reads. */
   readonly tables: readonly TableFacts[];
 }
+
+/** The end of a database's name that would be misleading in a config for all environments. */
+const ENVIRONMENT = /[-_](dev|development|local|test|stage|staging|prod|production)$/i;
 
 const NEW_TABLE: DecidedMapping = {
   mapping: OUTBOX_MAPPING,
@@ -66,7 +72,11 @@ export async function decide(
   const tables = survey.tables.filter((table) => table === chosen.table || matches.has(tableText(table)));
   checkSameColumns(tables, mapping);
   const start = decideStart(options, facts, mapping.id);
-  const proposed = pipelineNameOf(survey.database, name);
+  // Without `defaults`, only the pipeline's name keeps the slots of two environments apart.
+  const proposed = pipelineNameOf(
+    options.deadLetters ? survey.database.replace(ENVIRONMENT, '') : survey.database,
+    name,
+  );
   const offsets = await decideOffsets(options, asker);
   const handler = await decideHandler(options, asker);
   const webhook = handler === 'webhook' ? await decideWebhook(options, asker) : null;
@@ -74,6 +84,7 @@ export async function decide(
     options.name ?? (await asker?.text('Pipeline name', { initial: proposed, check: checkName })) ?? proposed;
   const prune = await decidePrune(options, tables, asker);
   return {
+    hasProposedName: options.name === undefined && pipeline === proposed,
     offsets,
     webhook,
     relay:
@@ -82,12 +93,13 @@ export async function decide(
       name: pipeline,
       table: { schema, name },
       several,
-      reads: specialReads(tables, mapping),
+      reads: specialReads(tables, mappedColumns(mapping)),
       create: chosen.create !== null,
       mapping,
       ...start,
       role: options.role,
       deadLetters: options.deadLetters,
+      hasDefaults: options.deadLetters,
       prune,
     },
     key,
@@ -105,14 +117,6 @@ function unusedColumns(
   const used = [...mappedColumns(mapping), ...snapshotOrder];
   const words = snapshotWhere.toLowerCase().split(/[^\p{L}\p{N}_]+/u);
   return unneeded.filter((name) => !used.includes(name) && !words.includes(name.toLowerCase()));
-}
-
-function specialReads(tables: readonly TableFacts[], mapping: Mapping): Choice['reads'] {
-  const names = mappedColumns(mapping);
-  const columns = tables.flatMap((table) => table.columns.filter(({ name }) => names.includes(name)));
-  const largeObjects = columns.some(({ type }) => type === 'oid');
-  const generatedColumns = columns.some(({ isGenerated }) => isGenerated === true);
-  return largeObjects || generatedColumns ? { largeObjects, generatedColumns } : undefined;
 }
 
 function checkName(name: string): string | null {
@@ -184,7 +188,7 @@ async function decideWebhook(options: InitOptions, asker: Asker | null): Promise
   });
 }
 
-/** Suggests a pipeline name. It includes the database, because slot names must be unique across the server. */
+/** Suggests a pipeline name. It includes the database, because the idempotency keys of two applications must differ. */
 export function pipelineNameOf(database: string, table: string): string {
   const words = (text: string): string =>
     text

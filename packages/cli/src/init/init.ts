@@ -1,34 +1,28 @@
 import path from 'node:path';
-import {
-  hasPassword,
-  obstacleStep,
-  type ConnectionTarget,
-  type Database,
-  type Step,
-  type StorePlace,
-  type Survey,
-  type TableFacts,
-} from '@strandline/source-kit/setup';
+import { hasPassword, type ConnectionTarget, type Step, type TableFacts } from '@strandline/source-kit/setup';
 import { searchConfig } from '../config/find-config.js';
 import { CliError } from '../errors.js';
-import type { Component } from '../inspect/examine.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
+import { frameworkNotes } from './application.js';
 import { askTarget } from './ask-target.js';
 import { chooseConfigFile, type ConfigFile } from './config-file.js';
 import { configText } from './config-text.js';
 import { parseTarget } from './connection-url.js';
 import { creationColumn } from './decide-prune.js';
-import { decide, type Decision } from './decide.js';
+import type { Decision } from './decide.js';
 import { valueIn } from './env-text.js';
-import { outboxesAmong, withSamples } from './guess/guess.js';
+import { readExistingConfig, type ExistingConfig } from './existing-config.js';
+import { outboxesAmong } from './guess/guess.js';
 import { chooseOnGap } from './guess/on-gap.js';
 import { applyCommand, installCommand, nextCommands } from './next-commands.js';
 import { openDatabase } from './open-database.js';
 import { DEFAULT_ENV_FILE, type InitOptions } from './options.js';
+import { planInit, type InitPlan } from './plan.js';
 import { previewOf } from './preview.js';
 import {
   failuresOf,
+  isOfDatabase,
   isOutstanding,
   isProved,
   outboxReport,
@@ -37,11 +31,18 @@ import {
   type ReportedStep,
 } from './report.js';
 import { expectedTopology } from './relay.js';
-import { savedIdentity } from './saved-identity.js';
 import { tableText } from './table-text.js';
 import { terminalAsker, type Asker } from './asker.js';
-import { checksText, filesText, foundText, nextText, passwordText, stepsText } from './text.js';
-import { isLoginOf, isUrlOf, textOf, variablesOf, type Variables } from './variables.js';
+import {
+  checksText,
+  filesText,
+  firstStartText,
+  foundText,
+  nextText,
+  passwordText,
+  stepsText,
+} from './text.js';
+import { isLoginOf, isUrlOf, roleVariableOf, textOf, variablesOf, type Variables } from './variables.js';
 import { excludeFromBuild, ignoreOffsets, writeConfig, writeEnvFile } from './write-files.js';
 
 /**
@@ -57,19 +58,25 @@ export async function init(
   const out = chooseConfigFile(options);
   const connection = await askTarget(options.url, asker);
   const database = await openDatabase(connection);
-  const sample = (table: TableFacts): Promise<TableFacts> => database.sample(table);
-  const found = await database.survey(options.table ?? []);
-  // Rows help to choose the table. If a flag has chosen it, no other table is read.
-  const isChosen = options.table !== undefined || options.createTable === true;
-  const survey = isChosen ? found : await withSamples(found, sample);
-  const decision = await decide(survey, options, asker, sample);
-  const store = await database.storePlace(decision.choice);
-  const steps = await stepsFor(database, decision, connection, store);
+  const before = textOf(path.resolve(out.name));
+  const variable = roleVariableOf(
+    before,
+    textOf(path.resolve(options.variables ?? DEFAULT_ENV_FILE)),
+    options.role,
+  );
+  await using existing = await readExistingConfig(
+    out.name,
+    connection,
+    options,
+    options.force !== true || !out.isWritable,
+  );
+  const plan = await planInit(database, connection, existing, before, asker);
+  const { survey, decision, steps } = plan;
   const colors = colorsFor(streams.stdout);
   const print = (text: string): Promise<void> =>
     options.json === true ? Promise.resolve() : written(streams.stdout, text);
 
-  const planned = reportOf({ out, connection, survey, decision, store, steps: steps.map(undone) });
+  const planned = reportOf({ ...plan, out, connection, variable, existing });
   await print(foundText(planned, colors));
   const runnable = steps.filter(({ by }) => by === null);
   if (options.apply !== true && runnable.length > 0) await print(stepsText(planned.steps, colors));
@@ -77,11 +84,19 @@ export async function init(
 
   const needsPassword = steps.some(hasPassword);
   const envName =
-    options.variables ?? defaultEnvFile(decision.choice.role, runs && runnable.some(hasPassword));
+    options.variables ?? defaultEnvFile(decision.choice.role, variable, runs && runnable.some(hasPassword));
   const file = envName === null ? null : { name: envName, text: textOf(path.resolve(envName)) };
-  const roleExists = !needsPassword && (await database.hasRole(decision.choice.role));
+  const roleExists = !needsPassword && (await database.accountOf(decision.choice.role)) !== null;
   const force = options.force === true;
-  const variables = variablesOf({ connection, decision, user: survey.user, roleExists, file, force });
+  const variables = variablesOf({
+    connection,
+    decision,
+    user: survey.user,
+    roleExists,
+    file,
+    force,
+    variable,
+  });
   const files = writeFiles(options, out, planned.config.text, envName, variables);
   searchConfig(process.cwd(), (message) => streams.stderr.write(`strandline: ${message}\n`));
   const ignored = ignoredOffsets(decision, files);
@@ -102,7 +117,7 @@ export async function init(
     if (runs || runnable.length === 0) await print(stepsText(shown, colors));
     await print(
       filesText(report, out.isWritable, ignored, colors) +
-        passwordText(report, variables.password !== null, envName),
+        passwordText(report, variables.password !== null, envName, variable),
     );
   };
   try {
@@ -112,46 +127,47 @@ export async function init(
     throw error;
   }
   let report = reportWith(null);
+  let starts: readonly string[] = [];
   if (runs || options.apply === true) {
-    const { prove } = await import('./prove.js');
+    const { noteFirstStarts, prove } = await import('./prove.js');
     const { choice } = decision;
-    report = reportWith(await prove(report, choice, valuesOf(choice.role, connection, files, variables)));
+    const values = valuesOf(choice.role, variable, connection, files, variables);
+    const url = values.get(variable);
+    const logins = { admin: connection, url: url ?? null };
+    starts = await noteFirstStarts(report, plan, new Map([[variable, connection.url], ...values]), logins);
+    report = {
+      ...reportWith(await prove(report, choice, values, url)),
+      notes: [...planned.notes, ...starts],
+    };
   }
   await show(report);
-  await print(checksText(report, colors) + nextText(report, colors));
+  await print(checksText(report, colors) + firstStartText(starts, colors) + nextText(report, colors));
   refuseFailures(report);
 }
 
-/** The variables as the config will read them. A DATABASE_URL of another user would prove nothing about the role. */
+/** The variables as the config will read them. A URL of another user would prove nothing about the role. */
 function valuesOf(
   role: string,
+  variable: string,
   { target }: ConnectionTarget,
   { envFile }: Files,
   { known }: Variables,
 ): ReadonlyMap<string, string> {
   const text = envFile === null ? '' : textOf(path.resolve(envFile.file));
   const values = new Map(known.map(({ name, value }) => [name, valueIn(text, name) ?? value]));
-  const saved = valueIn(text, 'DATABASE_URL') ?? '';
-  const exported = process.env['DATABASE_URL'] ?? '';
+  const saved = valueIn(text, variable) ?? '';
+  const exported = process.env[variable] ?? '';
   const url = isUrlOf(role, saved)
     ? saved
-    : (known.find(({ name }) => name === 'DATABASE_URL')?.value ??
+    : (known.find(({ name }) => name === variable)?.value ??
       (isUrlOf(role, exported) && parseTarget(exported).target === target ? exported : undefined));
-  if (url !== undefined) values.set('DATABASE_URL', url);
+  if (url !== undefined) values.set(variable, url);
   return values;
 }
 
-/** `init` does not set these up, and they are often started later. */
-const EXTERNAL: readonly Component[] = ['offsets', 'handler'];
-
-/** The pipeline runs although this fails, and the optional step on retention corrects it. */
-const RETENTION_CHECK = 'mysql-binlog-age';
-
 /** Throws `CLI_INIT_CHECKS` if a check fails that neither a remaining step nor another service can account for. */
 function refuseFailures({ checks, steps }: InitReport): void {
-  const failed = failuresOf(checks).filter(
-    ({ place, check }) => !EXTERNAL.includes(place) && check !== RETENTION_CHECK,
-  );
+  const failed = failuresOf(checks).filter(isOfDatabase);
   if (failed.length === 0 || steps.some(isOutstanding)) return;
   throw new CliError(
     'CLI_INIT_CHECKS',
@@ -161,19 +177,10 @@ function refuseFailures({ checks, steps }: InitReport): void {
 }
 
 /** The default env file is used if a password is generated, or if an earlier run saved this role's login there. */
-function defaultEnvFile(role: string, makesPassword: boolean): string | null {
-  return makesPassword || isLoginOf(role, textOf(path.resolve(DEFAULT_ENV_FILE))) ? DEFAULT_ENV_FILE : null;
-}
-
-/** Changes to the table come first, because without them its rows do not reach the log. */
-async function stepsFor(
-  database: Database,
-  { choice, tables }: Decision,
-  connection: ConnectionTarget,
-  store: StorePlace,
-): Promise<readonly Step[]> {
-  const first = tables.flatMap(({ obstacle }): Step[] => (obstacle === null ? [] : [obstacleStep(obstacle)]));
-  return [...first, ...(await database.missing(choice, await savedIdentity(connection, store, choice.name)))];
+function defaultEnvFile(role: string, variable: string, makesPassword: boolean): string | null {
+  return makesPassword || isLoginOf(role, textOf(path.resolve(DEFAULT_ENV_FILE)), variable)
+    ? DEFAULT_ENV_FILE
+    : null;
 }
 
 async function asksToRun(
@@ -213,16 +220,23 @@ function ignoredOffsets({ offsets }: Decision, { config }: Files): string | null
   return ignoreOffsets(process.cwd(), offsets.directory) ? offsets.directory : null;
 }
 
-interface Planned {
+interface Planned extends InitPlan {
   readonly out: ConfigFile;
   readonly connection: ConnectionTarget;
-  readonly survey: Survey;
-  readonly decision: Decision;
-  readonly store: StorePlace;
-  readonly steps: readonly ReportedStep[];
+  readonly variable: string;
+  readonly existing: ExistingConfig;
 }
 
-function reportOf({ out, connection, survey, decision, store, steps }: Planned): InitReport {
+function reportOf({
+  out,
+  connection,
+  survey,
+  decision,
+  store,
+  steps,
+  variable,
+  existing,
+}: Planned): InitReport {
   const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
   const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
@@ -233,7 +247,10 @@ function reportOf({ out, connection, survey, decision, store, steps }: Planned):
     flavour,
     choice,
     offsets,
-    storeSchema: store.schema,
+    variable,
+    database: survey.database,
+    hasStart: existing.options.hasStart === true,
+    isStoreShared: store.schema === null,
     webhook: webhook !== null,
     relay,
     key,
@@ -243,7 +260,13 @@ function reportOf({ out, connection, survey, decision, store, steps }: Planned):
   });
   return {
     server: { flavour, version, target: connection.target, user, tables: tableCount },
-    notes: [...survey.notes, ...store.notes, ...(topology === null ? [] : [topology])],
+    notes: [
+      ...survey.notes,
+      ...store.notes,
+      ...(topology === null ? [] : [topology]),
+      ...existing.notes,
+      ...frameworkNotes(),
+    ],
     pipeline: choice.name,
     outbox: outboxReport(decision),
     preview: candidate === null ? null : previewOf(candidate.table, choice.mapping),
@@ -254,7 +277,7 @@ function reportOf({ out, connection, survey, decision, store, steps }: Planned):
     prune: choice.prune ?? null,
     onGap: { action: onGap.action, explanation: onGap.explanation },
     config: { file: out.name, result: 'dry run', text },
-    steps,
+    steps: steps.map(undone),
     envFile: null,
     variables: [],
     checks: null,

@@ -56,7 +56,7 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[]): 
     subject: options.subject,
     'no-dead-letters': !options.deadLetters,
     prune: options.prune,
-    start: unless(options.start, 'now'),
+    start: options.hasStart === true ? options.start : unless(options.start, 'now'),
     'snapshot-where': options.snapshotWhere,
     'snapshot-order': options.snapshotOrder,
     role: unless(options.role, DEFAULT_ROLE),

@@ -25,6 +25,8 @@ export interface InitOptions {
   readonly deadLetters: boolean;
   readonly prune?: string | true;
   readonly start: Start;
+  /** `--start` was given. Otherwise `start` is `now`, and the config leaves the start to each environment's set-up. */
+  readonly hasStart?: boolean;
   readonly snapshotWhere?: string;
   readonly snapshotOrder?: readonly string[];
   readonly role: string;
@@ -42,6 +44,8 @@ export type InitFlags = Omit<InitOptions, 'id'> & { readonly id?: readonly strin
 
 /** The default file for a generated password. It is not `.env`, which holds the application's own database user. */
 export const DEFAULT_ENV_FILE = '.env.strandline';
+/** The variable with the role's URL in a new config. DATABASE_URL is the application's, and the handler's client reads it. */
+export const ROLE_VARIABLE = 'STRANDLINE_DATABASE_URL';
 export const DEFAULT_CONFIG_FILE = 'strandline.config.ts';
 export const DEFAULT_ROLE = 'strandline';
 /** As long as the generated config keeps its history, whose replays need the rows. */
@@ -95,13 +99,16 @@ export function withInitOptions(command: Command): Command {
     .addOption(
       handler('--pubsub <topic>', 'relay to this Google Pub/Sub topic, projects/<project>/topics/<name>'),
     )
-    .option('--no-dead-letters', 'configure no dead-letter or history tables')
+    .option('--no-dead-letters', 'configure no dead-letter or history tables, and so no defaults')
     .option(
       '--prune [age]',
       `delete delivered outbox rows of this age, or ${DEFAULT_KEEP}, and add the grant and index for that (default: ask, or keep all rows)`,
     )
     .addOption(
-      new Option('--start <where>', 'where the first start begins; earliest is for MySQL and MariaDB')
+      new Option(
+        '--start <where>',
+        'where the first start begins; earliest is for MySQL and MariaDB. Without this flag, an outbox that is empty at the set-up is delivered whole',
+      )
         .choices(['now', 'snapshot', 'earliest'])
         .default('now'),
     )

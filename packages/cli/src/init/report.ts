@@ -1,5 +1,5 @@
 import type { Choice, Step, Survey, TableFacts } from '@strandline/source-kit/setup';
-import type { ComponentFinding } from '../inspect/examine.js';
+import type { Component, ComponentFinding } from '../inspect/examine.js';
 import type { Decision } from './decide.js';
 import type { Variable } from './env-text.js';
 import { fieldLabel } from './guess/field.js';
@@ -80,6 +80,17 @@ export function isOutstanding({ done, optional }: ReportedStep): boolean {
 
 export function failuresOf(checks: Checks | null): readonly ComponentFinding[] {
   return checks?.findings.filter(({ result }) => result === 'fail') ?? [];
+}
+
+/** A set-up does not cover these, and they are often started later. */
+const EXTERNAL: readonly Component[] = ['offsets', 'handler'];
+
+/** The pipeline runs although this fails, and the optional step on retention corrects it. */
+const RETENTION_CHECK = 'mysql-binlog-age';
+
+/** Whether the failure of this check means that the set-up is not finished. */
+export function isOfDatabase({ place, check }: ComponentFinding): boolean {
+  return !EXTERNAL.includes(place) && check !== RETENTION_CHECK;
 }
 
 /** The checks that try a capability. */

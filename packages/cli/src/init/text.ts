@@ -179,12 +179,13 @@ export function passwordText(
   { steps, envFile, config }: InitReport,
   isGenerated: boolean,
   envName: string | null,
+  variable: string,
 ): string {
   const waiting = steps.filter((step) => !step.done && hasPassword(step));
   if (waiting.length === 0) return '';
   if (isGenerated && envFile !== null)
-    return `Replace ${PASSWORD} with the password in DATABASE_URL of ${printable(envFile.file)}.\n`;
-  const choose = `${PASSWORD} with a password of your choice, in the statement and in DATABASE_URL.\n`;
+    return `Replace ${PASSWORD} with the password in ${variable} of ${printable(envFile.file)}.\n`;
+  const choose = `${PASSWORD} with a password of your choice, in the statement and in ${variable}.\n`;
   if (!isGenerated && waiting.every(({ by }) => by !== null)) return `Replace ${choose}`;
   const generated = `--apply generates ${PASSWORD} and saves it in ${printable(envName ?? DEFAULT_ENV_FILE)}.\n`;
   return config.result === 'dry run'
@@ -199,6 +200,10 @@ export function checksText({ checks }: InitReport, colors: Ansis): string {
   if (skipped !== null) return `\n${colors.bold('Checks')}  not run, because ${printable(skipped)}\n`;
   const examination = { pipeline: `Checks as ${role}`, findings };
   return `\n${examinationText(examination, colors, true)}  ${summaryText([examination])}`;
+}
+
+export function firstStartText(sentences: readonly string[], colors: Ansis): string {
+  return sentences.map((sentence) => `\n${colors.bold('First start')}  ${printable(sentence)}\n`).join('');
 }
 
 export function nextText(report: InitReport, colors: Ansis): string {

@@ -6,6 +6,7 @@ import { CliError } from '../errors.js';
 import { loginOf, relationTo, shownUrl, urlOf } from './connection-url.js';
 import type { Decision } from './decide.js';
 import { contradicts, valueIn, type Variable } from './env-text.js';
+import { ROLE_VARIABLE } from './options.js';
 import { BROKERS, shownAddress, type RelayChoice } from './relay.js';
 
 export interface Variables {
@@ -28,6 +29,8 @@ interface VariablesRequest {
   /** The env file and its current text. Null if no file is to be written. */
   readonly file: { readonly name: string; readonly text: string } | null;
   readonly force?: boolean;
+  /** From which the config takes the role's URL. */
+  readonly variable: string;
 }
 
 /**
@@ -35,7 +38,7 @@ interface VariablesRequest {
  * `CLI_INIT_FILE` if the file contradicts what was given, unless `force` can correct it.
  */
 export function variablesOf(request: VariablesRequest): Variables {
-  const { decision, file, force = false } = request;
+  const { decision, file, variable, force = false } = request;
   const { url, password, isChanged } = databaseLogin(request);
   const services: Variable[] = [
     ...('redis' in decision.offsets ? [{ name: 'REDIS_URL', value: decision.offsets.redis }] : []),
@@ -43,7 +46,7 @@ export function variablesOf(request: VariablesRequest): Variables {
     ...relayVariables(decision, ({ address }) => address),
   ];
   const replaced = [
-    ...(isChanged ? ['DATABASE_URL'] : []),
+    ...(isChanged ? [variable] : []),
     ...services.filter((one) => contradicts(file?.text ?? '', one)).map(({ name }) => name),
   ];
   if (file !== null && replaced.length > 0 && !force)
@@ -53,7 +56,7 @@ export function variablesOf(request: VariablesRequest): Variables {
       'Pass --force to update the file, which keeps the old lines as comments. For a second pipeline, name other files with --variables and --out.',
     );
   const known = [
-    ...(url === null ? [] : [{ name: 'DATABASE_URL', value: url }]),
+    ...(url === null ? [] : [{ name: variable, value: url }]),
     ...services,
     ...(decision.webhook === null ? [] : [{ name: 'WEBHOOK_SECRET', value: newWebhookSecret() }]),
   ];
@@ -67,14 +70,21 @@ interface DatabaseLogin extends Pick<Variables, 'password'> {
   readonly isChanged: boolean;
 }
 
-function databaseLogin({ connection, decision, user, roleExists, file }: VariablesRequest): DatabaseLogin {
+function databaseLogin({
+  connection,
+  decision,
+  user,
+  roleExists,
+  file,
+  variable,
+}: VariablesRequest): DatabaseLogin {
   const { role } = decision.choice;
   const isSelf = role === user || role === connection.user;
-  const saved = file === null ? null : valueIn(file.text, 'DATABASE_URL');
+  const saved = file === null ? null : valueIn(file.text, variable);
   if (saved !== null && !isUrlOf(role, saved) && !(isSelf && isUrlOf(connection.user, saved)))
     throw new CliError(
       'CLI_INIT_FILE',
-      `${file?.name ?? ''} already sets DATABASE_URL for a user other than ${role}.`,
+      `${file?.name ?? ''} already sets ${variable} for a user other than ${role}.`,
       'Name another file with --variables, because the pipeline connects as its own user.',
     );
   const relation = saved === null ? 'same' : relationTo(connection, saved);
@@ -89,17 +99,17 @@ function databaseLogin({ connection, decision, user, roleExists, file }: Variabl
   if (relation === 'other server')
     throw new CliError(
       'CLI_INIT_FILE',
-      `${file?.name ?? ''} sets DATABASE_URL to a server other than ${connection.target}, where ${role} already exists ` +
+      `${file?.name ?? ''} sets ${variable} to a server other than ${connection.target}, where ${role} already exists ` +
         'and its password is unknown. Nothing was written or run.',
       'Correct that line, or name another file with --variables. If it is the same server, give --url the address that the file has.',
     );
   return { url: isChanged ? urlOf(connection, role, savedPassword) : null, password: null, isChanged };
 }
 
-function shownVariables({ connection, decision }: VariablesRequest): Variable[] {
+function shownVariables({ connection, decision, variable }: VariablesRequest): Variable[] {
   const { role } = decision.choice;
   return [
-    { name: 'DATABASE_URL', value: shownUrl(urlOf(connection, role, 'x')) },
+    { name: variable, value: shownUrl(urlOf(connection, role, 'x')) },
     ...('redis' in decision.offsets ? [{ name: 'REDIS_URL', value: shownUrl(decision.offsets.redis) }] : []),
     ...(decision.webhook === null
       ? []
@@ -119,10 +129,18 @@ function relayVariables({ relay }: Decision, valueOf: (relay: RelayChoice) => st
   return relay === null ? [] : [{ name: BROKERS[relay.broker].variable, value: valueOf(relay) }];
 }
 
-/** Whether the DATABASE_URL of an env file is that of this role. */
-export function isLoginOf(role: string, text: string): boolean {
-  const url = valueIn(text, 'DATABASE_URL');
+/** Whether an env file has the URL of this role in the variable. */
+export function isLoginOf(role: string, text: string, variable: string): boolean {
+  const url = valueIn(text, variable);
   return url !== null && isUrlOf(role, url);
+}
+
+/** Earlier releases gave the role DATABASE_URL. Deployments depend on that, so a project that has it keeps it, also under `--force`. */
+export function roleVariableOf(configText: string, envText: string, role: string): string {
+  if ((configText + envText).includes(ROLE_VARIABLE)) return ROLE_VARIABLE;
+  const isOlder =
+    /(env\(['"]|\$\{)DATABASE_URL\b/.test(configText) || isLoginOf(role, envText, 'DATABASE_URL');
+  return isOlder ? 'DATABASE_URL' : ROLE_VARIABLE;
 }
 
 export function isUrlOf(role: string, url: string): boolean {

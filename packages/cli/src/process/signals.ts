@@ -42,9 +42,9 @@ const thisProcess: Host = {
   now: () => performance.now(),
 };
 
-/** Aborts on SIGTERM or SIGINT, or when the parent npm process exits. */
-export function untilStopped(): AbortSignal {
-  return AbortSignal.any([stopSignal(), npmGone()].filter((signal) => signal !== undefined));
+/** Aborts on SIGTERM or SIGINT, when the parent npm process exits, or with the given signal. */
+export function untilStopped(also?: AbortSignal): AbortSignal {
+  return AbortSignal.any([stopSignal(), npmGone(), also].filter((signal) => signal !== undefined));
 }
 
 /**

@@ -258,6 +258,7 @@ describe('environment variables', () => {
   const connection = parseTarget('postgres://postgres:hunter2@db/shop');
   const of = async (options: Partial<InitOptions>, rest: Partial<Parameters<typeof variablesOf>[0]> = {}) =>
     variablesOf({
+      variable: 'DATABASE_URL',
       connection,
       decision: await decide(SURVEY, { ...OPTIONS, ...options }, null),
       user: 'postgres',

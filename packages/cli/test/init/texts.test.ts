@@ -27,7 +27,6 @@ const REQUEST: ConfigRequest = {
   flavour: 'postgres',
   choice: CHOICE,
   offsets: { directory: './offsets' },
-  storeSchema: 'strandline',
   webhook: false,
   key: {
     why: 'orders the events of each aggregate',
@@ -46,18 +45,17 @@ function errorsIn(text: string): string[] {
 
 describe('the config', () => {
   test('is formatted and commented', () => {
-    expect(configText(REQUEST))
-      .toBe(`import { deadLetters, definePipeline, env, fileOffsets, postgres } from 'strandline';
-
-// Read from DATABASE_URL, or from the file that DATABASE_URL_FILE names.
-const url = env('DATABASE_URL');
+    expect(configText(REQUEST)).toBe(`import { definePipeline, env, fileOffsets, postgres } from 'strandline';
 
 export default definePipeline({
   // Identifies the saved offset, the slot and the publication. Do not change it after the first run.
   name: 'shop-outbox',
+  // Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.
+  defaults: '0.6',
 
   source: postgres({
-    url,
+    // For another environment, run strandline setup on its database, and set this variable or STRANDLINE_DATABASE_URL_FILE.
+    url: env('STRANDLINE_DATABASE_URL'),
     outbox: {
       table: 'public.outbox_events',
       // Stays the same when an event is redelivered, so handlers can deduplicate on it.
@@ -69,27 +67,12 @@ export default definePipeline({
       type: 'event_type',
       payload: 'payload',
     },
-    // The first start skips existing rows and delivers new ones.
-    start: 'now',
   }),
 
   // Saves the pipeline's progress. The directory must be persistent; for several hosts, use redisOffsets.
   offsets: fileOffsets({ directory: './offsets' }),
-  // Stores an event that keeps failing, and the later events of its key. Other keys continue.
-  deadLetters: deadLetters({ postgres: { url }, schema: 'strandline' }),
-  // A row that cannot be mapped, such as one without a key, is stored there too. 'stop' would stop all keys at it.
-  onUndeliverable: 'park',
-  // Records each event in that database for 7 days, for replay and verify: about 25 to 75 bytes an event, plus any payloads.
-  // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
-  history: { retention: 7 * 24 * 3_600_000, payloads: false },
-  // If you add onReplayStart to clear a projection, it runs only when all events of the cleared keys will follow.
-  onPartialReplay: 'refuse',
   // The pipeline deletes no outbox rows. This deletes old ones that are settled; init --prune sets up its grant and index.
   // prune: { keep: '7d', createdAt: '<column with the creation time>' },
-  // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
-  handlerTimeout: 60_000,
-  // An event fails if its handler has plainly not done its work, as when it returns an error instead of throwing it.
-  onMistake: 'fail',
   // Your code goes here. If it throws, the event is retried and later events of its key wait.
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');
@@ -136,7 +119,7 @@ export default definePipeline({
   });
 
   test('uses firstStart on servers without a slot', () => {
-    expect(configText({ ...REQUEST, flavour: 'mariadb' })).toMatch(
+    expect(configText({ ...REQUEST, flavour: 'mariadb', hasStart: true })).toMatch(
       /missing offset is an error.\n {4}firstStart: 'now',\n {2}}/,
     );
   });

@@ -1,4 +1,5 @@
 import {
+  RESET_REMEDY,
   StrandlineError,
   type Logger,
   type OffsetSeed,
@@ -26,6 +27,9 @@ export type Intent = 'read' | 'stop' | 'change' | 'repair';
 
 /** Milliseconds. */
 const PATIENCE = 1_000;
+
+const MOVED =
+  'Only if the outbox was moved and no application uses the old one, rename the old table if it still exists, and run `strandline verify --repair`.';
 
 /** Keeps a process of one environment away from another's pipeline, by the rule in `url-database.ts`. It writes nothing. */
 export class EnvironmentGuard {
@@ -120,7 +124,11 @@ export class EnvironmentGuard {
     return {
       refuses,
       problem: `The pipeline ${pipeline} in the ${inStore === null ? 'offset' : 'SQL'} store belongs to another database: ${String(inStore ?? inOffset)}.`,
-      remedy: `${separate(database.name)} Only if the outbox was moved and no application uses the old one, rename the old table if it still exists, and run \`strandline verify --repair\`. Without a history, use \`strandline offsets set\` with --force.`,
+      // A store that follows from the URL cannot be shared, so it is a copy.
+      remedy:
+        this.#config.environment?.hasOwnStore === true
+          ? `${MOVED} ${RESET_REMEDY}`
+          : `${separate(database.name)} ${MOVED} Without a history, use \`strandline offsets set\` with --force.`,
     };
   }
 

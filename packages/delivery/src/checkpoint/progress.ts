@@ -1,4 +1,6 @@
 import {
+  databaseOf,
+  RESET_REMEDY,
   StrandlineError,
   type CheckpointStore,
   type LogReaderRequest,
@@ -19,7 +21,7 @@ export type ProgressConfig = Pick<
   PipelineConfig,
   'name' | 'partition' | 'offsets' | 'deadLetters' | 'source'
 > &
-  Partial<Pick<PipelineConfig, 'partitioned'>>;
+  Partial<Pick<PipelineConfig, 'partitioned' | 'environment'>>;
 
 /** A pipeline's progress according to both of its stores. */
 export interface SavedProgress {
@@ -119,7 +121,8 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +
       'it is another database, was emptied, or was restored from an old backup. Dead letters may be missing.',
-    `Correct deadLetters, or restore a newer backup. To continue without what the store held, run: strandline offsets set '${saved?.watermark ?? ''}'`,
+    `Correct deadLetters, or restore a newer backup. ${databaseOf(config.source) === undefined ? '' : `${RESET_REMEDY} `}` +
+      `If only the store was lost, and you want to continue without what it held, run: strandline offsets set '${saved?.watermark ?? ''}'`,
   );
 }
 

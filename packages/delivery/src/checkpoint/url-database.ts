@@ -74,7 +74,7 @@ export function judgeOwnTable(pipeline: string, { name }: UrlDatabase, stored: S
 }
 
 export function separate(database: string): string {
-  return `If ${database} is another environment, give it a config with its own outbox table, deadLetters schema and offsets, as \`strandline init\` writes for its URL.`;
+  return `If ${database} is another environment, name the outbox table without its database, and replace deadLetters with defaults: '0.6', as \`strandline init\` does.`;
 }
 
 function describe(database: string): string {

@@ -1,6 +1,7 @@
 import { StrandlineError, type IdentityMismatch, type Offset } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { EnvironmentGuard, Intent } from '../checkpoint/environment-guard.js';
+import { loadProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { loadAnyOffset } from '../state/any-offset.js';
 import { readInstanceDetails } from '../status/instance-details.js';
@@ -92,9 +93,11 @@ export class IdentityGuard implements IdentityCheck {
 
   /** Commands on the SQL store keep working while the offset store is down. */
   async #savedOffset(): Promise<Offset | null> {
-    const { name, offsets, deadLetters } = this.#config;
+    const { name, offsets, deadLetters, environment } = this.#config;
     try {
-      return await loadAnyOffset(offsets, name);
+      const saved = await loadAnyOffset(offsets, name);
+      // Another database's offset is out of sight, but a copy of that database has its checkpoint.
+      return saved ?? (environment === undefined ? null : (await loadProgress(this.#config)).offset);
     } catch (error) {
       // Resetting is the remedy for an offset that cannot be read.
       if (error instanceof StrandlineError && error.code === 'OFFSETS_CORRUPT') return null;

@@ -2,6 +2,7 @@ import {
   partOf,
   type PartitionedSource,
   type RateLimiter,
+  type RegisteredPipeline,
   type ReplayRun,
   type Source,
 } from '@strandline/core';
@@ -46,6 +47,17 @@ interface BuiltConfig {
   /** Set in the copy of the config that runs a replay. */
   readonly replayRun?: ReplayRun | null;
   readonly history?: HistoryConfig | undefined;
+  /** Set for a pipeline with `defaults` whose source is a database. */
+  readonly environment?: Environment | undefined;
+}
+
+interface Environment {
+  /** The config has no `deadLetters`. */
+  readonly isStoreImplied: boolean;
+  /** The SQL store follows from the source's URL, so no other environment uses it. */
+  readonly hasOwnStore: boolean;
+  /** The pipeline's offset for a database that this one may have replaced; null if there is none. */
+  readonly formerOffset: () => Promise<RegisteredPipeline | null>;
 }
 
 /** The name under which the offset and dead letters are stored, such as `orders@3`. Controls use the pipeline's name. */

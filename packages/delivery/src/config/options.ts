@@ -99,6 +99,13 @@ interface CommonOptions {
    * publication, so it must not change between runs.
    */
   readonly name: string;
+  /**
+   * Names a set of defaults that never changes. `'0.6'` stands for a SQL store on the source's server, `history: {}`,
+   * `onUndeliverable: 'park'`, `onPartialReplay: 'refuse'`, `onMistake: 'fail'` and `handlerTimeout: '60s'`. Each database then has its own
+   * slot and offset, so one config serves every environment. An option that you give takes precedence. A source other than `postgres()` and
+   * `mysql()` needs `deadLetters`, and gets no history.
+   */
+  readonly defaults?: '0.6';
   /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */
   readonly source: Source | PartitionedSource;
   /** Where the offset is saved: `redisOffsets()`, `fileOffsets()`, `memoryOffsets()` for tests, or your own store. */

@@ -91,6 +91,7 @@ const DEFAULT_WINDOW = { events: 10_000, bytes: 64 * 1024 * 1024 };
 const schema = z
   .strictObject({
     name: pipelineName,
+    defaults: z.string("must be '0.6', in quotes").pipe(z.literal('0.6', "must be '0.6'")).optional(),
     source: z.custom<Source | PartitionedSource>(
       (value) => hasMethods(value, ['open']) || isPartitioned(value),
       'must be a source, such as postgres({ … })',
@@ -146,6 +147,10 @@ const schema = z
     onGap: z.enum(['stop', 'repair']).default('stop'),
     onUndeliverable: z.enum(['stop', 'park']).default('stop'),
     prune: pruneSchema.optional(),
+  })
+  .refine(({ defaults, deadLetters }) => defaults === undefined || deadLetters !== undefined, {
+    path: ['defaults'],
+    error: 'needs deadLetters: deadLetters({ … }), because this source has no database for the SQL store',
   })
   .refine(({ groups, batch }) => groups === undefined || batch?.across === undefined, {
     path: ['groups'],

@@ -40,9 +40,10 @@ export type PipelineErrorCode =
   /** Concurrent changes kept the pause or hold from being saved. Run the command again. */
   | 'PIPELINE_CONTROLS_MOVED'
   /**
-   * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection, or give
-   * each environment its own pipeline name or `keyPrefix`. On MySQL and MariaDB, also: the config names the outbox or the SQL store of
-   * another database than its URL does. Give each environment its own `table` and `schema`.
+   * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection. With
+   * `defaults`, each environment has its own offset. On MySQL and MariaDB, also: the config names the outbox or the SQL store of
+   * another database than its URL does. Name the table without its database. Also: this database may have replaced one in which
+   * the pipeline has run, or `testPipeline` was given one in which it has.
    */
   | 'PIPELINE_IDENTITY'
   /**

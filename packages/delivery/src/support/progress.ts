@@ -54,12 +54,16 @@ export interface Progress extends Records {
   readonly isCommitted: boolean;
 }
 
+/** Only in a checkpoint: the scope of the offset's name. See `environment/offset-names.ts`. */
+export const SCOPE_FIELD = 'offsetScope';
+
 const FIELDS: readonly string[] = [
   'checkpoint',
   'ahead',
   'controls',
   'history',
   'urlDatabase',
+  SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
 

@@ -1,5 +1,6 @@
 import {
   eventsIn,
+  INBOX_NEEDS,
   keepingOrder,
   routerKindOf,
   type BatchContext,
@@ -18,6 +19,7 @@ import { configError, givenBatchError } from './errors.js';
 import { Inbox } from './inbox.js';
 import { libraryOf } from './libraries.js';
 import { MysqlDatabase } from './mysql.js';
+import { inboxNeeds } from './needs.js';
 import { validate, type InboxOptions, type ValidOptions } from './options.js';
 import { OrmDatabase } from './orm.js';
 import { OrmAddress } from './orm-address.js';
@@ -161,6 +163,7 @@ function open<Tx>(
   const parts: HandlerParts = {
     diagnose: async () => diagnoseInbox(await (await database.table()).inspect(valid.create)),
     resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
+    ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
   return { opened: new Inbox(database, valid, watch, known), parts };
 }

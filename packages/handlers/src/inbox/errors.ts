@@ -88,7 +88,7 @@ export function schemaError(problem: string, ddl: readonly string[], cause?: unk
   return new InboxError(
     'INBOX_SCHEMA',
     problem,
-    `Create the table as a privileged user, with exactly this: ${ddl.join('; ')};`,
+    `Run strandline setup, or create the table as a privileged user, with exactly this: ${ddl.join('; ')};`,
     cause === undefined ? {} : { cause },
   );
 }

@@ -1,5 +1,6 @@
 import type { Found, Records } from './database.js';
 import { twoTablesError } from './errors.js';
+import { inboxGrants } from './needs.js';
 import type { TableName } from './options.js';
 import type { OrmTransaction } from './orm-transactions.js';
 import type { Script, Sql } from './sql.js';
@@ -12,8 +13,6 @@ export interface OrmDialect {
   /** Logged once, at the first event. */
   readonly warning?: string;
   schemas(sql: Sql, table: TableName): Promise<Schemas>;
-  /** The statements that let `user` use the table. */
-  grants(table: TableName, user: string): string[];
   move(from: TableName, to: TableName): string;
   session(transaction: OrmTransaction<unknown>, table: string): OrmSession;
 }
@@ -69,7 +68,7 @@ export async function placeTable(dialect: OrmDialect, sql: Script, named: TableN
   const own = { schema: target, name: named.name };
   const { quote } = dialect.table;
   const before = targetExists ? [] : [`CREATE SCHEMA IF NOT EXISTS ${quote({ schema: null, name: target })}`];
-  const grants = dialect.grants(own, user);
+  const grants = inboxGrants(dialect.kind, own, user);
   if (named.schema !== null || visible === null || visible === target)
     return new InboxTable(dialect.table, sql, own, { before, grants, move: null });
   const found = { schema: visible, name: named.name };

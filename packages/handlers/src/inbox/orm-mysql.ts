@@ -1,6 +1,5 @@
 import { backquoteTable, errnoOf, ownDatabaseOf } from '@strandline/sql';
 import type { Library } from './adapter.js';
-import { PRIVILEGES } from './diagnose.js';
 import { literal } from './mysql-send.js';
 import { MYSQL_TABLE } from './mysql-table.js';
 import type { OrmDialect } from './orm-dialect.js';
@@ -68,10 +67,6 @@ export async function ormMysql<Tx>(
         user: `'${login.slice(0, at)}'@'${login.slice(at + 1)}'`,
       };
     },
-
-    grants: (table, user) => [
-      `GRANT ${PRIVILEGES.join(', ').toUpperCase()} ON ${backquoteTable(table)} TO ${user}`,
-    ],
 
     move: (from, to) => `RENAME TABLE ${backquoteTable(from)} TO ${backquoteTable(to)}`,
 

@@ -1,6 +1,12 @@
-import { codeOf, POSTGRES_INSTANCE, postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
+import {
+  codeOf,
+  POSTGRES_INSTANCE,
+  OWN_SCHEMA,
+  postgresLiteral,
+  quoteName,
+  quoteTable,
+} from '@strandline/sql';
 import { ignore, without, type Found, type Records } from './database.js';
-import { PRIVILEGES } from './diagnose.js';
 import { unwrapped } from './driver-errors.js';
 import { ormCommitError } from './errors.js';
 import type { OrmDialect, OrmSession } from './orm-dialect.js';
@@ -18,8 +24,6 @@ import { selectRelated } from './postgres-records.js';
 import { POSTGRES_TABLE } from './postgres-table.js';
 import type { Sql } from './sql.js';
 
-/** The schema that `init` creates. */
-const OWN_SCHEMA = 'strandline';
 const NO_TRANSACTION = '25P01';
 const DISCONNECT = 'SELECT pg_catalog.pg_terminate_backend(pg_catalog.pg_backend_pid()) AS ended';
 /** Leaves a failed transaction. The new one keeps a pooler from passing the connection on, and the effect from committing. */
@@ -58,11 +62,6 @@ export const ORM_POSTGRES: OrmDialect = {
       user,
     };
   },
-
-  grants: (table, user) => [
-    `GRANT USAGE ON SCHEMA ${quoteName(table.schema ?? '')} TO ${user}`,
-    `GRANT ${PRIVILEGES.join(', ').toUpperCase()} ON ${quoteTable(table)} TO ${user}`,
-  ],
 
   move: (from, { schema }) => `ALTER TABLE ${quoteTable(from)} SET SCHEMA ${quoteName(schema ?? '')}`,
 

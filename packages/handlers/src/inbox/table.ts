@@ -48,18 +48,14 @@ const AS_NAMED: Placement = { before: [], grants: [], move: null };
 export class InboxTable {
   /** Quoted. */
   readonly name: string;
-  readonly #table: TableName;
-  readonly #placement: Placement;
 
   constructor(
     readonly dialect: TableDialect,
     readonly sql: Script,
-    table: TableName,
-    placement = AS_NAMED,
+    readonly table: TableName,
+    readonly placement = AS_NAMED,
   ) {
     this.name = dialect.quote(table);
-    this.#table = table;
-    this.#placement = placement;
   }
 
   /**
@@ -85,34 +81,34 @@ export class InboxTable {
 
   /** Reads the table's state and this user's privileges. Changes nothing. */
   async inspect(create: boolean): Promise<InboxFacts> {
-    const { move } = this.#placement;
+    const { move } = this.placement;
     return { table: this.name, ddl: this.#remedy, create, move, state: await this.#state() };
   }
 
   async identity(): Promise<string> {
-    return String(await this.sql(this.dialect.identity(this.#table)));
+    return String(await this.sql(this.dialect.identity(this.table)));
   }
 
   get #ddl(): string[] {
-    return [...this.#placement.before, ...this.dialect.ddl(this.#table)];
+    return [...this.placement.before, ...this.dialect.ddl(this.table)];
   }
 
   get #remedy(): string[] {
-    return [...this.#ddl, ...this.#placement.grants];
+    return [...this.#ddl, ...this.placement.grants];
   }
 
   async #state(): Promise<TableState> {
     const problem = await this.#problem();
     if (problem === undefined)
-      return { kind: 'missing', mayCreate: await this.dialect.mayCreate(this.sql, this.#table) };
+      return { kind: 'missing', mayCreate: await this.dialect.mayCreate(this.sql, this.table) };
     if (problem !== null) return { kind: 'invalid', problem };
-    return { kind: 'present', lacking: await this.dialect.lacking(this.sql, this.#table) };
+    return { kind: 'present', lacking: await this.dialect.lacking(this.sql, this.table) };
   }
 
   /** A table in a schema that this user may not use counts as missing, as it does on MySQL. The remedy covers both. */
   #problem(): Promise<string | null | undefined> {
-    return this.dialect.problemOf(this.sql, this.#table).catch((error: unknown) => {
-      if (errorKind(error) === 'privilege' && this.#placement.grants.length > 0) return undefined;
+    return this.dialect.problemOf(this.sql, this.table).catch((error: unknown) => {
+      if (errorKind(error) === 'privilege' && this.placement.grants.length > 0) return undefined;
       throw error;
     });
   }

@@ -69,6 +69,13 @@ export async function readEntry(sql: MysqlClient, table: QualifiedName): Promise
   return (await readEntries(sql, [table]))[0];
 }
 
+/** Milliseconds since the table was created or last rebuilt; 0 if the server does not tell. */
+export async function readTableAge(sql: MysqlClient, { schema, name }: QualifiedName): Promise<number> {
+  const query = `select timestampdiff(second, create_time, now()) as age from information_schema.tables
+    where table_schema = ? and table_name = ?`;
+  return Number((await queryRows(sql, query, [schema, name]))[0]?.['age'] ?? 0) * 1_000;
+}
+
 /** `BASE TABLE`, `VIEW`, …; null if nothing that this user may see has the name. */
 export async function tableType(sql: MysqlClient, table: QualifiedName): Promise<string | null> {
   return (await readEntry(sql, table))?.type ?? null;

@@ -37,7 +37,8 @@ export interface MysqlSourceOptions extends ReaderOptions {
   readonly start?: 'now' | 'earliest' | 'snapshot';
   /**
    * Like `start`, but it applies only once: the start is recorded in the table `strandline_starts`, and
-   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it. A new pipeline needs one of the two.
+   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it. A new pipeline needs one of the two,
+   * unless it has `defaults`: it then starts `now`, or at a set-up that has found the outbox empty.
    */
   readonly firstStart?: 'now' | 'earliest' | 'snapshot';
   /**
@@ -83,6 +84,18 @@ export interface MysqlConfig extends ReaderConfig {
   readonly serverId: number | null;
   readonly metadata: 'full' | 'minimal';
   readonly undecidedXa: 'refuse' | 'ignore';
+  /** Whether reading stops where the outbox was dropped. Otherwise that is a warning. Not an option. */
+  readonly stopsAtDrop?: boolean;
+}
+
+/** For a pipeline with the option `defaults`. One that starts at the oldest binlog must pass the drops that preceded it. */
+export function withDefaults(config: MysqlConfig): MysqlConfig {
+  const { start, firstStart = 'now' } = config;
+  return {
+    ...config,
+    ...(start === null && { firstStart }),
+    stopsAtDrop: (start ?? firstStart) !== 'earliest',
+  };
 }
 
 const outbox = outboxSchema({

@@ -71,7 +71,7 @@ export class LiveLog {
   async #read(reading: DumpPlan): Promise<void> {
     const { facts, serverId, config, connector, warnOnce } = this.#options;
     const { start } = reading;
-    const outbox = new SourceTracker(this.#options, facts.flavour, warnOnce);
+    const outbox = new SourceTracker(this.#options, facts.flavour, warnOnce, config.stopsAtDrop);
     const assembler = this.#assemblerOf(reading, outbox, () => connection.read);
     const connection: BinlogConnection = new BinlogConnection(connector.options, {
       event: (event) => {

@@ -1,6 +1,7 @@
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import type { Flavour } from '../position/gtids.js';
+import { DropTracker } from './drop-tracker.js';
 import type { Gap } from './log-errors.js';
 import { OutboxTracker, type LoggedStatement } from './outbox-tracker.js';
 
@@ -8,8 +9,19 @@ import { OutboxTracker, type LoggedStatement } from './outbox-tracker.js';
 export class SourceTracker {
   readonly #single: OutboxTracker | null;
   readonly #several: OutboxTracker | null;
+  readonly #drops: DropTracker | null;
+  readonly #stopsAtDrop: boolean;
+  readonly #warn: (message: string) => void;
 
-  constructor({ table, outboxes }: SourceTables, flavour: Flavour, warn: (message: string) => void) {
+  constructor(
+    { table, outboxes }: SourceTables,
+    flavour: Flavour,
+    warn: (message: string) => void,
+    stopsAtDrop = false,
+  ) {
+    this.#drops = table && new DropTracker(table);
+    this.#stopsAtDrop = stopsAtDrop;
+    this.#warn = warn;
     this.#single = table && new OutboxTracker(table, flavour, warn);
     const several = outboxes && {
       schema: '',
@@ -23,16 +35,21 @@ export class SourceTracker {
     this.#several = several && new OutboxTracker(several, flavour, warn);
   }
 
+  /** Whether the outbox has lost its name. A dump that resumes meanwhile must read the statement that took it. */
   get renamed(): boolean {
-    return this.#single?.renamed === true;
+    return this.#single?.renamed === true || (this.#stopsAtDrop && this.#drops?.isDropped === true);
   }
 
   isOutbox(name: QualifiedName): boolean {
     return this.#single?.isOutbox(name) === true || this.#several?.isOutbox(name) === true;
   }
 
-  /** Returns the gap that the statement may leave in the stream, if any. */
+  /** Returns the gap that the statement may leave in the stream, if any. Throws if reading must stop at a dropped outbox. */
   apply(statement: LoggedStatement): Gap | null {
+    if (this.#drops?.apply(statement.query, statement.schema) === true) {
+      if (this.#stopsAtDrop) throw this.#drops.error();
+      this.#warn(this.#drops.problem);
+    }
     const gaps = [this.#single?.apply(statement), this.#several?.apply(statement)];
     return gaps[0] ?? gaps[1] ?? null;
   }

@@ -1,13 +1,16 @@
 import type { SourceIdentity } from '@strandline/core';
 import {
   backquoteName,
+  backquoteTable,
   errnoOf,
   mysqlErrorKind,
   mysqlLiteral,
+  ownDatabaseOf,
   quoteTable,
   type MysqlClient,
 } from '@strandline/sql';
 import {
+  areEmpty,
   checkSnapshotFilter,
   isBinary,
   nameInUse,
@@ -20,18 +23,22 @@ import {
   type ConnectionTarget,
   type Database,
   type SampleRow,
+  type Script,
   type Step,
   type StorePlace,
   type Survey,
   type TableFacts,
+  type TableName,
 } from '@strandline/source-kit/setup';
 import { hasDeletes } from '../catalog/deletions.js';
-import { readAccountHosts } from '../catalog/privileges.js';
+import { readAccountGrants, readAccountHosts } from '../catalog/privileges.js';
+import { readLogin } from '../catalog/server.js';
 import { queryRows } from '../connection/connection.js';
 import { findOtherPipeline } from '../continuity/other-pipeline.js';
-import { readNeeds, readServer } from './needs.js';
+import { accountAmong, readNeeds, readServer } from './needs.js';
 import { readPlacement } from './placement.js';
 import { plan } from './plan.js';
+import { script } from './script.js';
 import { withReadSession, withWriteSession } from './session.js';
 import { surveyServer } from './survey.js';
 
@@ -92,10 +99,36 @@ export class MysqlDatabase implements Database {
     });
   }
 
-  hasRole(role: string): Promise<boolean> {
-    return withReadSession(
-      this.#connection,
-      async (session) => ((await readAccountHosts(session, role)) ?? []).length > 0,
+  script(choice: Choice): Promise<Script> {
+    return withReadSession(this.#connection, async (session) => {
+      const server = await readServer(session, this.#connection.target);
+      return script(
+        server,
+        await readNeeds(session, server, choice),
+        choice,
+        await readPlacement(session, server, choice),
+      );
+    });
+  }
+
+  async accountOf(role: string): Promise<string | null> {
+    const hosts =
+      (await withReadSession(this.#connection, (session) => readAccountHosts(session, role))) ?? [];
+    return hosts.length === 0 ? null : accountAmong(role, hosts);
+  }
+
+  async hasStoreFor(role: string): Promise<boolean> {
+    const account = await this.accountOf(role);
+    if (account === null) return false;
+    return withReadSession(this.#connection, async (session) => {
+      const store = { schema: ownDatabaseOf((await readLogin(session)).database), name: '*' };
+      return (await readAccountGrants(session, account))?.has('insert', store) ?? false;
+    });
+  }
+
+  isEmpty(tables: readonly TableName[]): Promise<boolean> {
+    return withReadSession(this.#connection, (session) =>
+      areEmpty(tables, (table) => queryRows(session, `select 1 from ${backquoteTable(table)} limit 1`)),
     );
   }
 

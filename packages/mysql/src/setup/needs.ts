@@ -68,12 +68,16 @@ export async function readNeeds(sql: MysqlClient, server: SetupServer, choice: C
   const hasTable = (await tableType(sql, table)) !== null;
   const unindexed = hasTable ? await readUnindexed(sql, choice) : [];
   const hosts = await readAccountHosts(sql, role);
-  const host = hosts === null || hosts.includes('%') ? '%' : (hosts[0] ?? '%');
-  const account = `${mysqlLiteral(role)}@${mysqlLiteral(host)}`;
+  const account = accountAmong(role, hosts);
   if (role === server.user) return { account, hasAccount: true, grants: server.grants, hasTable, unindexed };
   const hasAccount = hosts && hosts.length > 0;
   const grants = hasAccount === true ? await readAccountGrants(sql, account) : null;
   return { account, hasAccount, grants, hasTable, unindexed };
+}
+
+export function accountAmong(role: string, hosts: readonly string[] | null): string {
+  const host = hosts === null || hosts.includes('%') ? '%' : (hosts[0] ?? '%');
+  return `${mysqlLiteral(role)}@${mysqlLiteral(host)}`;
 }
 
 async function readUnindexed(sql: MysqlClient, choice: Choice): Promise<Needs['unindexed']> {

@@ -34,7 +34,16 @@ export async function readPlacement(
     (await tableType(sql, { schema, name: 'strandline_letter_owners' })) !== null;
   const own = { own: { name, exists }, starts: existing[0] ?? { schema: name, name: STARTS_TABLE } };
   const shared = { own: null, starts: target };
+  if (choice.storeSchema === null) return shared;
   if (await hasStore(name)) return own;
+  if (choice.storeSchema !== undefined) {
+    const problem = await obstacleTo(sql, server, choice, name);
+    const advice =
+      "To keep them in the application's database, add deadLetters: deadLetters({ mysql: { url } }) to the config.";
+    return problem === null
+      ? own
+      : { ...own, note: `The config has Strandline's tables in ${name}, but ${problem}. ${advice}` };
+  }
   if ((await hasStore(server.database)) || (existing.length > 0 && !choice.deadLetters)) return shared;
   const obstacle = await obstacleTo(sql, server, choice, name);
   if (obstacle === null) return own;

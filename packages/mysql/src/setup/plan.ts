@@ -29,6 +29,14 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice, placemen
   ];
 }
 
+/** The part of the plan that a migration can run: our database and the grants. */
+export function objectSteps(server: SetupServer, needs: Needs, choice: Choice, placement: Placement): Step[] {
+  const grants = wantedGrants(server, needs, choice, placement).flatMap((wanted) =>
+    grantSteps(server, needs, wanted),
+  );
+  return [...databaseSteps(server, placement), ...grants];
+}
+
 /** An online ALTER needs a brief lock. Writers queue behind it while it waits for an open transaction, so it soon gives up. */
 function indexSteps({ grants, user }: SetupServer, { unindexed }: Needs, { prune }: Choice): Step[] {
   if (prune === undefined) return [];
@@ -152,7 +160,7 @@ function wantedGrants(
     server.grants.hasLiteralNames && wildcards.some(({ like }) => literalOf(like.schema) === null);
   const matchedWhy = missesNewTenants
     ? 'Lets the user read the outboxes. With partial_revokes, a grant cannot name a pattern, so each tenant that is ' +
-      `created later needs: grant select on <database>.* to ${needs.account}; or run init --apply again.`
+      `created later needs: grant select on <database>.* to ${needs.account}; or run strandline setup again.`
     : 'Lets the user read every table of these databases, including outboxes that are created later.';
   return [
     {

@@ -42,6 +42,7 @@ import { SnapshotPhase, type OrderedTable } from '../snapshot/snapshot-phase.js'
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
 import { checkBeforeDump, connectLog, creationTimeOf, type ConnectedLog } from './connect-log.js';
+import { refuseDroppedOutbox } from './dropped-outbox.js';
 import { offsetLostAfterRun, offsetMissing, onlyOnce, recordLate } from './first-start.js';
 
 /** Where the owner of a pipeline starts to read. */
@@ -95,6 +96,8 @@ async function resume(
   await refuseOtherPipeline(live.connector, saved, identity);
   try {
     const point = await resumePoint(server, saved);
+    const from = parseLogPosition(point.watermark);
+    if (from !== null) await refuseDroppedOutbox(live, server.sql, saved, from, open.signal);
     const started = await resumeAt(live, identity, saved, point, {
       ...open,
       claim: (seed) => claimSaved(saved, point, seed, open),

@@ -1,4 +1,10 @@
-import type { Bookmark, DiagnosisRequest, Finding, OutboxEvent } from '@strandline/core';
+import {
+  inboxNeedsOf,
+  type Bookmark,
+  type DiagnosisRequest,
+  type Finding,
+  type OutboxEvent,
+} from '@strandline/core';
 import {
   configure,
   askSource,
@@ -39,11 +45,13 @@ import { VerifyOperations } from '../operations/verify.js';
 import { EventStates } from '../operations/wait/event-states.js';
 import { Waiters, type WaitOptions, type WaitResult } from '../operations/wait/waiters.js';
 import type { PipelineDefinition } from './definition.js';
+import { INTERNALS, type PipelineInternals } from './internals.js';
 import type { Pipeline } from './pipeline.js';
 
 /** Creates a pipeline without starting it. Throws `PIPELINE_CONFIG` for invalid options. */
 export function definePipeline(options: PipelineDefinition): Pipeline {
-  return pipelineOf(configure(options as Parameters<typeof configure>[0]));
+  const given = options as PipelineInternals['options'];
+  return new PipelineFacade(configure(given), given);
 }
 
 export function pipelineOf(config: PipelineConfig): Pipeline {
@@ -60,9 +68,11 @@ class PipelineFacade extends LivePipeline implements Pipeline {
   readonly #replays: Replays;
   readonly #waiters: Waiters;
   readonly #verifying: VerifyOperations;
+  readonly #options: PipelineInternals['options'] | undefined;
 
-  constructor(configured: PipelineConfig) {
+  constructor(configured: PipelineConfig, options?: PipelineInternals['options']) {
     super(configured, RECOVERY);
+    this.#options = options;
     const { config, context, runner, state, handled, instance } = this.parts();
     const { name, log, signal, identity } = context;
     this.#config = config;
@@ -143,6 +153,18 @@ class PipelineFacade extends LivePipeline implements Pipeline {
 
   destroy(options: DestroyOptions = {}): Promise<readonly DestroyItem[]> {
     return destroy(this.#context, { ...this.#config, offsets: this.parts().state.offsetStore }, options);
+  }
+
+  [INTERNALS](): PipelineInternals | undefined {
+    const [options, context] = [this.#options, this.#context];
+    const config = { ...this.#config, offsets: this.parts().state.offsetStore };
+    const inboxNeeds: PipelineInternals['inboxNeeds'] = async () => {
+      await config.code.load({ pipeline: config.name, signal: context.signal, log: context.log });
+      return (await Promise.all(config.code.parts.flatMap((parts) => inboxNeedsOf(parts) ?? []))).flat();
+    };
+    return (
+      options && { options, inboxNeeds, reset: (keepsInbox) => destroy(context, config, {}, { keepsInbox }) }
+    );
   }
 
   verify(options: VerifyOptions = {}): Promise<VerifyReport> {

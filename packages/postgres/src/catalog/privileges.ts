@@ -161,10 +161,12 @@ export interface StoreRole {
   readonly sharedBy: readonly string[];
 }
 
+/** An inbox's table counts only if a pipeline's role has created it. Otherwise it is the application's. */
 function usesTables(role: string): string {
   return `(select coalesce(bool_and(has_table_privilege(${role}, c.oid, privilege)), true)
     from pg_class c, unnest(array['SELECT', 'INSERT', 'UPDATE', 'DELETE']) privilege
-    where c.relnamespace = n.oid and c.relkind = 'r')`;
+    where c.relnamespace = n.oid and c.relkind = 'r' and (c.relname <> 'strandline_inbox' or c.relowner in
+      (select grantee from aclexplode(n.nspacl) where privilege_type = 'CREATE' and grantee <> n.nspowner)))`;
 }
 
 // The schema's owner is left out, because it is usually an administrator.

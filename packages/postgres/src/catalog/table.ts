@@ -125,6 +125,18 @@ export async function describeOutbox(sql: pg.Client, outbox: OutboxTable): Promi
   return table ?? null;
 }
 
+/** The schema in which the search path finds one of these unqualified names, or null. */
+export async function findSchemaOnPath(sql: pg.Client, names: readonly string[]): Promise<string | null> {
+  const [found] = await selectRows<{ schema: string }>(
+    sql,
+    `select n.nspname as schema from pg_class c join pg_namespace n on n.oid = c.relnamespace
+     where c.relname = any ($1::text[]) and pg_table_is_visible(c.oid)
+     order by array_position(current_schemas(false), n.nspname) limit 1`,
+    [names],
+  );
+  return found?.schema ?? null;
+}
+
 /** The first `limit` user tables by name, beginning with those in the current schema. */
 export function listUserTables(
   sql: pg.Client,

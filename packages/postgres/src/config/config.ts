@@ -1,4 +1,4 @@
-import type { Duration, Size } from '@strandline/core';
+import type { Duration, Size, SourceDefaults } from '@strandline/core';
 import { duration, parseConfig, size } from '@strandline/core/schemas';
 import {
   mappingsOf,
@@ -70,9 +70,12 @@ export interface PostgresOptions extends ReaderOptions {
   readonly outboxes?: OutboxesOptions | readonly OutboxesOptions[];
   /** Reads events that were written with `pg_logical_emit_message(true, prefix, json)`, and need no table. */
   readonly messages?: OutboxMessageOptions;
-  /** Where a new pipeline starts: `now` (default) with new commits, or `snapshot` with the table's existing rows first. */
+  /**
+   * Where a new pipeline starts: `now` with new commits, or `snapshot` with the table's existing rows first. Default `now`, except that
+   * with `defaults` it starts at a set-up that has found the outbox empty.
+   */
   readonly start?: 'now' | 'snapshot';
-  /** The replication slot. Default `strandline_<pipeline>`. */
+  /** The replication slot. Default `strandline_<pipeline>`. With `defaults`, a new pipeline gets `strandline_<pipeline>__<database>`. */
   readonly slot?: string;
   /** The publication. Default `strandline_<pipeline>`. */
   readonly publication?: string;
@@ -109,6 +112,8 @@ export interface PostgresConfig extends ReaderConfig {
   readonly create: boolean;
   readonly filtered: boolean;
   readonly retention: RetentionConfig | null;
+  /** Set for a pipeline with the option `defaults`. */
+  readonly defaults?: SourceDefaults | undefined;
 }
 
 const outbox = outboxSchema({ name: 63, unit: 'bytes', qualifier: 'schema', columns: 1_600, keyColumns: 32 });
@@ -188,7 +193,7 @@ export function parsePostgresOptions(options: PostgresOptions): PostgresConfig {
   return Object.freeze({ ...rest, connection: endpointOf(connection ?? url ?? '') });
 }
 
-function endpointOf(given: string | ConnectionConfig): PostgresEndpoint {
+export function endpointOf(given: string | ConnectionConfig): PostgresEndpoint {
   try {
     return new PostgresEndpoint(given);
   } catch (error) {

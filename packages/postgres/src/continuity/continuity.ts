@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Position } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
+import { findRecreated } from '../catalog/dropped-outbox.js';
 import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
 import { READ_LATER, REPAIR, RESUME_AT_SLOT, snapshotRemedy } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
@@ -119,6 +120,9 @@ async function checkCoverage(
   const gap = (code: PostgresErrorCode, problem: string): Error => gapError(code, problem, access, position);
   if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
     throw gap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
+  // The log may well be complete, but its events and the dead letters are those of data that no longer exists.
+  if (config.defaults && wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema')
+    throw gap('PG_PUBLICATION_CHANGED', `The table ${table.name} was replaced together with its schema.`);
   const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
   const audit = { tables: [table], former, slot, from: from.lsn, signal };
 

@@ -1,4 +1,4 @@
-import { SNAPSHOT_PREFIX, type OffsetSeed, type SourceIdentity } from '@strandline/core';
+import { RESET_REMEDY, SNAPSHOT_PREFIX, type OffsetSeed, type SourceIdentity } from '@strandline/core';
 import type { Coverage } from '../catalog/coverage.js';
 import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from '../config/remedies.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -31,11 +31,16 @@ const FIELD_NAMES: Readonly<Record<(typeof OWNER_FIELDS)[number], string>> = {
   slot: 'replication slot',
 };
 
-/** Throws unless the saved offset belongs to this log. */
+/**
+ * Throws unless the saved offset belongs to this log.
+ *
+ * @param isScoped the pipeline has `defaults`, so a reset would leave the other database's offset alone
+ */
 export function checkOwner(
   { identity: saved, watermark }: OffsetSeed,
   here: Pick<PostgresIdentity, (typeof OWNER_FIELDS)[number]>,
   hasSlot: boolean,
+  isScoped = false,
 ): void {
   for (const field of OWNER_FIELDS) {
     if (saved[field] === here[field]) continue;
@@ -43,7 +48,7 @@ export function checkOwner(
       'PG_OFFSET_FOREIGN',
       `The saved offset belongs to another ${FIELD_NAMES[field]}: ` +
         `it was saved for ${String(saved[field])}, but this is ${here[field]}.`,
-      foreignRemedy(watermark, hasSlot ? here.slot : null),
+      `${foreignRemedy(watermark, hasSlot ? here.slot : null)}${isScoped ? ` ${RESET_REMEDY}` : ''}`,
       { position: watermark },
     );
   }

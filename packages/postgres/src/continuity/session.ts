@@ -59,7 +59,13 @@ export async function openSession(
   const sql = await request.connector.sql();
   try {
     const server = await inspectServer(request.connector, sql);
-    if (saved !== null) checkOwner(saved, ownerOf(server, request), await hasSlot(sql, request.slot));
+    if (saved !== null)
+      checkOwner(
+        saved,
+        ownerOf(server, request),
+        await hasSlot(sql, request.slot),
+        request.config.defaults !== undefined,
+      );
     if (resumption !== null) await refuseLostCommits({ sql, server }, request, resumption);
     const table = request.config.outbox && (await findOutboxTable(sql, request.config.outbox));
     if (table !== null) checkMapping(request, table, saved);

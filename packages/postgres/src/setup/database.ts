@@ -2,6 +2,7 @@ import type { SourceIdentity } from '@strandline/core';
 import { codeOf, postgresErrorKind, postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import {
+  areEmpty,
   checkSnapshotFilter,
   DEAD_LETTER_SCHEMA,
   QUERY_TIMEOUT,
@@ -14,27 +15,36 @@ import {
   type ConnectionTarget,
   type Database,
   type SampleRow,
+  type Script,
   type Step,
   type StorePlace,
   type Survey,
   type TableFacts,
+  type TableName,
 } from '@strandline/source-kit/setup';
-import { readCurrentRole, readRole } from '../catalog/privileges.js';
+import {
+  readCurrentRole,
+  readRole,
+  readStorePrivileges,
+  readTablePrivileges,
+} from '../catalog/privileges.js';
 import { readServer } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
+import { findSchemaOnPath } from '../catalog/table.js';
 import { directAddress } from '../config/advice.js';
 import { queryRows } from '../connection/connection.js';
 import { isBehindPooler } from '../connection/pooler.js';
+import { chooseSlot } from '../continuity/environment.js';
 import { refuseTakenName } from './name-conflict.js';
 import { readNeeds } from './needs.js';
 import { plan } from './plan.js';
 import { scramVerifier } from './scram.js';
+import { script } from './script.js';
 import { checkServer, readSetupServer } from './server.js';
 import { withReadSession, withWriteSession } from './session.js';
 import { surveyTables } from './survey.js';
 
-const POOLER =
-  'This URL leads to a connection pooler, and replication needs a direct connection in DATABASE_URL.';
+const POOLER = 'This URL leads to a connection pooler, and replication needs a direct connection.';
 
 export class PostgresDatabase implements Database {
   readonly #connection: ConnectionTarget;
@@ -47,7 +57,9 @@ export class PostgresDatabase implements Database {
     return withReadSession(this.#connection, async (client) => {
       const server = await readServer(client);
       checkServer(server, this.#connection.target);
-      const { schema, database, versionText } = server;
+      const { database, versionText } = server;
+      // The path of the role `strandline` begins with the schema of the SQL store.
+      const schema = (await findSchemaOnPath(client, named)) ?? server.schema;
       const matchers = named.map((text) => tableMatcher(text, schema));
       return {
         flavour: 'postgres',
@@ -89,14 +101,42 @@ export class PostgresDatabase implements Database {
     );
     return withReadSession(this.#connection, async (client) => {
       const server = await readSetupServer(client, this.#connection.target, choice.role);
-      const needs = await readNeeds(client, choice);
-      await refuseTakenName(client, needs, choice, saved);
-      return plan(server, needs, choice);
+      const isOpen = choice.hasDefaults === true && choice.slot === undefined;
+      const named = isOpen
+        ? { ...choice, slot: await chooseSlot(client, choice.name, () => Promise.resolve(saved)) }
+        : choice;
+      const needs = await readNeeds(client, named);
+      await refuseTakenName(client, needs, named, saved);
+      return plan(server, needs, named);
     });
   }
 
-  async hasRole(role: string): Promise<boolean> {
-    return (await withReadSession(this.#connection, (client) => readRole(client, role))) !== null;
+  script(choice: Choice): Promise<Script> {
+    return withReadSession(this.#connection, async (client) => {
+      const server = await readSetupServer(client, this.#connection.target, choice.role);
+      // No role has this name, so the policies count that apply to a new one.
+      return script(server, await readNeeds(client, { ...choice, role: '' }), choice);
+    });
+  }
+
+  async accountOf(role: string): Promise<string | null> {
+    return (await withReadSession(this.#connection, (client) => readRole(client, role))) && quoteName(role);
+  }
+
+  hasStoreFor(role: string): Promise<boolean> {
+    return withReadSession(this.#connection, async (client) => {
+      const store = await readStorePrivileges(client, DEAD_LETTER_SCHEMA, 'public');
+      return store?.roles.some(({ name }) => name === role) ?? false;
+    });
+  }
+
+  isEmpty(tables: readonly TableName[]): Promise<boolean> {
+    return withReadSession(this.#connection, async (client) => {
+      // With row_security off, a query fails where a policy would hide rows.
+      if ((await readTablePrivileges(client, tables)).some(({ hidesRows }) => hidesRows))
+        await queryRows(client, 'set local row_security = off');
+      return areEmpty(tables, (table) => queryRows(client, `select 1 from ${quoteTable(table)} limit 1`));
+    });
   }
 
   run(steps: readonly Step[], password: string | null, done: (step: Step) => void): Promise<void> {

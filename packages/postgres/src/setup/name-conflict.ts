@@ -6,9 +6,8 @@ import type pg from 'pg';
 import { readPublishedTables } from '../catalog/publication.js';
 import { readSlot, slotMismatch } from '../catalog/slot.js';
 import { describeReader } from '../catalog/slot-owner.js';
-import { serverNameOf } from '../config/config.js';
 import { findOtherPipeline } from '../continuity/other-pipeline.js';
-import type { Needs } from './needs.js';
+import { publicationOf, slotOf, type Needs } from './needs.js';
 
 /**
  * Throws `SETUP_CHOICE` if the offset, the slot or the publication that is named after the pipeline serves something else. Two
@@ -20,15 +19,15 @@ export async function refuseTakenName(
   choice: Choice,
   saved: SourceIdentity | null,
 ): Promise<void> {
-  const name = serverNameOf(choice.name);
+  const name = publicationOf(choice);
   const taken = (problem: string, advice?: string): Error => nameInUse(choice, problem, advice);
   const outboxes = tables.map((table) => quoteTable(table)).join(', ');
-  const slot = await readSlot(sql, name);
+  const slot = await readSlot(sql, slotOf(choice));
   if (slot !== null) {
     const mismatch = slotMismatch(slot);
-    if (mismatch !== null) throw taken(`the replication slot ${name} ${mismatch}`);
+    if (mismatch !== null) throw taken(`the replication slot ${slot.name} ${mismatch}`);
     if (publication === null && slot.reader !== null)
-      throw taken(`${describeReader(slot.reader)} is reading the replication slot ${name}`);
+      throw taken(`${describeReader(slot.reader)} is reading the replication slot ${slot.name}`);
   }
   const theirs = saved && (await findOtherPipeline(sql, saved, tableFieldsOf(choice)));
   if (theirs !== null) throw taken(`its pipeline reads ${theirs}`);
@@ -40,9 +39,11 @@ export async function refuseTakenName(
     !tables.some(({ maySelect }) => maySelect)
   )
     throw taken(
-      `the replication slot ${name} exists, and ${choice.role} was not set up for ${outboxes}`,
+      `the replication slot ${slot.name} exists, and ${choice.role} was not set up for ${outboxes}`,
       'If this is the same pipeline, give its role with --role.',
     );
+  // A config can name one publication for several pipelines.
+  if (choice.publication !== undefined) return;
   // Without publish_via_partition_root, the other tables may be the outbox's own partitions.
   if (publication?.viaRoot !== true || publication.allTables || tables.some(({ isPublished }) => isPublished))
     return;

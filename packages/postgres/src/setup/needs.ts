@@ -44,8 +44,16 @@ export interface TableNeeds extends TableName, TablePrivileges {
   readonly isPublished: boolean;
 }
 
+export function publicationOf({ name, publication }: Choice): string {
+  return publication ?? serverNameOf(name);
+}
+
+export function slotOf({ name, slot }: Choice): string {
+  return slot ?? serverNameOf(name);
+}
+
 export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> {
-  const name = serverNameOf(choice.name);
+  const name = publicationOf(choice);
   const role = await readRole(sql, choice.role);
   const grantee = role === null ? 'public' : choice.role;
   const { mayConnect, mayReadLargeObjects } = await readDatabasePrivileges(sql, grantee);
@@ -58,7 +66,7 @@ export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> 
     mayReadLargeObjects,
     tables: tables.map((table) => ({ ...table, isPublished: published.has(logName(table)) })),
     publication: await readPublication(sql, name),
-    hasSlot: (await readSlot(sql, name)) !== null,
+    hasSlot: (await readSlot(sql, slotOf(choice))) !== null,
     store: await readStorePrivileges(sql, DEAD_LETTER_SCHEMA, grantee),
     dumpRoles: await readDumpRoles(sql, DEAD_LETTER_SCHEMA, choice.role),
     unindexed: choice.prune === undefined ? [] : await readUnindexed(sql, tables, choice.prune.createdAt),

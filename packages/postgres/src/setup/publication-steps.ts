@@ -3,9 +3,8 @@ import { quoteName, quoteTable } from '@strandline/sql';
 import { distinctOwners, lendCreate, type Owner } from '../catalog/owners.js';
 import { publishStatement } from '../catalog/publication.js';
 import { logName } from '../catalog/table.js';
-import { serverNameOf } from '../config/config.js';
 import { deferred, namedRole, ownerOf, SESSION, step, superuser, type Executor } from './executors.js';
-import type { Needs } from './needs.js';
+import { publicationOf, slotOf, type Needs } from './needs.js';
 import type { SetupServer } from './server.js';
 
 const INSERTS = "publish = 'insert'";
@@ -13,7 +12,7 @@ const VIA_ROOT = 'publish_via_partition_root = true';
 
 /** The publication must exist before the pipeline creates its slot, or the slot cannot decode the WAL that it has retained. */
 export function publicationSteps(server: SetupServer, needs: Needs, choice: Choice): Step[] {
-  const name = serverNameOf(choice.name);
+  const name = publicationOf(choice);
   const publication = quoteName(name);
   const tables = needs.tables.filter(({ isPublished }) => !isPublished);
   const unpublished = tables.map((table) => quoteTable(table)).join(', ');
@@ -45,7 +44,7 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
     ];
   }
   const drop = step(
-    `select pg_drop_replication_slot('${name}');`,
+    `select pg_drop_replication_slot('${slotOf(choice)}');`,
     'A slot with this name exists without its publication and cannot be read. Drop it, or choose another pipeline name.',
     namedRole(server.mayReplicate ? server.user : choice.role, 'if nothing else uses the slot'),
   );

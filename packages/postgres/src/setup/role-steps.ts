@@ -33,7 +33,7 @@ export function roleSteps(server: SetupServer, needs: Needs, { role }: Choice): 
   if (found === null && replication !== 'membership' && mayGiveAttribute)
     return [create('login replication')];
   if (found === null && replication === 'console') {
-    const text = `Create the role ${name} in the Neon console, CLI or API, and put its password in DATABASE_URL.`;
+    const text = `Create the role ${name} in the Neon console, CLI or API, and put its password in the pipeline's URL.`;
     return [instruction(text, `${CONNECTS} A role that is created there can replicate.`, operator)];
   }
   const steps = found === null ? [create('login')] : [];

@@ -169,6 +169,20 @@ const check = z.object({ subject: text, at: number, counts: rowCounts });
 export const CHECK = kind('check', { note: orNull(json(check)) });
 export type RowCounts = z.infer<typeof rowCounts>;
 
+// A first start.
+
+const setUp = z.object({
+  /** As the config names them. */
+  tables: texts,
+  /** They had no rows, so the first start delivers all that it finds. */
+  wasEmpty: z.boolean(),
+  /** An operator has confirmed that the pipeline begins anew in this database. */
+  wasReset: z.boolean(),
+});
+/** What a set-up found before the pipeline had run. `setup` and `init`, 0.6.0. */
+export const SET_UP = kind('set up', { note: json(setUp) });
+export type SetupNote = NoteOf<typeof SET_UP>;
+
 // A start from the history of another pipeline.
 
 const start = z.object({

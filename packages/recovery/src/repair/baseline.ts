@@ -70,6 +70,11 @@ export async function acceptRows(
   await list.writeNote({ scope: 'accepted', takenAt: new Date().toISOString() });
 }
 
+/** For a pipeline that owes the handler every row of the table. No scan is due afterwards. */
+export function recordEmptyBaseline(lists: IdListStore, pipeline: string): Promise<void> {
+  return listOf(lists, pipeline).writeNote({ scope: 'all', takenAt: new Date().toISOString() });
+}
+
 /** Whether new rows have taken the ids of a list's first rows. */
 export async function hasReusedIds(
   context: { outbox: OutboxReader; history: HistoryStore; pipeline: string },

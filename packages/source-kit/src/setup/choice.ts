@@ -1,5 +1,5 @@
 import type { SourceIdentity } from '@strandline/core';
-import { messageOf } from '@strandline/sql';
+import { messageOf, OWN_SCHEMA } from '@strandline/sql';
 import { SetupError } from './errors.js';
 import type { Field } from '../options/outbox-field.js';
 import { tableLabel } from '../options/table-name.js';
@@ -43,6 +43,12 @@ export interface Choice {
   /** The user that the pipeline logs in as. */
   readonly role: string;
   readonly deadLetters: boolean;
+  /** The config has the option `defaults`, under which the slot is named after the database too. */
+  readonly hasDefaults?: boolean | undefined;
+  /** The names that an existing config gives. A null `storeSchema` is the connection's own. */
+  readonly slot?: string | undefined;
+  readonly publication?: string | undefined;
+  readonly storeSchema?: string | null | undefined;
   /** Set only if the user has asked for it: the pipeline's option `prune`. */
   readonly prune?: { readonly keep: string; readonly createdAt: string } | undefined;
 }
@@ -69,12 +75,12 @@ export function tableFieldsOf({ table, several }: Choice): SourceIdentity {
 
 /** @param advice what to do if it is the same pipeline after all */
 export function nameInUse({ name }: Choice, problem: string, advice = ''): SetupError {
-  const remedy = `Choose another pipeline name with --name. ${advice}`.trim();
+  const remedy = `Choose another pipeline name with --name, or in the config. ${advice}`.trim();
   return new SetupError('SETUP_CHOICE', `The pipeline name ${name} is in use: ${problem}.`, remedy);
 }
 
 /** The Postgres schema of the dead-letter tables. The pipeline's role may create tables there and nowhere else. */
-export const DEAD_LETTER_SCHEMA = 'strandline';
+export const DEAD_LETTER_SCHEMA = OWN_SCHEMA;
 
 /**
  * Lets the server parse `snapshotWhere`, so that a mistake is reported before a config is written.

@@ -1,6 +1,7 @@
 import type { SourceIdentity } from '@strandline/core';
 import { TablePattern } from '../options/table-pattern.js';
 import type { Choice } from './choice.js';
+import { SetupError } from './errors.js';
 import type { Survey, TableFacts, TableName } from './facts.js';
 import type { Step } from './steps.js';
 
@@ -27,7 +28,14 @@ export interface StorePlace {
   readonly notes: readonly string[];
 }
 
-/** The operations that `init` needs from a server. Each call opens its own connection, because prompts between calls can take minutes. */
+/** The statements for a migration. They create no login, and do not depend on what exists already. */
+export interface Script {
+  readonly anywhere: readonly Step[];
+  /** Those that name a database. */
+  readonly here: readonly Step[];
+}
+
+/** The operations that `init` and `setup` need from a server. Each call opens its own connection, because prompts between calls can take minutes. */
 export interface Database {
   /**
    * Describes the server and its tables. Read-only.
@@ -45,7 +53,13 @@ export interface Database {
    * @param saved the identity that a pipeline of this name has saved
    */
   missing(choice: Choice, saved?: SourceIdentity | null): Promise<readonly Step[]>;
-  hasRole(role: string): Promise<boolean>;
+  script(choice: Choice): Promise<Script>;
+  /** The role as a GRANT names it; null if it does not exist. */
+  accountOf(role: string): Promise<string | null>;
+  /** Whether the role was set up for the SQL store of this database. */
+  hasStoreFor(role: string): Promise<boolean>;
+  /** Throws `SETUP_TABLE` if this user cannot see all of their rows. */
+  isEmpty(tables: readonly TableName[]): Promise<boolean>;
   /**
    * Runs the steps that the connected user may run, in order. Throws `SETUP_STATEMENT` if the server refuses any.
    *
@@ -53,6 +67,20 @@ export interface Database {
    * @param done called after each step
    */
   run(steps: readonly Step[], password: string | null, done: (step: Step) => void): Promise<void>;
+}
+
+/** Implements `Database.isEmpty`. */
+export async function areEmpty(
+  tables: readonly TableName[],
+  firstRow: (table: TableName) => Promise<readonly unknown[]>,
+): Promise<boolean> {
+  for (const table of tables) {
+    const rows = await firstRow(table).catch((cause: unknown) => {
+      throw new SetupError('SETUP_TABLE', `Cannot read ${table.name}.`, 'Grant select on it.', { cause });
+    });
+    if (rows.length > 0) return false;
+  }
+  return true;
 }
 
 /** Tests tables against a name or a pattern. In the default schema, a name with a dot also matches without quotes. */

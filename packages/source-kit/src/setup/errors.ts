@@ -3,7 +3,7 @@ import { ConnectionError, connectionLimitRemedy, messageOf } from '@strandline/s
 
 /** Every code that `init` and the databases' setup code raise. */
 export type SetupErrorCode =
-  /** The URL given to `init` is malformed, or names no user or database. Correct it. */
+  /** The URL given to `init` or `setup` is malformed, names no user or database, or names another database than the config. Correct it. */
   | 'SETUP_URL'
   /** The server is unreachable or timed out. Check the host, port and network. */
   | 'SETUP_UNREACHABLE'
@@ -11,7 +11,7 @@ export type SetupErrorCode =
   | 'SETUP_LOGIN'
   /** The server is a standby, or is too old. Connect to a supported primary. */
   | 'SETUP_SERVER'
-  /** The table does not exist or cannot be an outbox, or the tables differ in columns. Correct `--table`, or pass `--create-table`. */
+  /** The table does not exist or cannot be an outbox, or the tables differ in columns. Run your migrations, correct `--table`, or pass `--create-table`. */
   | 'SETUP_TABLE'
   /** The table has no such column, no sample row has the JSON path, or `--id` names several columns. Correct the flag that names it. */
   | 'SETUP_COLUMN'
@@ -20,7 +20,7 @@ export type SetupErrorCode =
    * message names.
    */
   | 'SETUP_CHOICE'
-  /** The server rejected a setup statement. Others may have run. Run it as a privileged user, and run `init` again. */
+  /** The server rejected a setup statement. Others may have run. Run it as a privileged user, and run the command again. */
   | 'SETUP_STATEMENT';
 
 export class SetupError extends StrandlineError<SetupErrorCode> {

@@ -13,7 +13,9 @@ export {
 export {
   type ConnectionTarget,
   type Database,
+  type Script,
   type StorePlace,
+  areEmpty,
   QUERY_TIMEOUT,
   STATEMENT_TIMEOUT,
   tableMatcher,

@@ -32,7 +32,15 @@ const GROUPS: readonly FeatureGroup[] = [STATE_GROUP, HISTORY_GROUP, ID_LIST_GRO
  * @throws LettersError `LETTERS_CONFIG` for invalid options.
  */
 export function deadLetters(options: DeadLettersOptions): DeadLetterStore {
-  const valid = validate(options);
+  return openStore(validate(options));
+}
+
+/** The store that `defaults` implies. It creates its schema if the user may, so an administrator's URL needs no set-up. */
+export function impliedStore(options: DeadLettersOptions): DeadLetterStore {
+  return openStore({ ...validate(options), createsSchema: true });
+}
+
+function openStore(valid: ValidOptions): DeadLetterStore {
   return new SqlDeadLetters(new Database(valid, DEAD_LETTER_GROUP, GROUPS), () => openAdmin(valid));
 }
 

@@ -77,6 +77,11 @@ export class SqlDeadLetters implements DeadLetterStore {
     return this.#transactions.name;
   }
 
+  /** For `schemaOf`. */
+  get schema(): string | null {
+    return this.#database.namespace.schema;
+  }
+
   get hazard(): Hazard | undefined {
     return this.#database.primary.reached.isBalanced ? balancedAddress(this.name) : undefined;
   }

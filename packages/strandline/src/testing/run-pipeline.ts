@@ -15,6 +15,7 @@ import {
 import { SILENT_LOG } from './context.js';
 import type { TestEventOptions } from './event.js';
 import { memorySource } from './memory-source.js';
+import { withProtections } from './store-options.js';
 
 type Options = PipelineOptions | BatchPipelineOptions | ThreadedPipelineOptions;
 
@@ -77,7 +78,7 @@ export async function runPipeline(
   const pipeline = definePipeline({
     log: SILENT_LOG,
     breaker: false,
-    ...withReportsIn(reported, options),
+    ...withReportsIn(reported, withProtections(options)),
     name,
     retry: { initialDelay: 0, ...options.retry },
     source,

@@ -22,6 +22,7 @@ interface RunCommandOptions {
   readonly adminReadOnly?: true;
   readonly logLevel: LogLevel;
   readonly verbose?: true;
+  readonly watch?: true;
 }
 
 export function addRun(program: Command, runner: CommandRunner): void {
@@ -40,6 +41,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
           'and API then require STRANDLINE_ADMIN_TOKEN)',
       ).env('STRANDLINE_ADMIN'),
     )
+    .option('--watch', 'for development: drain and restart when the config or a file that it imports changes')
     .option('--admin-read-only', 'reject HTTP requests that change state')
     .addOption(
       new Option(
@@ -66,6 +68,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
         adminReadOnly,
         logLevel,
         verbose,
+        watch,
       }: RunCommandOptions) => {
         // Imported lazily, because the admin server would double the load time of every other command.
         const { run } = await import('./run.js');
@@ -78,6 +81,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
           stalledAfter,
           readOnly,
           level,
+          watch: watch === true,
         });
       },
     );

@@ -10,6 +10,7 @@ import { describeError } from '../../output/print-error.js';
 import { choosePipeline, readConfig, type ReadConfig, type Report } from '../../config/read-config.js';
 import { untilStopped } from '../../process/signals.js';
 import { supervise, type Failure } from '../../process/supervise.js';
+import { asWatchedChild, watch } from './watch.js';
 
 export interface RunOptions {
   /** The path as given, relative to the working directory. */
@@ -23,6 +24,7 @@ export interface RunOptions {
   /** Rejects HTTP requests that change state. */
   readonly readOnly: boolean;
   readonly level: LogLevel;
+  readonly watch?: boolean;
 }
 
 /** Runs the pipelines of a config until a signal or a fault; resolves with the exit code. */
@@ -37,6 +39,8 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   exitOnCrash();
 
   const log = createLog(level);
+  const drain = asWatchedChild();
+  if (options.watch === true && drain === null) return watch(untilStopped(), log);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
   const found = await readConfig(config, report, (message) => {
@@ -57,7 +61,7 @@ export async function run(options: RunOptions): Promise<ExitCode> {
     const failures = await serve(
       pipelines,
       address,
-      options,
+      { ...options, drain },
       log,
       found.pipelines.map(({ name }) => name),
     );
@@ -78,11 +82,11 @@ function chosenOf(found: ReadConfig, names: readonly string[]): readonly Pipelin
 async function serve(
   pipelines: readonly Pipeline[],
   address: Address | undefined,
-  { stalledAfter, readOnly }: RunOptions,
+  { stalledAfter, readOnly, drain }: RunOptions & { readonly drain: AbortSignal | null },
   log: Logger,
   exported: readonly string[],
 ): Promise<readonly Failure[]> {
-  const stop = untilStopped();
+  const stop = untilStopped(drain ?? undefined);
   const start = (): Promise<readonly Failure[]> => {
     const ended = supervise({ pipelines, stop, log });
     reserveForCommand(exported);

@@ -26,6 +26,8 @@ const INTEROP = 'strandline:interop';
 export const virtualModules = {
   [INTEROP]: withInterop,
   [CHOOSER]: choose,
+  // It throws outside a bundler, to keep a module out of browsers. Next.js does not even need it installed.
+  'server-only': {},
   [`${HELPERS}decorateMetadata`]: { default: metadata },
 };
 

@@ -6,9 +6,11 @@ import type * as Jiti from 'jiti';
 import { compile } from './compile.js';
 import { choosingDefaults, withChooser } from './default-imports.js';
 import { importingWithInterop, linking, virtualModules } from './link.js';
+import { reportLoaded } from './loaded-files.js';
 import { Project } from './project.js';
 import { resolvedFrom } from './tsconfig.js';
 
+export { reportLoaded, reportLoadedFilesTo } from './loaded-files.js';
 export { readTsconfig } from './tsconfig.js';
 
 const TYPESCRIPT = /\.[cm]?tsx?$/;
@@ -46,7 +48,7 @@ export function isMisreadByNode(file: string): boolean {
  */
 function registeredLoaders(): ((file: string) => unknown)[] {
   const require = createRequire(import.meta.url);
-  const flags = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
+  const flags = nodeFlags();
   const hasImportHook = (process.features as { readonly typescript?: unknown }).typescript
     ? /--(?:import|(?:experimental-)?loader)[= ]\S*(?:\btsx\b|ts-node|swc|oxc|esbuild|jiti)/.test(flags)
     : /--(?:import|(?:experimental-)?loader)\b/.test(flags);
@@ -55,6 +57,10 @@ function registeredLoaders(): ((file: string) => unknown)[] {
     // oxlint-disable-next-line typescript/no-deprecated -- it is where ts-node and others still register
     ...('.ts' in require.extensions ? [require] : []),
   ];
+}
+
+function nodeFlags(): string {
+  return [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
 }
 
 /**
@@ -66,13 +72,22 @@ function compileAndImport(file: string): Promise<unknown> {
   const { createJiti } = createRequire(import.meta.url)('jiti') as typeof Jiti;
   const { transform } = createJiti(file, { fsCache: false }).options as Required<Jiti.JitiOptions>;
   const projects = new Map<string | null, Project>();
+  const given = [...nodeFlags().matchAll(/(?:^|\s)(?:--conditions|-C)[= ]"?([^\s"]+)/g)].map(
+    ([, name = '']) => name,
+  );
   // An installed package goes first, as it does when Node runs the build. `paths` often maps it to its types or its sources.
   const resolve = (specifier: string, from: string, project: Project): string => {
-    const find = (id: string): string | undefined =>
-      jiti.esmResolve(id, { try: true, parentURL: pathToFileURL(from) });
+    const find = (id: string, more?: Jiti.JitiResolveOptions): string | undefined =>
+      jiti.esmResolve(id, { try: true, parentURL: pathToFileURL(from), ...more });
+    // jiti does not know of Node's --conditions.
+    const conditional =
+      given.length === 0 ? undefined : find(specifier, { conditions: [...given, 'node', 'import'] });
+    if (conditional !== undefined && conditional !== find(specifier)) return fileURLToPath(conditional);
     const candidates = project.candidates(specifier);
     if (candidates.length === 0 || isBuiltin(specifier) || find(specifier) !== undefined) return specifier;
-    const found = candidates.map(find).find((url) => url !== undefined && !/\.d\.[cm]?ts$/.test(url));
+    const found = candidates
+      .map((id) => find(id))
+      .find((url) => url !== undefined && !/\.d\.[cm]?ts$/.test(url));
     return found === undefined ? specifier : fileURLToPath(found);
   };
   const jiti = createJiti(file, {
@@ -85,6 +100,7 @@ function compileAndImport(file: string): Promise<unknown> {
     alias: resolvedFrom(file, 'strandline') === undefined ? ownEntryPoints() : {},
     transform(module) {
       const { filename = file } = module;
+      reportLoaded(filename);
       const project = Project.of(filename, projects);
       const source = sourceOf(module);
       const compiled = compile(filename, source, project);

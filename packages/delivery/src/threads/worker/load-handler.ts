@@ -1,6 +1,11 @@
 import { fileURLToPath } from 'node:url';
 import type { HandlerContext, HandlerParts } from '@strandline/core';
-import { checkText, importUserModule, isMisreadByNode } from '../../support/modules/user-modules.js';
+import {
+  checkText,
+  importUserModule,
+  isMisreadByNode,
+  reportLoaded,
+} from '../../support/modules/user-modules.js';
 
 /** A handler as its module exports it, of single events or of batches. */
 export type LoadedHandler = ((given: unknown, ctx: HandlerContext) => unknown) & HandlerParts;
@@ -28,6 +33,7 @@ export async function loadHandler(url: string): Promise<LoadedHandler> {
 /** Node goes first, which is faster and honors the process's own loaders. What it cannot load is loaded like a config. */
 async function importHandler(url: string): Promise<unknown> {
   const file = fileURLToPath(url);
+  reportLoaded(file);
   try {
     checkText(file);
     if (!isMisreadByNode(file)) return await import(url);
@@ -42,6 +48,7 @@ async function importHandler(url: string): Promise<unknown> {
 function isBeyondNode(url: string, error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if (LOADER_CODES.has(String((error as NodeJS.ErrnoException).code))) return true;
+  if (/node_modules[\\/]server-only[\\/]/.test(error.stack ?? '')) return true;
   // Type stripping rejects decorators, an import of a type without `type`, and `import` in a CommonJS project.
   return error instanceof SyntaxError && /\.[cm]?ts$/.test(new URL(url).pathname);
 }

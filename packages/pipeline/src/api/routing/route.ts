@@ -1,5 +1,5 @@
 /* oxlint-disable typescript/no-unnecessary-type-parameters -- see WrapperArguments */
-import { keepingOrder, markAsRouter, type HandlerParts } from '@strandline/core';
+import { INBOX_NEEDS, inboxNeedsOf, keepingOrder, markAsRouter, type HandlerParts } from '@strandline/core';
 import { ownHandler } from '@strandline/core/mistakes';
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
 import { effectAsHandler, routeAsEffect } from './errors.js';
@@ -94,6 +94,7 @@ function combinedParts(handlers: readonly HandlerParts[]): HandlerParts {
     },
     diagnose: (request) => collect((parts) => parts.diagnose?.(request)),
     resources: (pipelines) => collect((parts) => parts.resources?.(pipelines)),
+    ...{ [INBOX_NEEDS]: () => collect(inboxNeedsOf) },
     async close(): Promise<void> {
       const results = await Promise.allSettled(all.map(async (parts) => parts.close?.()));
       for (const result of results) if (result.status === 'rejected') throw result.reason;

@@ -1,6 +1,6 @@
 import { shortError, type PipelineResource } from '@strandline/core';
 import { PipelineError, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
-import { planRemoval } from './plan.js';
+import { planRemoval, type Reset } from './plan.js';
 
 /** A resource that a server keeps for the pipeline, and the result of removing it. */
 export interface DestroyItem {
@@ -25,14 +25,15 @@ export async function destroy(
   context: OperationsContext,
   config: PipelineConfig,
   { dryRun = false, review }: DestroyOptions,
+  reset?: Reset,
 ): Promise<readonly DestroyItem[]> {
-  const listed = (await planRemoval(context, config)).map(plannedItem);
+  const listed = (await planRemoval(context, config, reset)).map(plannedItem);
   const confirmed = new Set(listed.filter(({ outcome }) => outcome === 'planned').map(({ name }) => name));
   if (dryRun || confirmed.size === 0) return listed;
   await review?.(listed);
   const items: DestroyItem[] = [];
   // A confirmation can take minutes, so every check is made again.
-  for (const resource of await planRemoval(context, config)) {
+  for (const resource of await planRemoval(context, config, reset)) {
     const item = plannedItem(resource);
     if (item.outcome === 'kept') items.push(item);
     else if (confirmed.has(item.name)) items.push({ ...item, outcome: await remove(resource, items) });

@@ -8,6 +8,12 @@ import type { OperationsContext, PipelineConfig } from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
+/** The pipeline begins anew in a database that was recreated or copied, and so keeps its publication. */
+export interface Reset {
+  /** The handler's client leads to another database, which may be another environment's. */
+  readonly keepsInbox: boolean;
+}
+
 /**
  * Everything that the pipeline has left on its servers, in the order of removal. The slot comes first: the server refuses
  * to drop it while it is read. The offset comes last, so that a repeated run can still check the source's identity.
@@ -15,15 +21,19 @@ import { offsetResource, sqlResources } from './stored-state.js';
 export async function planRemoval(
   context: OperationsContext,
   config: PipelineConfig,
+  reset?: Reset,
 ): Promise<PipelineResource[]> {
   const { name, signal, log } = context;
-  const { offsets, partitioned, source } = config;
-  await context.identity.checkEnvironment('change');
+  const { offsets, partitioned, source, environment } = config;
+  // Stores that follow from the URL are this environment's own, even if their contents were copied from another.
+  const isCertain = reset !== undefined && environment?.hasOwnStore === true;
+  if (environment?.hasOwnStore === false) await context.identity.check();
+  else if (!isCertain) await context.identity.checkEnvironment('change');
   await mustNotRun(context);
   const registered = await offsets.list();
   const own = registered.filter((one) => nameOf(one) === name);
   const others = registered.filter((one) => nameOf(one) !== name && !isReplay(one));
-  const identities = own.map(({ offset }) => offset.identity);
+  const identities = isCertain ? [] : own.map(({ offset }) => offset.identity);
   const found = await (partitioned ?? source).resources?.({
     pipeline: name,
     identities,
@@ -39,7 +49,7 @@ export async function planRemoval(
     ...new Set([name, ...own.map(({ pipeline }) => pipeline), ...partitionNames, `${name}#replay`]),
   ];
 
-  const resources = [...(found?.resources ?? [])];
+  const resources = (found?.resources ?? []).filter((one) => !(reset && one.name.startsWith('publication ')));
   const handlerNames = [...new Set([name, `${name}-replay`, ...removedReplays.map((one) => one.name)])];
   const foreignNames = new Set([
     ...others.map(nameOf),
@@ -48,10 +58,11 @@ export async function planRemoval(
   // An inbox's records must go too, or a new pipeline of this name would skip their events.
   await config.code.load({ pipeline: name, signal, log });
   signal.throwIfAborted();
-  for (const handler of config.code.parts)
-    resources.push(
-      ...((await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? []),
-    );
+  for (const handler of reset?.keepsInbox === true ? [] : config.code.parts) {
+    const records = (await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? [];
+    // Whoever shares an inbox has its records of the former rows there too.
+    resources.push(...records.map((one) => (reset ? { ...one, shared: undefined } : one)));
+  }
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
   for (const { name: replay, stored, shared } of replays) {
     const resource = await offsetResource(offsets, `replay ${replay}`, stored);

@@ -2,7 +2,7 @@ import type { SqlErrorKind } from '@strandline/sql';
 import type { SqlSession } from './dialect.js';
 import { LettersError } from './errors.js';
 import { isUnavailable } from './failures.js';
-import { pendingStatements } from './migrate.js';
+import { createSchema, pendingStatements } from './migrate.js';
 import { tableName, type Namespace, type TableGroup } from './table-group.js';
 import type { Transactions } from './transactions.js';
 
@@ -35,7 +35,7 @@ export function tryCreating(
 async function createAndRollBack(
   session: SqlSession,
   statements: readonly string[],
-  { dialect }: Namespace,
+  namespace: Namespace,
   { lock }: TableGroup,
 ): Promise<string | null> {
   // A migration holds this lock, so another process is creating the tables right now.
@@ -44,9 +44,10 @@ async function createAndRollBack(
   await session.run('savepoint attempt');
   let refusal: string | null = null;
   try {
+    if (namespace.createsSchema === true) await createSchema(session, namespace);
     await session.run(statements.join(';\n'));
   } catch (error) {
-    refusal = refusalOf(error, dialect.errorKind(error), []);
+    refusal = refusalOf(error, namespace.dialect.errorKind(error), []);
   }
   await session.run('rollback to savepoint attempt');
   return refusal;

@@ -32,7 +32,8 @@ export class Database {
     this.#base = base;
     this.#groups = groups;
     const dialect = dialectOf(options);
-    this.namespace = { name: dialect.name, schema: options.schema, prefix: options.prefix, dialect };
+    const { schema, prefix, createsSchema = false } = options;
+    this.namespace = { name: dialect.name, schema, prefix, dialect, createsSchema };
     this.primary = new PrimaryTracker(dialect, options.statementTimeout);
     this.#shared = this.#newPool();
     this.transactions = new Transactions(this.#shared, dialect);

@@ -36,6 +36,9 @@ export async function migrate(
   const report = await pendingMigrations(transactions, namespace, group);
   if (report.sql === '') return report;
   await refuseLostTables(transactions, namespace, group, report.sql);
+  // Another process may create it at the same time. If it is still missing, the migration says so.
+  if (report.from === null && namespace.createsSchema === true)
+    await transactions.run((session) => createSchema(session, namespace)).catch(() => undefined);
   try {
     await transactions.run(async (session) => {
       await checkDatabase(session, namespace);
@@ -55,6 +58,15 @@ export async function migrate(
       { cause },
     );
   }
+}
+
+/** It looks first, because even `if not exists` needs the privilege. */
+export async function createSchema(session: SqlSession, { schema, dialect }: Namespace): Promise<void> {
+  const { rows } = await session.run('select 1 from information_schema.schemata where schema_name = ?', [
+    schema,
+  ]);
+  if (schema !== null && rows.length === 0)
+    await session.run(`create schema if not exists ${dialect.quoteName(schema)}`);
 }
 
 /**

@@ -47,6 +47,7 @@ export interface ValidOptions extends Timeouts {
   readonly endpoint: PostgresEndpoint | MysqlEndpoint;
   readonly schema: string | null;
   readonly prefix: string;
+  readonly createsSchema?: true;
 }
 
 const milliseconds = z

@@ -9,6 +9,8 @@ export interface Namespace {
   readonly schema: string | null;
   readonly prefix: string;
   readonly dialect: Dialect;
+  /** A missing schema is created with the tables. One that the user has named may be misspelled, and is not. */
+  readonly createsSchema?: boolean;
 }
 
 export interface GroupTable {

@@ -1,0 +1,110 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { statSync } from 'node:fs';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
+import type { Logger } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { reportLoadedFilesTo } from '@strandline/delivery/modules';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
+
+/*
+ * `run --watch` starts the same command as a child process, because only a new process forgets its modules and their connections.
+ * The watcher asks the child to drain by closing their channel. That also works on Windows, and when the watcher is killed.
+ */
+
+/** Set for the child. */
+const WATCHED = 'STRANDLINE_WATCHED';
+/** The child's file descriptor for the names of the files that it loads. */
+const PIPE = 4;
+/** Milliseconds. Polling survives editors that replace a file, and mounts that send no events. */
+const POLL_INTERVAL = 200;
+
+/** In the child of a watcher: a signal that aborts when it should drain. Otherwise null. */
+export function asWatchedChild(): AbortSignal | null {
+  if (process.env[WATCHED] === undefined) return null;
+  Reflect.deleteProperty(process.env, WATCHED);
+  reportLoadedFilesTo(PIPE);
+  const drain = new AbortController();
+  const abort = (): void => {
+    drain.abort('--watch');
+  };
+  if (process.connected) process.once('disconnect', abort);
+  else abort();
+  return drain.signal;
+}
+
+/** Runs one child after the other until `stop` aborts. Resolves with the exit code of the last. */
+export async function watch(stop: AbortSignal, log: Logger): Promise<ExitCode> {
+  const files = new Files();
+  const [, command = '', ...args] = process.argv;
+  for (;;) {
+    files.begin();
+    const env = { ...process.env, [WATCHED]: '1' };
+    const child = fork(command, args, { env, stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe'] });
+    // A second signal ends this process at once.
+    const kill = (): void => void child.kill('SIGKILL');
+    process.once('exit', kill);
+    createInterface(child.stdio[PIPE] as Readable).on('line', (line) => {
+      files.add(line.startsWith('file:') ? fileURLToPath(line) : line);
+    });
+    const draining = new AbortController();
+    const exited = once(child, 'exit').then(() => {
+      if (draining.signal.aborted || stop.aborted) return;
+      files.addFolders();
+      log.warn({ exitCode: child.exitCode }, 'stopped; waiting for a file to change');
+    });
+    const file = await files.nextChange(stop);
+    draining.abort();
+    if (file !== null) log.info({ file: path.relative('', file) || '.' }, 'restarting after a change');
+    if (child.connected) child.disconnect();
+    await exited;
+    process.off('exit', kill);
+    if (stop.aborted) return (child.exitCode ?? exitCodes.stopped) as ExitCode;
+  }
+}
+
+/** The files that any child has loaded. One that fails early reports only a few. */
+class Files {
+  readonly #loaded = new Set<string>();
+  /** By path, the time of its last change before the child started. */
+  #times = new Map<string, number>();
+  #begunAt = 0;
+
+  begin(): void {
+    this.#begunAt = Date.now();
+    this.#times = new Map([...this.#loaded].map((file) => [file, changedAt(file)]));
+  }
+
+  add(file: string): void {
+    if (this.#loaded.has(file)) return;
+    this.#loaded.add(file);
+    // It may have been saved since the child read it.
+    this.#times.set(file, Math.min(changedAt(file), this.#begunAt + 1));
+  }
+
+  /** After a failure, which the creation of a missing file may cure. */
+  addFolders(): void {
+    for (const folder of [process.cwd(), ...[...this.#loaded].map((file) => path.dirname(file))])
+      this.#times.set(folder, changedAt(folder));
+  }
+
+  /** Null if the signal aborts first. */
+  async nextChange(signal: AbortSignal): Promise<string | null> {
+    while (!signal.aborted) {
+      for (const [file, time] of this.#times) if (changedAt(file) !== time) return file;
+      await pause(POLL_INTERVAL, signal);
+    }
+    return null;
+  }
+}
+
+function changedAt(file: string): number {
+  try {
+    return statSync(file).ctimeMs;
+  } catch {
+    return 0;
+  }
+}

@@ -1,0 +1,148 @@
+import path from 'node:path';
+import type { Pipeline } from '@strandline/pipeline';
+import { SetupError } from '@strandline/source-kit/setup';
+import { Option, type Command } from 'commander';
+import { confirm } from '../command-kit/confirm.js';
+import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
+import type { CommandRunner } from '../command-kit/runner.js';
+import { findConfig } from '../config/find-config.js';
+import { configuredOf } from '../init/configured.js';
+import { shownUrl } from '../init/connection-url.js';
+import { DEFAULT_ENV_FILE } from '../init/options.js';
+import { isOfDatabase } from '../init/report.js';
+import { writeEnvFile } from '../init/write-files.js';
+import { examinationText } from '../inspect/examination-text.js';
+import { examine } from '../inspect/examine.js';
+import { describeError } from '../output/print-error.js';
+import { colorsFor, written, type Streams } from '../output/streams.js';
+import { json } from '../output/text.js';
+import { exitCodes, type ExitCode } from '../process/exit-codes.js';
+import { findLogins, type Logins } from '../setup/login.js';
+import { Setup } from '../setup/setup.js';
+import { reportText, scriptText } from '../setup/text.js';
+
+interface SetupFlags extends PipelineOptions {
+  readonly url?: string;
+  readonly variables: string;
+  readonly sql?: true;
+  readonly reset?: true;
+  readonly yes?: true;
+}
+
+const HELP = `
+Creates what the pipelines of the config need in one database: the role, the publication, the SQL store and the grants, including
+an inbox's. It then runs the checks of doctor. It is safe to run again, and never writes a config or changes a password.
+
+The role and its password are those in STRANDLINE_DATABASE_URL. If that is not set, they come from the env file, or are
+generated and saved there.
+
+--reset is for a database that was recreated or copied for development or tests. It discards the progress, dead letters and
+history that the pipelines have in this database. After a restore of production, use verify --repair instead.
+
+Exit codes:
+  0    the database fits the config; Redis or a receiver may not be running yet
+  1    the server is unreachable or refused a statement, a manual step remains, or a check of the database fails
+  2    invalid arguments or config
+`;
+
+export function addSetup(program: Command, runner: CommandRunner): void {
+  withYes(withJson(withPipeline(program.command('setup'))))
+    .description('make a database fit an existing config')
+    .option(
+      '--url <url>',
+      "URL of the database's administrator (default: DATABASE_URL, also from .env, or else the pipeline's own)",
+    )
+    .option('--variables <file>', "env file with the role's URL", DEFAULT_ENV_FILE)
+    .addOption(
+      new Option('--sql', 'print the statements for a migration, and change nothing').conflicts([
+        'reset',
+        'json',
+      ]),
+    )
+    .option('--reset', 'also discard what the pipelines have stored for this database; asks first')
+    .addHelpText('after', HELP)
+    .action(async (flags: SetupFlags) => {
+      let logins: Logins;
+      try {
+        const file = findConfig(flags.config, process.cwd(), () => undefined);
+        logins = await findLogins(file, flags.variables, flags.url, flags.sql === true);
+      } catch (error) {
+        runner.streams.stderr.write(describeError(error, { verbose: flags.verbose === true }));
+        runner.exitCode =
+          error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
+        return;
+      }
+      const spec = {
+        allPipelines: true,
+        checksEnvironment: true,
+        confirms: flags.reset && 'A reset',
+      } as const;
+      await runner.run(flags, spec, ({ streams }, pipelines) => run(pipelines, logins, flags, streams));
+    });
+}
+
+async function run(
+  pipelines: readonly Pipeline[],
+  logins: Logins,
+  flags: SetupFlags,
+  streams: Streams,
+): Promise<ExitCode> {
+  const { stdout } = streams;
+  const setup = await Setup.open(pipelines, logins.admin?.url);
+  if (flags.sql === true) {
+    await written(stdout, scriptText(await setup.script(), setup.report.notes));
+    return exitCodes.stopped;
+  }
+  // The config may take its URL from elsewhere.
+  const isUsed = pipelines.some((one) => configuredOf(one)?.settings.url === logins.chosen?.url);
+  const chosen = isUsed ? logins.chosen : null;
+  const knowsLogin = chosen?.hasPassword !== false;
+  if (flags.reset === true) {
+    if (!knowsLogin)
+      throw new SetupError(
+        'SETUP_LOGIN',
+        "A reset needs the role's password. Nothing was changed.",
+        `Set ${logins.variable}. A new role in that URL is created.`,
+      );
+    const names = pipelines.map(({ name }) => name).join(', ');
+    const question = `Discard the undelivered events, dead letters and history of ${names} in ${setup.address}? If this is production after a restore, answer no.`;
+    await confirm(question, flags.yes, streams);
+  }
+  // Before the server has the password.
+  const loginNotes = chosen === null ? [] : [saveLogin({ ...logins, chosen }, flags.variables)];
+  const colors = colorsFor(stdout);
+  const applied = await setup.apply(flags.reset === true, knowsLogin).catch(async (error: unknown) => {
+    if (flags.json !== true && setup.report.steps.length > 0)
+      await written(stdout, reportText(setup.report, colors));
+    throw error;
+  });
+  const examined = knowsLogin && applied.complete ? await Promise.all(pipelines.map(examine)) : [];
+  const failures = examined
+    .map((one) => ({ ...one, findings: one.findings.filter(({ result }) => result === 'fail') }))
+    .filter(({ findings }) => findings.length > 0);
+  const complete = applied.complete && !failures.some(({ findings }) => findings.some(isOfDatabase));
+  const report = { ...applied, complete, notes: [...loginNotes, ...applied.notes] };
+  const text = [
+    reportText(report, colors),
+    ...failures.map((one) => `\n${examinationText(one, colors)}`),
+    complete
+      ? `\n${setup.address} fits the config.\n`
+      : '\nThe set-up is not finished. Do what is listed above, and run it again.\n',
+  ];
+  await written(stdout, flags.json === true ? json({ ...report, failures }) : text.join(''));
+  return complete ? exitCodes.stopped : exitCodes.fault;
+}
+
+/** Returns a sentence that says how the pipeline gets its URL. */
+function saveLogin(
+  { variable, chosen, maySave }: Logins & { readonly chosen: object },
+  file: string,
+): string {
+  const shown = `${variable}=${shownUrl(chosen.url)}`;
+  if (!chosen.hasPassword)
+    return `The role exists and its password is unknown here, so the checks were not run. The pipeline needs ${shown}, with that password.`;
+  if (!maySave)
+    return `${file} is for another database, and was not changed. Here the pipeline needs ${shown}, with the same password.`;
+  writeEnvFile(path.resolve(file), [{ name: variable, value: chosen.url }]);
+  return `${file} has the role's URL. It has mode 0600 and is listed in .gitignore. Give other commands --dotenv ${file}.`;
+}

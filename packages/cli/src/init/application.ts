@@ -1,0 +1,65 @@
+/* What `init` does for the application in whose folder it runs. */
+import path from 'node:path';
+import {
+  optional,
+  statement,
+  type Choice,
+  type ConnectionTarget,
+  type Database,
+  type Step,
+} from '@strandline/source-kit/setup';
+import { backquoteTable, quoteName, quoteTable } from '@strandline/sql';
+import { isFile } from '../config/find-config.js';
+import { loginOf, relationTo } from './connection-url.js';
+import { valueIn } from './env-text.js';
+import { textOf } from './variables.js';
+
+const NEXT_CONFIGS = ['next.config.ts', 'next.config.mjs', 'next.config.js'];
+
+/** The application's DATABASE_URL in its `.env`; null if it has none. */
+export function urlInDotenv(): string | null {
+  return isFile(path.resolve('.env')) ? valueIn(textOf(path.resolve('.env')), 'DATABASE_URL') : null;
+}
+
+/**
+ * The handler is still to be written, and most likely gets an inbox on the application's client. If that logs in as neither the
+ * administrator nor the role, these steps spare a second visit of the administrator.
+ *
+ * @param schema of the SQL store, which the other steps create
+ */
+export async function inboxSteps(
+  database: Database,
+  connection: ConnectionTarget,
+  { role, create, table }: Choice,
+  schema: string,
+): Promise<Step[]> {
+  const user = [process.env['DATABASE_URL'] ?? '', urlInDotenv() ?? '']
+    .filter((url) => relationTo(connection, url) === 'same')
+    .map((url) => loginOf(url).user)
+    .find((name) => name !== role && name !== connection.user);
+  const account = user === undefined ? null : await database.accountOf(user);
+  if (account === null) return [];
+  const { inboxStatements } = await import('@strandline/handlers/inbox');
+  // A pool of the role finds this table on its search path.
+  const users = connection.protocol === 'postgres' ? `${account}, ${quoteName(role)}` : account;
+  const why = `Lets an inbox on the application's client, which logs in as ${String(user)}, record events.`;
+  const inbox = inboxStatements(connection.protocol, { schema, name: 'strandline_inbox' }, users);
+  const outbox = (connection.protocol === 'postgres' ? quoteTable : backquoteTable)(table);
+  return [
+    ...(create
+      ? [statement(`grant insert on ${outbox} to ${account};`, 'Lets the application write events.')]
+      : []),
+    ...inbox.map((text) => statement(`${text};`, why)),
+  ].map(optional);
+}
+
+/** Next.js bundles the server's dependencies, and cannot follow those that Strandline loads on demand. */
+export function frameworkNotes(): string[] {
+  const config = NEXT_CONFIGS.find((name) => isFile(path.resolve(name)));
+  if (config === undefined && !/"next"\s*:/.test(textOf(path.resolve('package.json')))) return [];
+  if (config !== undefined && /['"]strandline['"]/.test(textOf(path.resolve(config)))) return [];
+  return [
+    `If your Next.js application imports strandline, add this line to ${config ?? 'next.config.ts'}: serverExternalPackages: ['strandline'],`,
+    'Run the pipeline beside next dev with strandline run --watch. A pipeline inside next dev would not see your edits.',
+  ];
+}

@@ -1,0 +1,101 @@
+import { databaseOf, schemaOf, type SourceDatabase, type SourceSettings } from '@strandline/core';
+import { internalsOf, type Pipeline, type PipelineInternals } from '@strandline/pipeline';
+import { TablePattern } from '@strandline/source-kit';
+import { SetupError, tableMatcher, type Choice, type Step, type Survey } from '@strandline/source-kit/setup';
+import { OWN_SCHEMA, ownDatabaseOf } from '@strandline/sql';
+import { specialReads } from './special-reads.js';
+import { tableText } from './table-text.js';
+
+/** A pipeline of a config whose source is a database. */
+export interface Configured extends PipelineInternals {
+  readonly pipeline: Pipeline;
+  readonly database: SourceDatabase;
+  readonly settings: SourceSettings;
+}
+
+/** The table and the columns of the preset `strandline`. */
+const PRESET = 'strandline_outbox id,key,type,payload,headers';
+
+/** Null for a pipeline without an outbox table, and for one of an older release. */
+export function configuredOf(pipeline: Pipeline): Configured | null {
+  const internals = internalsOf(pipeline);
+  const database = databaseOf(internals?.options.source);
+  if (internals === undefined || database === undefined) return null;
+  const settings = database.settings();
+  return settings.tables.length === 0 ? null : { ...internals, pipeline, database, settings };
+}
+
+/**
+ * The choice from which `init` would have written this pipeline, so that both have one plan. Throws `SETUP_TABLE`.
+ *
+ * @param survey must cover the pipeline's tables
+ * @param isScript for a migration, which may follow one that has yet to create the table
+ */
+export function choiceOf(configured: Configured, survey: Survey, role: string, isScript = false): Choice {
+  const { settings, options } = configured;
+  const { tables, columns, hasSeveral, slot, publication } = settings;
+  const create = !isScript && !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
+  const matches = tables.flatMap((text) => {
+    const found = survey.matches.filter(tableMatcher(text, survey.schema));
+    const { table } = new TablePattern(text, survey.schema);
+    if (found.length > 0 || table === null) return found;
+    if (create || isScript) return [table];
+    throw missingTable(text, survey);
+  });
+  const [table] = matches;
+  if (table === undefined) throw missingTable(tables.join(', '), survey);
+  const names = new Set(matches.map(tableText));
+  const patterns = tables.map((pattern) => tableText({ schema: survey.schema, pattern }));
+  const facts = survey.tables.filter((one) => names.has(tableText(one)));
+  const { createdAt = 'created_at', keep } = options.prune ?? {};
+  const hasColumn = facts[0]?.columns.some(({ name }) => name === createdAt) !== false;
+  const [id = ''] = columns;
+  return {
+    name: options.name,
+    table,
+    several: hasSeveral ? { patterns, matches } : undefined,
+    reads: specialReads(facts, columns),
+    create,
+    // A plan does not depend on it.
+    mapping: { id, key: [], type: null, payload: null, headers: null },
+    start: settings.start ?? 'now',
+    role,
+    ...storeOf(configured, survey),
+    hasDefaults: options.defaults !== undefined,
+    slot: slot ?? undefined,
+    publication: publication ?? undefined,
+    prune: options.prune && {
+      keep: String(keep),
+      createdAt: typeof createdAt === 'string' && hasColumn ? createdAt : id,
+    },
+  };
+}
+
+/** A plan grants the whole schema of the store. That would be wrong for one that the application may use too. */
+function storeOf(
+  { options, database }: Configured,
+  survey: Survey,
+): Pick<Choice, 'deadLetters' | 'storeSchema'> {
+  const own = database.kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
+  const schema = options.deadLetters === undefined ? options.defaults && own : schemaOf(options.deadLetters);
+  // Among the application's tables on MySQL, each of ours gets a grant of its own.
+  const isPlanned = schema === own || (schema === null && database.kind === 'mysql');
+  return isPlanned ? { deadLetters: true, storeSchema: schema } : { deadLetters: false };
+}
+
+/** The steps of several pipelines. Each plan begins from the same server, so each creates the role, for example. */
+export function withoutRepeats(steps: readonly Step[]): Step[] {
+  const texts = steps.map(({ text }) => text);
+  // A privilege that is lent to all is taken back after the last.
+  return steps.filter(
+    ({ text }, at) => at === (text.startsWith('revoke ') ? texts.lastIndexOf(text) : texts.indexOf(text)),
+  );
+}
+
+function missingTable(text: string, { database, user }: Survey): Error {
+  return new SetupError(
+    'SETUP_TABLE',
+    `The config reads the table ${text}, but the database ${database} has none that ${user} can see.`,
+    "Run the application's migrations first, and check the URL.",
+  );
+}

@@ -1,0 +1,113 @@
+import {
+  obstacleStep,
+  type Choice,
+  type ConnectionTarget,
+  type Database,
+  type Step,
+  type StorePlace,
+  type Survey,
+  type TableFacts,
+} from '@strandline/source-kit/setup';
+import { CliError } from '../errors.js';
+import { inboxSteps } from './application.js';
+import type { Asker } from './asker.js';
+import { choiceOf, withoutRepeats, type Configured } from './configured.js';
+import { decide, pipelineNameOf, type Decision } from './decide.js';
+import type { ExistingConfig } from './existing-config.js';
+import { withSamples } from './guess/guess.js';
+import { savedIdentity } from './saved-identity.js';
+
+/** What `init` is going to write and run. */
+export interface InitPlan {
+  readonly survey: Survey;
+  readonly decision: Decision;
+  readonly store: StorePlace;
+  /** The pipelines of a config that is kept. */
+  readonly kept: readonly (readonly [Configured, Choice])[];
+  readonly steps: readonly Step[];
+}
+
+/**
+ * Inspects the database, and decides the config and the statements. It changes nothing.
+ *
+ * @param configText of the file that `init` is to write; empty if there is none yet
+ */
+export async function planInit(
+  database: Database,
+  connection: ConnectionTarget,
+  existing: ExistingConfig,
+  configText: string,
+  asker: Asker | null,
+): Promise<InitPlan> {
+  const { options, pipelines } = existing;
+  const sample = (table: TableFacts): Promise<TableFacts> => database.sample(table);
+  const found = await database.survey([
+    ...(options.table ?? []),
+    ...pipelines.flatMap(({ settings }) => settings.tables),
+  ]);
+  // Rows help to choose the table. If a flag has chosen it, no other table is read.
+  const isChosen = options.table !== undefined || options.createTable === true;
+  const survey = isChosen ? found : await withSamples(found, sample);
+  const decided = await (pipelines.length === 0
+    ? decide(survey, options, asker, sample)
+    : decideBeside(survey, existing, sample));
+  const store = await database.storePlace(decided.choice);
+  // Earlier releases proposed the database's whole name. Such a pipeline must not be replaced by a new one.
+  const former = pipelineNameOf(survey.database, decided.choice.table.name);
+  const keepsName =
+    decided.hasProposedName &&
+    former !== decided.choice.name &&
+    (configText.includes(`'${former}'`) || (await savedIdentity(connection, store, former)) !== null);
+  const decision = keepsName ? { ...decided, choice: { ...decided.choice, name: former } } : decided;
+  const { choice, tables, webhook, relay } = decision;
+
+  const kept = pipelines.map(
+    (one) =>
+      [
+        one,
+        one.options.name === choice.name
+          ? withFlags(one, survey, choice)
+          : choiceOf(one, survey, choice.role, true),
+      ] as const,
+  );
+  // Changes to the table come first, because without them its rows do not reach the log.
+  const steps = tables.flatMap(({ obstacle }): Step[] => (obstacle === null ? [] : [obstacleStep(obstacle)]));
+  for (const one of kept.length === 0 ? [choice] : kept.map(([, own]) => own))
+    steps.push(...(await database.missing(one, await savedIdentity(connection, store, one.name))));
+  const makesStore = steps.some(({ text, by }) => by === null && /^create (schema|database) /.test(text));
+  const hasRole = !steps.some(({ text, by }) => by !== null && /^(-- )?create (the )?role /i.test(text));
+  if (makesStore && hasRole && store.schema !== null && webhook === null && relay === null)
+    steps.push(...(await inboxSteps(database, connection, choice, store.schema)));
+  return { survey, decision, store, kept, steps: kept.length > 1 ? withoutRepeats(steps) : steps };
+}
+
+/** The config has answered every question. Its columns stand in for a guess that is not sure. */
+async function decideBeside(
+  survey: Survey,
+  { options, pipelines: [first] }: ExistingConfig,
+  sample: Database['sample'],
+): Promise<Decision> {
+  const isMissing =
+    first && survey.matches.length === 0 && choiceOf(first, survey, options.role, options.createTable).create;
+  const flags = isMissing === true ? { ...options, createTable: true as const } : options;
+  try {
+    return await decide(survey, flags, null, sample);
+  } catch (error) {
+    if (!(error instanceof CliError) || error.code !== 'CLI_INIT_MISSING') throw error;
+    const [id = '', key = id] = first?.settings.columns ?? [];
+    return decide(survey, { id, key: [key], ...flags }, null, sample);
+  }
+}
+
+/** Flags can ask for more than the config has yet, as `--prune` does for its grant. */
+function withFlags(configured: Configured, survey: Survey, flags: Choice): Choice {
+  const own = choiceOf(configured, survey, flags.role, true);
+  const { table, several, create, prune = own.prune, reads = own.reads } = flags;
+  const start = flags.start === 'now' ? own.start : flags.start;
+  // Users run init for the grants of a store that they are about to add or move.
+  const store =
+    own.hasDefaults === true && configured.options.deadLetters === undefined
+      ? {}
+      : { deadLetters: flags.deadLetters, storeSchema: undefined };
+  return { ...own, table, several: several ?? own.several, create, prune, reads, start, ...store };
+}

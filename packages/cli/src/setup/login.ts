@@ -1,0 +1,90 @@
+import { createHash } from 'node:crypto';
+import path from 'node:path';
+import { env } from '@strandline/pipeline';
+import type { ConnectionTarget } from '@strandline/source-kit/setup';
+import { parseEnvFile } from '../config/dotenv.js';
+import { CliError } from '../errors.js';
+import { urlInDotenv } from '../init/application.js';
+import { withPassword } from '../init/ask-target.js';
+import { loginOf, relationTo, urlOf } from '../init/connection-url.js';
+import { openDatabase } from '../init/open-database.js';
+import { DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
+import { newPassword, roleVariableOf, textOf } from '../init/variables.js';
+
+/** The longest user name of MySQL. */
+const ROLE_LIMIT = 32;
+
+/** The two URLs of the command `setup`. */
+export interface Logins {
+  /** Null if only the pipeline's own URL is known. */
+  readonly admin: ConnectionTarget | null;
+  /** The variable from which the config takes the role's URL. */
+  readonly variable: string;
+  /** The value that this command has given it; null if the user or the env file has one for this database. */
+  readonly chosen: { readonly url: string; readonly hasPassword: boolean } | null;
+  /** The env file has no URL yet. One of another environment is never replaced. */
+  readonly maySave: boolean;
+}
+
+/**
+ * Finds both URLs, and puts the role's and the env file's other variables into the environment, where the config reads them.
+ *
+ * @param isScript no role will be created
+ */
+export async function findLogins(
+  configFile: string,
+  envFile: string,
+  flag: string | undefined,
+  isScript: boolean,
+): Promise<Logins> {
+  const text = textOf(path.resolve(envFile));
+  const variable = roleVariableOf(textOf(configFile), text, DEFAULT_ROLE);
+  const given = flag ?? (env('DATABASE_URL', '') || urlInDotenv());
+  const admin = given === null ? null : withPassword(given);
+  // A config of an earlier release reads the same variable as this command.
+  const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
+  const { variables } = parseEnvFile(text);
+  for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
+  const saved = variables.get(variable);
+  const logins = { admin, variable, chosen: null, maySave: saved === undefined };
+  if (isSet) return logins;
+  if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
+    process.env[variable] = saved;
+    return logins;
+  }
+  if (admin === null) return logins;
+  const { user, password } =
+    saved !== undefined && relationTo(admin, saved) === 'same server'
+      ? loginOf(saved)
+      : await chooseRole(admin, isScript);
+  const url = urlOf(admin, user, password);
+  process.env[variable] = url;
+  if (saved !== undefined && password !== null && password !== loginOf(saved).password)
+    throw new CliError(
+      'CLI_INIT_FILE',
+      `${envFile} has the URL of another server than ${admin.target}, so a new password could not be saved. Nothing was changed.`,
+      `Name another file with --variables, or set ${variable} to the URL that the pipeline is to use.`,
+    );
+  return { ...logins, chosen: { url, hasPassword: password !== null } };
+}
+
+/** A role belongs to the whole server. If another database has the usual one, its password is unknown, and this one gets its own. */
+async function chooseRole(
+  admin: ConnectionTarget,
+  isScript: boolean,
+): Promise<{ readonly user: string; readonly password: string | null }> {
+  const server = await openDatabase(admin);
+  const own = ownRole(admin.target.slice(admin.target.indexOf('/') + 1));
+  for (const user of [DEFAULT_ROLE, own])
+    if (isScript || (await server.hasStoreFor(user))) return { user, password: null };
+  for (const user of [DEFAULT_ROLE, own])
+    if ((await server.accountOf(user)) === null) return { user, password: newPassword() };
+  return { user: own, password: null };
+}
+
+function ownRole(database: string): string {
+  const name = `${DEFAULT_ROLE}_${database}`;
+  if (name.length <= ROLE_LIMIT && /^\w+$/.test(name)) return name;
+  const hash = createHash('sha256').update(database).digest('hex').slice(0, 8);
+  return `${name.replaceAll(/\W/g, '_').slice(0, ROLE_LIMIT - hash.length - 1)}_${hash}`;
+}

@@ -1,0 +1,219 @@
+import { shortError, type InboxNeeds } from '@strandline/core';
+import { internalsOf, type Pipeline } from '@strandline/pipeline';
+import {
+  hasPassword,
+  obstacleStep,
+  SetupError,
+  statement,
+  tablesOf,
+  type Choice,
+  type ConnectionTarget,
+  type Database,
+  type Script,
+  type Step,
+  type Survey,
+} from '@strandline/source-kit/setup';
+import { backquoteTable, quoteTable } from '@strandline/sql';
+import { choiceOf, configuredOf, withoutRepeats, type Configured } from '../init/configured.js';
+import { parseTarget } from '../init/connection-url.js';
+import { noteFirstStart } from '../init/first-start.js';
+import { openDatabase } from '../init/open-database.js';
+import { tableText } from '../init/table-text.js';
+import type { SetupReport } from './report.js';
+import { checkLogin, checkNames, placeOf } from './target.js';
+
+const INBOX_WHY = "Lets the handler's inbox record events.";
+
+interface Target {
+  readonly admin: ConnectionTarget;
+  readonly server: Database;
+  /** `DatabaseIdentity.place` of the administrator's connection. */
+  readonly place: string;
+  readonly survey: Survey;
+}
+
+/** Makes one database fit the pipelines of a config, with the plan of `init`. It writes no file. */
+export class Setup {
+  readonly #pipelines: readonly Configured[];
+  readonly #target: Target;
+  readonly #notes: string[];
+  /** By text, because the plans of two pipelines can have the same manual step. */
+  readonly #steps = new Map<string, SetupReport['steps'][number]>();
+  #isComplete = true;
+
+  /**
+   * Changes nothing. Throws a `SETUP_` error if the pipelines are not those of this database.
+   *
+   * @param url the administrator's; by default that of the pipelines
+   */
+  static async open(given: readonly Pipeline[], url: string | undefined): Promise<Setup> {
+    const pipelines = given.flatMap((pipeline) => configuredOf(pipeline) ?? []);
+    const [first] = pipelines;
+    if (first === undefined || given.some((pipeline) => internalsOf(pipeline) === undefined))
+      throw new SetupError(
+        'SETUP_CHOICE',
+        'setup needs pipelines of this release that read an outbox table with postgres() or mysql().',
+        'Update the strandline package that the config imports. For any other source, strandline doctor lists what is missing.',
+      );
+    const admin = parseTarget(url ?? first.settings.url ?? '');
+    const server = await openDatabase(admin);
+    for (const one of pipelines) await checkNames(one, admin, server);
+    const survey = await server.survey(pipelines.flatMap(({ settings }) => settings.tables));
+    const place = await placeOf(first.database, admin.url);
+    for (const one of pipelines) await checkLogin(one, admin, place);
+    const others = given.filter((pipeline) => configuredOf(pipeline) === null);
+    const notes = others.map(
+      ({ name }) => `The pipeline ${name} reads no outbox table, and was left as it is.`,
+    );
+    return new Setup(pipelines, { admin, server, place, survey }, [...survey.notes, ...notes]);
+  }
+
+  private constructor(pipelines: readonly Configured[], target: Target, notes: string[]) {
+    this.#pipelines = pipelines;
+    this.#target = target;
+    this.#notes = notes;
+  }
+
+  /** `host:port/database` */
+  get address(): string {
+    return this.#target.admin.target;
+  }
+
+  /** What has happened so far, also after an error. */
+  get report(): SetupReport {
+    const steps = [...this.#steps.values()];
+    const complete = this.#isComplete && steps.every(({ done, optional }) => done || optional === true);
+    return { complete, steps, notes: this.#notes };
+  }
+
+  /**
+   * The grants come first, because everything else is done as the role or through the handler's client.
+   *
+   * @param knowsLogin false if the role exists, and the pipelines' URL lacks its password
+   */
+  async apply(reset: boolean, knowsLogin = true): Promise<SetupReport> {
+    const { admin, place } = this.#target;
+    for (const [one, choice] of this.#choices(false)) {
+      // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
+      await this.#grant(one, choice).catch((error: unknown) => {
+        if (!(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
+        return this.#grant(one, choice);
+      });
+      const refusal = knowsLogin ? await checkLogin(one, admin, place) : null;
+      if (refusal !== null && this.report.complete) throw refusedLogin(choice, refusal);
+      const inboxes = await this.#inboxes(one);
+      const here = inboxes?.filter((inbox) => inbox.place === place) ?? [];
+      if (this.report.complete) await this.#run(inboxSteps(here.filter(({ areNeeded }) => areNeeded)), null);
+      const resets = reset && this.report.complete;
+      if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
+      else if (reset)
+        this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
+      const note = await noteFirstStart(one, choice, knowsLogin ? { admin } : { admin, url: null }, resets);
+      if (note !== null) this.#notes.push(note);
+    }
+    return this.report;
+  }
+
+  /** The statements for a migration. It changes nothing. */
+  async script(): Promise<Script> {
+    const [anywhere, here]: [Step[], Step[]] = [[], []];
+    for (const [one, choice] of this.#choices(true)) {
+      const script = await this.#target.server.script(choice);
+      const inboxes = (await this.#inboxes(one))?.filter(({ place }) => place === this.#target.place) ?? [];
+      anywhere.push(...script.anywhere);
+      here.push(...script.here, ...inboxSteps(inboxes));
+    }
+    return { anywhere: withoutRepeats(anywhere), here: withoutRepeats(here) };
+  }
+
+  #choices(isScript: boolean): (readonly [Configured, Choice])[] {
+    const { survey, admin } = this.#target;
+    // A pooler or a managed service can add to the user's name in the URL.
+    const roleOf = (user: string | null): string =>
+      user === null || user === admin.user ? survey.user : user;
+    return this.#pipelines.map((one) => [one, choiceOf(one, survey, roleOf(one.settings.user), isScript)]);
+  }
+
+  async #grant({ settings, options }: Configured, choice: Choice): Promise<void> {
+    const { server, survey } = this.#target;
+    const tables = new Set(tablesOf(choice).map(tableText));
+    const obstacles = survey.tables.flatMap(
+      (table) => (tables.has(tableText(table)) && table.obstacle) || [],
+    );
+    const steps = [...obstacles.map(obstacleStep), ...(await server.missing(choice))];
+    if (steps.some(hasPassword) && settings.password === null)
+      throw new SetupError(
+        'SETUP_URL',
+        `The role ${choice.role} does not exist, and the pipeline's URL has no password to create it with.`,
+        'Add a password to that URL, or create the role yourself.',
+      );
+    await this.#run(steps, settings.password);
+    this.#notes.push(...(await server.storePlace(choice)).notes);
+    if (options.deadLetters !== undefined && !choice.deadLetters)
+      this.#notes.push(
+        `The SQL store of ${choice.name} is not in Strandline's own schema, so its grants are left to you.`,
+      );
+  }
+
+  async #run(steps: readonly Step[], password: string | null): Promise<void> {
+    if (steps.some(({ by }) => by === null))
+      await this.#target.server.run(steps, password, (step) =>
+        this.#steps.set(step.text, { ...step, done: true }),
+      );
+    for (const step of steps) if (step.by !== null) this.#steps.set(step.text, { ...step, done: false });
+  }
+
+  /** Null if the handler cannot be asked. */
+  async #inboxes(one: Configured): Promise<readonly InboxNeeds[] | null> {
+    const { name } = one.options;
+    try {
+      const inboxes = await one.inboxNeeds();
+      if (inboxes.some(({ place }) => place !== this.#target.place))
+        this.#notes.push(
+          `An inbox of ${name} connects to another database, and was left as it is. If that is not intended, give the application's URL this database too.`,
+        );
+      return inboxes;
+    } catch (error) {
+      this.#isComplete = false;
+      this.#notes.push(
+        `The handler of ${name} cannot be checked for an inbox: ${shortError(error).message} Run setup with the application's variables.`,
+      );
+      return null;
+    }
+  }
+
+  async #reset(one: Configured, { name, storeSchema = null }: Choice, keepsInbox: boolean): Promise<void> {
+    const items = await one.reset(keepsInbox);
+    const denied = items.flatMap((item) => (item.outcome === 'denied' && item.statement) || []);
+    await this.#run(
+      denied.map((text) => statement(text, "The pipeline's role may not remove this.")),
+      null,
+    );
+    // An inbox inside a wrapper or a thread is not found. Its records would hide new rows that have the ids of old ones.
+    const { server, admin } = this.#target;
+    const inbox = { schema: storeSchema ?? this.#target.survey.schema, name: 'strandline_inbox' };
+    const table = (admin.protocol === 'postgres' ? quoteTable : backquoteTable)(inbox);
+    if (!(await server.isEmpty([inbox]).catch(() => true)))
+      await this.#run(
+        [statement(`delete from ${table} where inbox = '${name}';`, 'These records are of the former rows.')],
+        null,
+      );
+    const removed = items.filter(({ outcome }) => outcome !== 'kept').map((item) => item.name);
+    this.#notes.push(`The pipeline ${name} was reset. Removed: ${removed.join('; ') || 'nothing'}.`);
+  }
+}
+
+function inboxSteps(inboxes: readonly InboxNeeds[]): Step[] {
+  return withoutRepeats(
+    inboxes.flatMap(({ statements }) => statements.map((text) => statement(`${text};`, INBOX_WHY))),
+  );
+}
+
+function refusedLogin({ role }: Choice, cause: Error): Error {
+  return new SetupError(
+    'SETUP_LOGIN',
+    `The database is set up for the role ${role}, but the pipeline cannot connect: ${cause.message}`,
+    "setup never changes a password. Give the pipeline's URL the one that the role has, or name a new role there.",
+    { cause },
+  );
+}

@@ -1,0 +1,83 @@
+import type { DeadLetterStore } from './dead-letters.js';
+import type { LogReaderRequest } from './log-reader.js';
+import type { OffsetSeed } from './offset.js';
+import type { SourceIdentity } from './source-identity.js';
+import type { Source } from './source.js';
+
+/*
+ * What `postgres()` and `mysql()` offer beyond the port `Source`, for the option `defaults`, for `setup` and for `testPipeline`.
+ * None of it is public. The symbols are registered, because a config and a command may load different copies of this package.
+ */
+
+export const SOURCE_DATABASE: unique symbol = Symbol.for('strandline.sourceDatabase');
+/** A pipeline with `defaults` adds this member to each request. A user's wrapper of the source passes it on unawares. */
+export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefaults');
+
+export interface SourceDefaults {
+  /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
+  savedIdentity(): Promise<SourceIdentity | null>;
+}
+
+export interface SourceDatabase {
+  readonly kind: 'postgres' | 'mysql';
+  /** A function, so that logging a source prints no password. */
+  settings(): SourceSettings;
+  /** A new SQL store on the source's connection: in Strandline's own schema, or among the application's tables. */
+  store(place: 'own' | 'application'): DeadLetterStore;
+  /** Needs only a login. */
+  identify(request: Omit<LogReaderRequest, 'from'>): Promise<DatabaseIdentity>;
+  /** A source of the same tables on another connection. */
+  at(url: string): Source;
+  /** A source of the same tables that starts from now, and shares no slot or server id with this one. */
+  throwaway(publication: string | null): Source;
+}
+
+export interface SourceSettings {
+  /** Null if the connection is given as the driver's options. */
+  readonly url: string | null;
+  readonly user: string | null;
+  readonly password: string | null;
+  readonly database: string | null;
+  /** The names and patterns of `outbox` and `outboxes`, in that order. */
+  readonly tables: readonly string[];
+  readonly hasSeveral: boolean;
+  /** The mapped columns, beginning with the first table's id. */
+  readonly columns: readonly string[];
+  /** The first start that the options ask for; null if they leave it open. */
+  readonly start: 'now' | 'earliest' | 'snapshot' | null;
+  readonly slot: string | null;
+  readonly publication: string | null;
+}
+
+export interface DatabaseIdentity {
+  readonly name: string;
+  /** Tells apart the databases of one name on different servers. On MySQL and MariaDB, a failover changes it. */
+  readonly server: string;
+  /** Equal for two connections exactly if they reach the same database on the same running server. */
+  readonly place: string;
+  /**
+   * Whose position this is.
+   *
+   * - `same`: this database's, also from before a failover.
+   * - `former`: that of a database that this one may have replaced. It has this name on another server, or its outbox is gone.
+   * - `other`: that of any other database.
+   */
+  relate(saved: OffsetSeed): Promise<'same' | 'former' | 'other'>;
+}
+
+export function databaseOf(source: unknown): SourceDatabase | undefined {
+  return (source as { readonly [SOURCE_DATABASE]?: SourceDatabase } | null | undefined)?.[SOURCE_DATABASE];
+}
+
+/** The option `schema` of `deadLetters()`; null without it, and undefined for a user's own store. */
+export function schemaOf(store: DeadLetterStore): string | null | undefined {
+  return (store as { readonly schema?: string | null }).schema;
+}
+
+export function defaultsOf(request: unknown): SourceDefaults | undefined {
+  return (request as { readonly [SOURCE_DEFAULTS]?: SourceDefaults } | undefined)?.[SOURCE_DEFAULTS];
+}
+
+/** A restore of production looks like a developer's new database, so this always follows the remedy for a restore. */
+export const RESET_REMEDY =
+  'Only if this database was recreated or copied for development or tests, run `strandline setup --reset`, which discards the progress and dead letters that the pipeline has here.';

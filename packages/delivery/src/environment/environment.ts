@@ -1,0 +1,89 @@
+import {
+  databaseOf,
+  schemaOf,
+  type DeadLetterStore,
+  type SourceDatabase,
+  SOURCE_DEFAULTS,
+  type DatabaseIdentity,
+  type RegisteredPipeline,
+  type Source,
+  type SourceDefaults,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { overlay } from '../support/overlay.js';
+import { SILENT_LOG } from '../telemetry/logger.js';
+import { OffsetNames } from './offset-names.js';
+import { recordingScope, scopedOffsets } from './scoped-stores.js';
+
+type Parts = Pick<PipelineConfig, 'source' | 'offsets' | 'deadLetters' | 'environment'>;
+
+/**
+ * Binds the source and the stores of a pipeline with `defaults` to the database that its URL names. All other code then works as
+ * if that were the only environment.
+ *
+ * @param isStoreImplied `defaults` has supplied the SQL store
+ */
+export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: boolean): Parts {
+  const { source, deadLetters } = parts;
+  const database = databaseOf(source);
+  if (database === undefined || deadLetters === undefined) return parts;
+  const closed = new AbortController();
+  let identity: Promise<DatabaseIdentity> | undefined;
+  const identify = (): Promise<DatabaseIdentity> =>
+    (identity ??= database
+      .identify({ pipeline, signal: closed.signal, log: SILENT_LOG })
+      .catch((error: unknown) => {
+        identity = undefined;
+        throw error;
+      }));
+  const { checkpoints } = deadLetters;
+  const names = new OffsetNames(pipeline, { offsets: parts.offsets, checkpoints, identify });
+  const offsets = overlay(scopedOffsets(parts.offsets, names, pipeline), {
+    close(): Promise<void> {
+      closed.abort();
+      return parts.offsets.close();
+    },
+  });
+  const formerOffset = async (): Promise<RegisteredPipeline | null> => {
+    for (const one of (await names.list()).elsewhere)
+      if ((await (await identify()).relate(one.offset)) !== 'other') return one;
+    return null;
+  };
+  return {
+    offsets,
+    deadLetters: recordingScope(deadLetters, names),
+    environment: {
+      isStoreImplied,
+      hasOwnStore: isStoreImplied || followsUrl(deadLetters, database),
+      formerOffset,
+    },
+    source: withDefaults(source, {
+      savedIdentity: async () =>
+        ((await offsets.load(pipeline)) ?? (await checkpoints?.load(pipeline))?.checkpoint)?.identity ?? null,
+    }),
+  };
+}
+
+/** A store connects only when it is used. Its name has the address and the database. */
+function followsUrl(store: DeadLetterStore, database: SourceDatabase): boolean {
+  const own = database.store('own');
+  return (
+    store.name === own.name &&
+    (database.kind === 'postgres' || [null, schemaOf(own)].includes(schemaOf(store)))
+  );
+}
+
+/** Every method of a source takes one request, or nothing. */
+function withDefaults(source: Source, defaults: SourceDefaults): Source {
+  const marking = <Part extends object>(part: Part): Part =>
+    new Proxy(overlay(part, {}), {
+      get(target, name): unknown {
+        const member: unknown = Reflect.get(target, name);
+        if (name === 'urlDatabase') return source.urlDatabase && marking(source.urlDatabase);
+        if (typeof member !== 'function') return member;
+        return (request?: object, ...rest: unknown[]): unknown =>
+          Reflect.apply(member, part, [{ ...request, [SOURCE_DEFAULTS]: defaults }, ...rest]);
+      },
+    });
+  return marking(source);
+}

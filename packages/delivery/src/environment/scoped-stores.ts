@@ -1,0 +1,50 @@
+import type { DeadLetterStore, OffsetStore } from '@strandline/core';
+import { overlay } from '../support/overlay.js';
+import { SCOPE_FIELD } from '../support/progress.js';
+import type { OffsetNames } from './offset-names.js';
+
+type Named = (name: string, ...rest: unknown[]) => Promise<unknown>;
+
+/** The offset store as one environment sees it. */
+export function scopedOffsets(store: OffsetStore, names: OffsetNames, pipeline: string): OffsetStore {
+  const scoped = <Part extends object>(part: Part, methods: readonly (keyof Part)[]): Partial<Part> => {
+    const entries = methods
+      .filter((method) => part[method] !== undefined)
+      .map((method): [keyof Part, Named] => [
+        method,
+        async (name, ...rest) => (part[method] as Named).call(part, await names.stored(name), ...rest),
+      ]);
+    return Object.fromEntries(entries) as Partial<Part>;
+  };
+  const { bookmarks, instances, controls } = store;
+  return overlay(store, {
+    ...scoped(store, ['load', 'commit', 'replace', 'replaced', 'remove']),
+    bookmarks: overlay(bookmarks, scoped(bookmarks, ['list', 'get', 'create', 'delete'])),
+    instances: overlay(instances, scoped(instances, ['report', 'leave', 'list'])),
+    controls: overlay(controls, scoped(controls, ['load', 'newer', 'change'])),
+    list: async () => (await names.list()).here,
+    async claim(name, ...rest) {
+      const stored = await names.stored(name);
+      // The pipeline continues in a database that was moved or upgraded. The old one may still be in use, and keeps its own.
+      if (name === pipeline && names.former !== null) {
+        for (const bookmark of await bookmarks.list(names.former)) await bookmarks.create(stored, bookmark);
+        names.former = null;
+      }
+      return store.claim(stored, ...rest);
+    },
+  });
+}
+
+/** A SQL store whose checkpoints say where the last owner kept the offset. */
+export function recordingScope(store: DeadLetterStore, names: OffsetNames): DeadLetterStore {
+  const { checkpoints } = store;
+  if (checkpoints === undefined) return store;
+  return overlay(store, {
+    checkpoints: overlay(checkpoints, {
+      async save(fence, checkpoint) {
+        const identity = { ...checkpoint.identity, [SCOPE_FIELD]: await names.scope(fence.pipeline) };
+        return checkpoints.save(fence, { ...checkpoint, identity });
+      },
+    }),
+  });
+}

@@ -1,0 +1,48 @@
+import type { DatabaseIdentity } from '@strandline/core';
+import { tableNameOf, TablePattern } from '@strandline/source-kit';
+import { DATABASE_PLACE, type MysqlClient } from '@strandline/sql';
+import { listMatching } from '../catalog/definitions.js';
+import { readFacts, readLogin } from '../catalog/server.js';
+import type { MysqlConfig } from '../config/config.js';
+import { queryRows } from '../connection/connection.js';
+import { sharesHistory } from './compare-identity.js';
+import { isHidden } from './other-pipeline.js';
+
+type InSession = <T>(operation: (sql: MysqlClient) => Promise<T>) => Promise<T>;
+
+/** `SourceDatabase.identify`. The database is that of the outbox, like the lock, even if the URL names another. */
+export async function identifyDatabase(
+  { outbox }: MysqlConfig,
+  inSession: InSession,
+): Promise<DatabaseIdentity> {
+  const { facts, login, place } = await inSession(async (sql) => ({
+    facts: await readFacts(sql),
+    login: await readLogin(sql),
+    place: (await queryRows(sql, `select ${DATABASE_PLACE.mysql} as place`))[0]?.['place'] ?? '',
+  }));
+  const folded = (text: string): string => (login.ignoresCase ? text.toLowerCase() : text);
+  const name = folded((outbox && tableNameOf(outbox).schema) ?? login.database);
+  return {
+    name,
+    place,
+    // Two MariaDB servers can have the same id.
+    server: `${facts.server} ${place.slice(0, place.length - login.database.length).trim()}`,
+    async relate(saved) {
+      const { source, server, table = '' } = saved.identity;
+      if (source !== 'mysql') return 'other';
+      const hasName = folded(table).startsWith(`${name}.`);
+      if (hasName && server === facts.server) return 'same';
+      return inSession(async (sql) => {
+        const isThisServer = await sharesHistory(sql, await readFacts(sql), saved);
+        if (hasName) return isThisServer ? 'same' : 'former';
+        // A database is renamed by moving its tables, which leaves the SQL store behind.
+        return isThisServer && (await isGone(sql, new TablePattern(table, ''))) ? 'former' : 'other';
+      });
+    },
+  };
+}
+
+async function isGone(sql: MysqlClient, outbox: TablePattern): Promise<boolean> {
+  const isListed = (await listMatching(sql, [outbox.like])).some((table) => outbox.matches(table));
+  return !isListed && !(await isHidden(sql, outbox));
+}

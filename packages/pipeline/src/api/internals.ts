@@ -1,0 +1,22 @@
+import type { InboxNeeds } from '@strandline/core';
+import type { AnyPipelineOptions, LoadingPipelineOptions } from '@strandline/delivery';
+import type { DestroyItem } from '../operations/destroy/destroy.js';
+import type { Pipeline } from './pipeline.js';
+
+/** Registered, because a config and a command may load different copies of this package. */
+export const INTERNALS: unique symbol = Symbol.for('strandline.internals');
+
+/** What `setup` and `testPipeline` need of a pipeline. It is not public. */
+export interface PipelineInternals {
+  /** As the user gave them. */
+  readonly options: AnyPipelineOptions | LoadingPipelineOptions;
+  /** Calls `load`. */
+  inboxNeeds(): Promise<readonly InboxNeeds[]>;
+  /** `destroy` for a pipeline that begins anew in its database. */
+  reset(keepsInbox: boolean): Promise<readonly DestroyItem[]>;
+}
+
+/** Undefined for a pipeline of an older release. */
+export function internalsOf(pipeline: Pipeline): PipelineInternals | undefined {
+  return (pipeline as { [INTERNALS]?(): PipelineInternals | undefined } | null | undefined)?.[INTERNALS]?.();
+}

@@ -1,0 +1,86 @@
+import { createHash } from 'node:crypto';
+import type { DatabaseIdentity, SourceIdentity } from '@strandline/core';
+import { DATABASE_PLACE } from '@strandline/sql';
+import type pg from 'pg';
+import { selectRow } from '../catalog/query.js';
+import { inspectServer, readServer } from '../catalog/server.js';
+import { hasSlot, readSlots } from '../catalog/slot.js';
+import { serverNameOf } from '../config/config.js';
+import { PostgresSourceError } from '../config/errors.js';
+import { isTransient } from '../connection/connect-errors.js';
+import type { Connector } from '../connection/connection.js';
+
+const NAME_LIMIT = 63;
+
+/** `SourceDatabase.identify`. Standbys share the system identifier, so a failover changes nothing. */
+export async function identifyDatabase(connector: Connector, sql: pg.Client): Promise<DatabaseIdentity> {
+  const { name, place } = await selectRow<{ name: string; place: string }>(
+    sql,
+    `select current_database() as name, ${DATABASE_PLACE.postgres} as place`,
+  );
+  const server = await readSystemIdentifier(connector, sql);
+  return {
+    name,
+    place,
+    server,
+    // A renamed database takes its SQL store along, so it needs no recognition here.
+    relate: ({ identity: { database, system } }) =>
+      Promise.resolve(database !== name ? 'other' : system === server ? 'same' : 'former'),
+  };
+}
+
+/** A managed service may revoke the function. A replication session tells the same, but takes another login. */
+async function readSystemIdentifier(connector: Connector, sql: pg.Client): Promise<string> {
+  try {
+    const query = 'select system_identifier::text as id from pg_control_system()';
+    return String(BigInt.asUintN(64, BigInt((await selectRow<{ id: string }>(sql, query)).id)));
+  } catch (error) {
+    if (isTransient(error)) throw error;
+    return (await inspectServer(connector, sql)).systemIdentifier;
+  }
+}
+
+/**
+ * The name of a new slot under `defaults`, such as `strandline_orders__shop`. The databases of a server share one set of slot names.
+ * A name that must be shortened or respelled ends with a hash, so that `shop-dev` and `shop_dev` stay apart.
+ */
+export function slotInDatabase(pipeline: string, database: string): string {
+  const name = `${serverNameOf(pipeline)}__${database}`;
+  const spelled = name.toLowerCase().replaceAll(/[^a-z0-9_]/g, '_');
+  if (spelled === name && name.length <= NAME_LIMIT) return name;
+  const hash = createHash('sha256').update(name).digest('hex').slice(0, 8);
+  return `${spelled.slice(0, NAME_LIMIT - hash.length - 1)}_${hash}`;
+}
+
+/**
+ * The slot of a pipeline with `defaults`. An existing pipeline keeps its name, also while a failover has lost the slot, and after
+ * its database was renamed. A copy of the database has the same record but not the slot, and gets a name of its own.
+ *
+ * @param savedIdentity is asked only if the server's slots do not decide
+ */
+export async function chooseSlot(
+  sql: pg.Client,
+  pipeline: string,
+  savedIdentity: () => Promise<SourceIdentity | null>,
+): Promise<string> {
+  const [{ database }, slots] = [await readServer(sql), await readSlots(sql)];
+  const isHere = (name: string): boolean | undefined =>
+    slots.find((slot) => slot.name === name)?.isInThisDatabase;
+  const fresh = slotInDatabase(pipeline, database);
+  const [found, other] = [fresh, serverNameOf(pipeline)].filter((name) => isHere(name) === true);
+  if (found !== undefined && other === undefined) return found;
+  const saved = await savedIdentity();
+  const recorded = saved?.['slot'];
+  return recorded !== undefined && (isHere(recorded) ?? saved?.['database'] === database) ? recorded : fresh;
+}
+
+/** A pipeline that began with `defaults` and has lost the option would create a second slot, and skip the events in the first. */
+export async function refuseSecondSlot(sql: pg.Client, pipeline: string): Promise<void> {
+  const slot = slotInDatabase(pipeline, (await readServer(sql)).database);
+  if (!(await hasSlot(sql, slot))) return;
+  throw new PostgresSourceError(
+    'PG_CONFIG',
+    `The pipeline ${pipeline} has the replication slot ${slot}, which it created with the option defaults.`,
+    `Put defaults back. Or give the source slot: '${slot}', and keep the SQL store and the history in the config.`,
+  );
+}

@@ -1,0 +1,57 @@
+import type { Choice, Script, Step } from '@strandline/source-kit/setup';
+import { quoteName, quoteTable } from '@strandline/sql';
+import { publicationOf, type Needs } from './needs.js';
+import { plan } from './plan.js';
+import type { SetupServer } from './server.js';
+
+const OWNER = { name: '', login: '', isSession: true, isGrantable: true, mayCreate: true };
+const ROOM = { used: 0, max: Infinity };
+
+/**
+ * `Database.script`: the plan for a database that has only its tables and the role. A migration runs in many databases, and again
+ * after a tool has dropped the application's schema, which leaves our schema and an empty publication. So each statement can be repeated.
+ */
+export function script(server: SetupServer, needs: Needs, choice: Choice): Script {
+  const steps = plan(
+    { ...server, walLevel: 'logical', slots: ROOM, senders: ROOM, mayCreateInDatabase: true },
+    {
+      role: {
+        mayLogIn: true,
+        mayReplicate: true,
+        hasRdsReplication: true,
+        isAdministered: true,
+        seesActivity: true,
+      },
+      mayConnect: false,
+      mayReadLargeObjects: false,
+      tables: needs.tables.map((table) => ({
+        ...table,
+        ...{ owner: OWNER, mayUseSchema: false, maySelect: false, mayDelete: false, isPublished: false },
+      })),
+      publication: null,
+      hasSlot: false,
+      store: null,
+      dumpRoles: [],
+      // It is built concurrently, which a migration's transaction does not allow.
+      unindexed: [],
+    },
+    choice,
+  );
+  const additions = needs.tables.map(
+    (table) => `alter publication ${quoteName(publicationOf(choice))} add table ${quoteTable(table)};`,
+  );
+  const repeatable = (step: Step): Step[] => {
+    const { text } = step;
+    if (!/^create (publication|policy) /.test(text))
+      return [{ ...step, text: text.replace(/^create schema /, '$&if not exists ') }];
+    return [text, ...(/^create publication \S+ for table /.test(text) ? additions : [])].map((one) => ({
+      ...step,
+      text: `do $$ begin ${one} exception when duplicate_object then null; end $$;`,
+    }));
+  };
+  const isNamed = ({ text }: Step): boolean => text.startsWith('grant connect on database ');
+  return {
+    anywhere: steps.filter((step) => !isNamed(step)).flatMap(repeatable),
+    here: steps.filter(isNamed),
+  };
+}

@@ -1,0 +1,45 @@
+import { RESET_REMEDY, type OpenRequest } from '@strandline/core';
+import { findRecreated } from '../catalog/dropped-outbox.js';
+import type { PostgresConfig } from '../config/config.js';
+import { PostgresSourceError } from '../config/errors.js';
+import { withSession } from '../connection/connection.js';
+import { refuseSecondSlot } from '../continuity/environment.js';
+import type { SessionRequest } from '../continuity/session-request.js';
+
+const RESTORED =
+  'After a restore, `strandline setup` brings back the grants and the publication, and `strandline verify --repair` delivers the missing rows.';
+
+export function mayHaveLostDefaults({ defaults, slot }: PostgresConfig): boolean {
+  return defaults === undefined && slot === null;
+}
+
+/**
+ * Finds the cause behind the error of a start. A schema that was dropped and created again, for example, first shows as a missing
+ * privilege or an empty publication, whose own remedies would lead the user from one error to the next.
+ */
+export async function explainRefusal(
+  error: unknown,
+  { connector, config }: SessionRequest,
+  open: OpenRequest,
+): Promise<unknown> {
+  if (!(error instanceof PostgresSourceError) || error.transient || open.signal.aborted) return error;
+  const { code, message, remedy, position, cause } = error;
+  if (code === 'PG_OFFSET_FOREIGN' && mayHaveLostDefaults(config))
+    return withSession(connector, (sql) => refuseSecondSlot(sql, open.pipeline)).then(
+      () => error,
+      (refusal: unknown) =>
+        refusal instanceof PostgresSourceError && refusal.code === 'PG_CONFIG' ? refusal : error,
+    );
+  if (!/^PG_(PRIVILEGE|TABLE_MISSING|PUBLICATION_|SLOT_MISSING)/.test(code)) return error;
+  const recreated = await open
+    .load()
+    .then((saved) => saved && withSession(connector, (sql) => findRecreated(sql, saved.identity)))
+    .catch(() => null);
+  if (recreated === null) return error;
+  return new PostgresSourceError(
+    code,
+    `${message.replace(remedy, '')}The outbox's ${recreated} was dropped and created again.`,
+    `${recreated === 'schema' && config.defaults !== undefined ? RESTORED : remedy} ${RESET_REMEDY}`,
+    { position, cause },
+  );
+}

@@ -1,0 +1,75 @@
+import { databaseOf, type LogReaderRequest, type StrandlineError } from '@strandline/core';
+import { addToProblem, checkpointsOf, type PipelineConfig, type SavedProgress } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
+import { isNew, planFirstStart } from '../start-from/first-start.js';
+import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
+import { planRowsSinceSetup } from './rows-since-setup.js';
+import { readSetup } from './setup-record.js';
+
+type Opening = Omit<LogReaderRequest, 'from'>;
+
+/** The codes of errors that a missing set-up explains. */
+const NOT_SET_UP =
+  /_(PRIVILEGE|AUTHENTICATION|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
+
+/** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
+export class FirstStart {
+  readonly #config: PipelineConfig;
+  readonly #opening: Opening;
+  #hasRun = false;
+  #isFirst = false;
+
+  constructor(config: PipelineConfig, opening: Opening) {
+    this.#config = config;
+    this.#opening = opening;
+  }
+
+  async prepare(): Promise<void> {
+    const [config, opening] = [this.#config, this.#opening];
+    if (config.environment !== undefined && !this.#hasRun) await this.#withDefaults();
+    if (config.startFrom !== undefined) await planFirstStart(config, config.startFrom, opening);
+  }
+
+  /** @param progress what the source has loaded */
+  claiming({ offset, owner }: SavedProgress): void {
+    this.#isFirst ||= offset === null && owner === null;
+  }
+
+  /** Whether the claim has begun a new reader of an outbox, and not one that knowingly continues another. True only once. */
+  claimed(): boolean {
+    const isFirst = this.#isFirst;
+    [this.#hasRun, this.#isFirst] = [true, false];
+    return isFirst && databaseOf(this.#config.source) !== undefined && this.#config.startFrom === undefined;
+  }
+
+  /** Adds the likely cause to the error that ends a start. */
+  explain(error: StrandlineError): void {
+    if (this.#config.environment !== undefined && !this.#hasRun && NOT_SET_UP.test(error.code))
+      addToProblem(error, 'If this database is not set up for the config yet, `strandline setup` does that.');
+  }
+
+  async #withDefaults(): Promise<void> {
+    const config = this.#config;
+    const { name, source, environment, offsets, startFrom } = config;
+    // This asks the source for the offset's name, and its error says more about a wrong URL than the store's.
+    await offsets.load(name);
+    const hasOwner = async (): Promise<boolean> =>
+      ((await checkpointsOf(config)?.load(name)) ?? null) !== null;
+    this.#hasRun = await hasOwner();
+    if (this.#hasRun) return;
+    const [lists, settings] = [listsOf(config), databaseOf(source)?.settings()];
+    try {
+      if (environment?.isStoreImplied === true) await refuseOtherStore(config);
+      if (lists === undefined || settings === undefined || !(await isNew(config))) return;
+      this.#isFirst = true;
+      const note = await readSetup(lists, name, settings.tables);
+      await refuseMovedPipeline(config, note !== null, this.#opening.log);
+      if (note?.wasEmpty !== true || settings.start !== null || startFrom !== undefined) return;
+    } catch (error) {
+      // The state that was found is that of another process, which has just made the first start.
+      if (await hasOwner()) return;
+      throw error;
+    }
+    await planRowsSinceSetup(config, this.#opening);
+  }
+}

@@ -1,0 +1,129 @@
+import { randomBytes } from 'node:crypto';
+import { databaseOf } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import {
+  definePipeline,
+  internalsOf,
+  listen,
+  PipelineError,
+  type Pipeline,
+  type PipelineOptions,
+} from '@strandline/pipeline';
+import { memoryOffsets } from '@strandline/stores/local';
+import { SILENT_LOG } from './context.js';
+import { withoutStore } from './store-options.js';
+import { throwawaySource } from './test-database.js';
+
+export interface TestPipelineOptions {
+  /** The URL of the test database. Default: that of the pipeline's source. The handler's own clients are not redirected. */
+  readonly url?: string | undefined;
+}
+
+/** A copy of a pipeline that runs against a test database. */
+export interface TestPipeline extends AsyncDisposable {
+  /**
+   * Resolves when every event that has committed is handled, including those that the handler writes. Rejects with the handler's
+   * error if an event fails three times or permanently. Its key then stays blocked, so every later call rejects too.
+   */
+  settled(): Promise<void>;
+  /** Stops the copy, and removes its slot, its own publication and its records in an inbox. Idempotent. */
+  stop(): Promise<void>;
+}
+
+/** Milliseconds. */
+const POLL_INTERVAL = 5;
+/** A deadlock between two effects is no fault of the handler. */
+const ATTEMPTS = 3;
+
+/**
+ * Starts a copy of the pipeline that handles the events committed from now on. The copy has a throwaway name and slot, keeps its
+ * offset in memory, has no SQL store and never prunes. The given pipeline is not started.
+ *
+ * Throws `PIPELINE_IDENTITY` if the real pipeline has run in that database.
+ */
+export async function testPipeline(
+  pipeline: Pipeline,
+  { url }: TestPipelineOptions = {},
+): Promise<TestPipeline> {
+  const options = internalsOf(pipeline)?.options;
+  const database = databaseOf(options?.source);
+  if (options === undefined || database === undefined)
+    throw new PipelineError(
+      'PIPELINE_CONFIG',
+      'testPipeline takes one result of definePipeline({ … }), whose source is postgres() or mysql().',
+      'If the config exports a list, pass one of its pipelines. For another source, use runPipeline.',
+    );
+  const name = `test-${randomBytes(8).toString('hex')}`;
+  const throwaway = await throwawaySource(options, database, name, url);
+  const copy = definePipeline({
+    log: SILENT_LOG,
+    ...(withoutStore(options) as PipelineOptions),
+    name,
+    source: throwaway.source,
+    offsets: memoryOffsets(),
+    breaker: false,
+    onFailure: 'halt',
+    retry: {
+      ...options.retry,
+      initialDelay: 0,
+      attempts: Math.min(ATTEMPTS, options.retry?.attempts ?? ATTEMPTS),
+    },
+  });
+  /** By key, the error of its latest call. */
+  const errors = new Map<string, unknown>();
+  const stopListening = listen('strandline:turn:end', ({ pipeline: of, event, batch, error }) => {
+    for (const { key } of of === name ? (batch ?? [event]) : [])
+      if (error === null) errors.delete(key);
+      else errors.set(key, error);
+  });
+  // `settled` reports it.
+  copy.finished.catch(() => undefined);
+  let stopped: Promise<void> | undefined;
+  const stop = (): Promise<void> =>
+    (stopped ??= stopAndForget(copy, 'load' in options)
+      .finally(stopListening)
+      .finally(() => throwaway.remove()));
+  await copy.start().catch(async (error: unknown) => {
+    await stop().catch(() => undefined);
+    throw error;
+  });
+  return { settled: () => untilSettled(copy, errors), stop, [Symbol.asyncDispose]: stop };
+}
+
+/** A handler can write further events, so this ends only after a round in which none was handled. */
+async function untilSettled(copy: Pipeline, errors: ReadonlyMap<string, unknown>): Promise<void> {
+  const request = { pipeline: copy.name, signal: new AbortController().signal, log: SILENT_LOG };
+  for (let before = -1; before !== copy.status().settled;) {
+    before = copy.status().settled;
+    const log = await copy.source.inspect(request);
+    for (; ; await pause(POLL_INTERVAL)) {
+      const { state, halted, watermark } = copy.status();
+      if (state === 'failed') await copy.finished;
+      if (state === 'stopped')
+        throw new PipelineError(
+          'PIPELINE_STATE',
+          'The test pipeline was stopped.',
+          'Await settled() before stop().',
+        );
+      if (halted > 0) throw await errorOfHaltedKey(copy, errors);
+      if (watermark !== null && log.compare(watermark, log.head) >= 0) break;
+    }
+  }
+}
+
+async function errorOfHaltedKey(copy: Pipeline, errors: ReadonlyMap<string, unknown>): Promise<unknown> {
+  const { strands } = await copy.strands({ state: 'halted', limit: 1 });
+  return errors.get(await copy.resolveKey(strands[0]?.key ?? '')) ?? errors.values().next().value;
+}
+
+/** @param closesClients the stop runs the clean-up of `load`, after which the inbox cannot be reached */
+async function stopAndForget(copy: Pipeline, closesClients: boolean): Promise<void> {
+  try {
+    if (!closesClients) await copy.stop();
+    for (const parts of copy.handlerParts)
+      for (const records of (await parts.resources?.([copy.name])) ?? [])
+        if (records.shared === undefined) await records.remove();
+  } finally {
+    await copy.stop();
+  }
+}
