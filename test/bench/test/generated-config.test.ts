@@ -1,8 +1,9 @@
-import { ownDatabaseOf } from '@strandline/mysql/setup';
 import { runInNewContext } from 'node:vm';
+import { deadLetters, memoryOffsets, mysql, postgres, type PipelineOptions } from 'strandline';
 import { expect, test } from 'vitest';
 import { configText } from '../../../packages/cli/src/init/config-text.js';
 import { chooseOnGap } from '../../../packages/cli/src/init/guess/on-gap.js';
+import { withDefaults } from '../../../packages/delivery/src/config/defaults.js';
 import { GENERATED, generatedStore } from '../src/readers/generated-config.js';
 
 const CHOICE: Parameters<typeof chooseOnGap>[0] = {
@@ -15,34 +16,29 @@ const CHOICE: Parameters<typeof chooseOnGap>[0] = {
   deadLetters: true,
 };
 
-test.each([
-  ['postgres', 'start'],
-  ['mysql', 'firstStart'],
-] as const)('the benchmark runs the options that init writes for %s', (flavour, start) => {
-  const url = `${flavour}://127.0.0.1/shop`;
-  const text = configText({
-    flavour,
-    choice: CHOICE,
-    offsets: { redis: 'redis://127.0.0.1' },
-    storeSchema: flavour === 'postgres' ? 'strandline' : ownDatabaseOf('shop'),
-    webhook: false,
-    key: { why: 'is the key', alternatives: [] },
-    onGap: chooseOnGap(CHOICE, []),
-  });
-  const argument = (options: unknown): unknown => options;
-  const config: unknown = runInNewContext(text.replace(/^import .*/, '').replace('export default', ''), {
-    env: () => url,
-    definePipeline: argument,
-    deadLetters: argument,
-    redisOffsets: Object.keys,
-    [flavour]: Object.keys,
-  });
-  expect(config).toEqual({
-    name: 'shop',
-    source: ['url', 'outbox', start],
-    offsets: ['url'],
-    deadLetters: generatedStore(url),
-    ...GENERATED,
-    handle: expect.any(Function) as unknown,
-  });
-});
+test.each(['postgres', 'mysql'] as const)(
+  'the benchmark runs the options that init writes for %s',
+  (flavour) => {
+    const url = `${flavour}://127.0.0.1/shop`;
+    const text = configText({
+      flavour,
+      choice: CHOICE,
+      offsets: { redis: 'redis://127.0.0.1' },
+      webhook: false,
+      key: { why: 'is the key', alternatives: [] },
+      onGap: chooseOnGap(CHOICE, []),
+    });
+    const options = runInNewContext(text.replace(/^import .*/, '').replace('export default', ''), {
+      env: () => url,
+      definePipeline: (given: unknown) => given,
+      redisOffsets: () => memoryOffsets(),
+      postgres,
+      mysql,
+    }) as PipelineOptions;
+    const { deadLetters: store, ...config } = withDefaults(options);
+    const { name, defaults, source, offsets, handle } = options;
+    expect(config).toEqual({ name, defaults, source, offsets, handle, ...GENERATED });
+    const benchmarked = generatedStore(url);
+    expect(store).toMatchObject({ name: deadLetters(benchmarked).name, schema: benchmarked.schema });
+  },
+);

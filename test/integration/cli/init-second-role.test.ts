@@ -58,6 +58,7 @@ describe.each(databaseKinds)('a second init with its own role on %s', (kind) => 
     test('shares the tables that it creates later with the first role', async () => {
       await using shop = await Services.create(kind);
       const first = await shop.add();
+      first.dropDefaults();
       first.edit(NO_HISTORY, '');
       await (await first.start()).stop();
       const second = await shop.add();

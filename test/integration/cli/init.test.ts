@@ -46,7 +46,7 @@ interface Report {
 }
 
 function urlIn(envFile: string): URL {
-  return new URL(/^DATABASE_URL=(.*)$/m.exec(envFile)?.[1] ?? '');
+  return new URL(/^STRANDLINE_DATABASE_URL=(.*)$/m.exec(envFile)?.[1] ?? '');
 }
 
 interface Handled {
@@ -109,7 +109,7 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     }
     expect(urlIn(env).username).toBe(db.role);
 
-    vi.stubEnv('DATABASE_URL', urlIn(env).href);
+    vi.stubEnv('STRANDLINE_DATABASE_URL', urlIn(env).href);
     const doctor = await strandline('doctor', '--json');
     expect(doctor.stderr).toBe('');
     expect(doctor.stdout).not.toContain('cannot query');
@@ -267,7 +267,7 @@ describe('strandline init', () => {
     const ran = await runCommand(['init', '--url', db.url, '--role', db.role, '--apply'], gone);
     expect(ran).toMatchObject({ code: 0, stderr: '' });
     expect(folder.read('strandline.config.ts')).toContain('outbox_events');
-    vi.stubEnv('DATABASE_URL', urlIn(folder.read('.env.strandline')).href);
+    vi.stubEnv('STRANDLINE_DATABASE_URL', urlIn(folder.read('.env.strandline')).href);
     const doctor = await strandline('doctor', '--json');
     expect(doctor.stderr).toBe('');
   });

@@ -46,7 +46,6 @@ describe('on a secondary of Group Replication, with the store on the primary', {
       // As the MySQL guide says for a replica.
       async configure(project) {
         project.route('source', readers);
-        project.edit(/firstStart: .*/, '');
         await group.untilReady();
         await project.succeed('offsets', 'set', 'now', '--yes');
       },

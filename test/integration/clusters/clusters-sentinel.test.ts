@@ -1,5 +1,5 @@
 import { startPostgres } from '@strandline/servers';
-import { FailoverStage, SentinelPair } from '@strandline/test-kit';
+import { FailoverStage, SentinelPair, storedName } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { redisOffsets } from '@strandline/stores/redis';
 import { recover } from '../shared/failover-checks.js';
@@ -29,7 +29,8 @@ describe('with offsets under Redis Sentinel', { timeout: 300_000 }, () => {
   /** Delivery continues for a while without Redis, so the oracle alone would not show that the pipeline has followed. */
   async function untilOffsetSaved(): Promise<void> {
     await using offsets = redisOffsets({ url: redis.primary.url });
-    const revision = async (): Promise<number> => (await offsets.load('shop'))?.revision ?? 0;
+    const revision = async (): Promise<number> =>
+      (await offsets.load(await storedName(offsets, 'shop')))?.revision ?? 0;
     const before = await revision();
     await stage.until('the new primary gets an offset', async () => (await revision()) > before);
   }

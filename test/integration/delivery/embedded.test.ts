@@ -120,7 +120,7 @@ test.each([
 ])('a failure %s, and is logged through a replaced stderr', async (_, hook, code) => {
   await using app = await VerifyProject.create('postgres', servers);
   await app.init();
-  app.edit("onUndeliverable: 'park',", '');
+  app.edit("onUndeliverable: 'park'", "onUndeliverable: 'stop'");
   writeFileSync(
     app.folder.file('main.mjs'),
     `import pipeline from './${CONFIG}';

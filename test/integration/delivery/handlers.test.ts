@@ -26,10 +26,11 @@ test("examples/orders applies typed events in the schema of the application's UR
   await db.pool.query(`${exampleFile('schema.sql')}; create schema shop`);
   await inShop(exampleFile('schema.sql') + exampleFile('rebuild.sql'));
   cpSync(path.join(example, 'src'), folder.file('src'), { recursive: true });
-  // A name is also the slot's, which all databases of the server share.
   for (const config of ['strandline.config.ts', 'rebuild.config.ts'])
-    writeFileSync(folder.file(config), exampleFile(config).replaceAll("'orders", `'${db.name}`));
+    writeFileSync(folder.file(config), exampleFile(config));
   const env = { DATABASE_URL: `${db.url.replace(/^\w+/, 'postgresql+psycopg')}?schema=shop` };
+  const setup = folder.start(['setup'], { env });
+  expect(await setup.exitCode(), setup.stdout + setup.stderr).toBe(0);
   const run = folder.start(['run'], { env });
   await run.says('ready: running');
 

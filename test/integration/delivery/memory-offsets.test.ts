@@ -1,4 +1,4 @@
-import { sourceKinds, waitUntil } from '@strandline/test-kit';
+import { slotWithDefaults, sourceKinds, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { Services, type Service } from '../shared/init-services.js';
 
@@ -24,7 +24,7 @@ describe.each(sourceKinds)('offsets in memory beside a SQL store on %s', (kind) 
   test("start: 'snapshot' delivers the rows at every start", async () => {
     await using shop = await Services.create(kind);
     const service = await inMemory(shop, 'snapshot');
-    const drop = `select pg_drop_replication_slot('strandline_${service.name}')`;
+    const drop = `select pg_drop_replication_slot('${slotWithDefaults(service.name, shop.db.name)}')`;
     await shop.insert([1]);
     for (const expected of [
       [1, 2],

@@ -1,4 +1,4 @@
-import { sourceKinds, waitUntil } from '@strandline/test-kit';
+import { sourceKinds, storedName, waitUntil } from '@strandline/test-kit';
 import { fileOffsets, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { Services, type Service } from '../shared/init-services.js';
@@ -70,7 +70,7 @@ class Stage implements AsyncDisposable {
 
   async savedIdentity(): Promise<Readonly<Record<string, string>> | undefined> {
     await using offsets = fileOffsets({ directory: this.service.offsetsDirectory });
-    return (await offsets.load(this.service.name))?.identity;
+    return (await offsets.load(await storedName(offsets, this.service.name)))?.identity;
   }
 
   [Symbol.asyncDispose](): Promise<void> {

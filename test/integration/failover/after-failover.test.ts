@@ -21,7 +21,7 @@ function statementsOf({ remedy }: Finding): string[] {
 }
 
 function runbook(app: Deployment, heading: string): string[] {
-  return runbookCommands('failover', heading, { strandline_orders: app.slot })
+  return runbookCommands('failover', heading, { strandline_orders__shop: app.slot })
     .filter(({ kind }) => kind === 'sql')
     .map(({ text }) => text);
 }

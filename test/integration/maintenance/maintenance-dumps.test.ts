@@ -179,7 +179,9 @@ describe.each(['mysql', 'mariadb'] as const)('our tables on %s', (kind) => {
     expect(await service.init()).toEqual([]);
     const second = await shop.add();
     for (const { folder } of [service, second])
-      expect(readFileSync(folder.file(CONFIG), 'utf8')).toContain('{ mysql: { url } })');
+      expect(readFileSync(folder.file(CONFIG), 'utf8')).toContain(
+        "{ mysql: { url: env('STRANDLINE_DATABASE_URL') } })",
+      );
     await (await second.start()).stop();
     expect(await tablesIn(shop, shop.store)).toEqual([]);
 

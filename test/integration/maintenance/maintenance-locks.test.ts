@@ -46,7 +46,7 @@ class Shop extends InitFolder {
     await runSql(shop.admin, `create table outbox ${OUTBOX_COLUMNS}`);
     const given = ['--url', shop.admin, '--role', shop.name, '--table', 'outbox', '--key', 'k', '--apply'];
     expect(await shop.runInit(...given, ...flags)).toMatchObject({ code: 0 });
-    shop.edit(/^ {4}url,$/m, '$& silenceTimeout: 2_000,');
+    shop.edit(/^ {4}url: .*,$/m, '$&\nsilenceTimeout: 2_000,');
     shop.edit(/schema: '\w+'/, '$&, statementTimeout: 1_300');
     return shop;
   }

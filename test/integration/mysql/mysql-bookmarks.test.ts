@@ -1,5 +1,5 @@
 import { waitUntil } from '@strandline/test-kit';
-import { fileOffsets, type OutboxEvent, type Pipeline, type ReplayOptions } from 'strandline';
+import { type OutboxEvent, type Pipeline, type ReplayOptions } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { InitProject } from '../shared/mysql-init-project.js';
 import { endDumps, purge } from '../shared/mysql-topology.js';
@@ -30,7 +30,7 @@ async function repair(app: InitProject): Promise<void> {
 async function mark(app: InitProject, pipeline: Pipeline, name: string): Promise<void> {
   const bookmark = await pipeline.bookmarks.create(name);
   const position = bookmark.position.replace(/(\.\d+:\d+):\d+;/, '$1;');
-  const { bookmarks } = fileOffsets({ directory: app.offsetsDirectory });
+  const { bookmarks } = pipeline.offsets;
   await bookmarks.create(app.request.pipeline, { ...bookmark, name: `${name}-released`, position });
 }
 

@@ -5,7 +5,7 @@ import { filler } from '../shared/postgres-cluster.js';
 import { connect } from '../shared/postgres-deployment.js';
 import { patroniConfig } from '../shared/runbook.js';
 
-const SLOT = "from pg_replication_slots where slot_name = 'strandline_shop'";
+const SLOT = "from pg_replication_slots where slot_name = 'strandline_shop__shop'";
 
 let servers: PatroniPair;
 let stage: FailoverStage;

@@ -3,7 +3,7 @@ import { runSql, waitUntil } from '@strandline/test-kit';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, test } from 'vitest';
 import { shop } from '../shared/foreign-outbox.js';
-import { OUTBOX_COLUMNS, Service } from '../shared/init-services.js';
+import { OUTBOX_COLUMNS, Service as CurrentService } from '../shared/init-services.js';
 import { CONFIG } from '../shared/strandline-command.js';
 
 const REFUSED = { code: 'PIPELINE_IDENTITY' };
@@ -30,6 +30,15 @@ const COMMANDS = [
   'destroy --yes',
 ];
 
+/** Its config names its database, as those of 0.5.0 do. */
+class Service extends CurrentService {
+  override async init(tables?: readonly string[]): Promise<string[]> {
+    const statements = await super.init(tables);
+    this.dropDefaults();
+    return statements;
+  }
+}
+
 /** Two databases of one server, each after `init --apply`. Staging has production's config, with its own URL and offsets. */
 async function environments(kind: 'mysql' | 'mariadb') {
   const [liveDb, stagingDb] = [await shop(kind), await shop(kind)];
@@ -41,7 +50,7 @@ async function environments(kind: 'mysql' | 'mariadb') {
   await live.init();
   writeFileSync(
     staging.folder.file('.env.strandline'),
-    `DATABASE_URL=${live.url.replace(`/${liveDb.name}`, `/${stagingDb.name}`)}\n`,
+    `STRANDLINE_DATABASE_URL=${live.url.replace(`/${liveDb.name}`, `/${stagingDb.name}`)}\n`,
   );
   await staging.init();
   const copyConfig = (edit = (text: string) => text) => {

@@ -137,7 +137,7 @@ test('after a move to another cluster, replays and bookmarks reach back into the
   await deliver(app, [4, 3]);
   const [, second] = (await (await app.define()).history?.ofKey('a'))?.events ?? [];
   await app.stop();
-  const old = { source: 'postgres', system: '1', database: app.name, slot: `strandline_${app.name}` };
+  const old = { source: 'postgres', system: '1', database: app.name, slot: app.slot };
   await app.sql(`update ${app.table('history_spans')} set source_identity = '${JSON.stringify(old)}'`);
   await app.editOffset((offset) => ({ ...offset, identity: { ...offset.identity, ...old } }));
   await repairLost(app, [5]);

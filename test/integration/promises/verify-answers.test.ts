@@ -55,6 +55,7 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
   test('rows that waited in the log when the history began are repaired', async () => {
     await using app = await VerifyProject.create(kind, servers);
     await app.init();
+    app.dropDefaults();
     app.edit(/^ {2}history:/m, '  // history:');
     await app.deliver([1]);
     await (await app.define()).control.pause();

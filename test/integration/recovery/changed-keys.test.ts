@@ -1,4 +1,4 @@
-import { sourceKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { sourceKinds, storedName, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import {
   fileOffsets,
@@ -142,7 +142,7 @@ describe.each(sourceKinds)('on %s, keysChangedSince with', (kind) => {
     const bookmark = await stopped.bookmark('deploy');
     // An earlier release stored nothing else.
     const offsets = fileOffsets({ directory: app.folder.file('offsets') });
-    await offsets.bookmarks.create(app.name, { ...bookmark, name: 'released' });
+    await offsets.bookmarks.create(await storedName(offsets, app.name), { ...bookmark, name: 'released' });
     await offsets.close();
     await app.insert([3], 'later');
     await app.start();

@@ -1,4 +1,4 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { databaseKinds, storedName, waitUntil } from '@strandline/test-kit';
 import { fileOffsets } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
@@ -23,7 +23,7 @@ describe.each(databaseKinds)('on %s, with the config that init writes', (kind) =
       await app.insert(range(3, 30));
       await app.untilHandled(30);
       await using offsets = fileOffsets({ directory: app.folder.file('offsets') });
-      const revision = async () => (await offsets.load(app.name))?.revision ?? NaN;
+      const revision = async () => (await offsets.load(await storedName(offsets, app.name)))?.revision ?? NaN;
       // The first save may have begun before the last event settled.
       const awaited = (await revision()) + 2;
       await waitUntil('that progress is saved', async () => (await revision()) >= awaited);

@@ -201,7 +201,7 @@ test('a start notices a slot that was replaced after it was checked', async () =
       // The second load follows the check of the slot.
       if ((loads += 1) === 2) {
         await app.loseLog();
-        await app.sql(`select pg_create_logical_replication_slot('strandline_${name}', 'pgoutput')`);
+        await app.sql(`select pg_create_logical_replication_slot('${app.slot}', 'pgoutput')`);
       }
       return offsets.load(name);
     },
@@ -293,6 +293,7 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
     await app.sql("insert into outbox (id, payload) values (20, 'p')");
     expect(await refusal(app)).toMatch(/refused\. 1 of the missing rows cannot be turned into events/);
 
+    app.dropDefaults();
     app.edit(/ {2}history:.*\n/, '');
     expect(await refusal(app)).toMatch(/refused\. .*keeps no history/);
     expect(app.handled()).toEqual(['1']);
@@ -341,7 +342,7 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
     await app.deliver([1]);
     await server.stop();
     cluster.copy('primary', 'backup');
-    cluster.removeSlot('backup', `strandline_${app.name}`);
+    cluster.removeSlot('backup', app.slot);
     await server.start();
     await app.deliver([2]);
     await server.stop();

@@ -1,4 +1,4 @@
-import { runSql, sourceKinds, waitUntil } from '@strandline/test-kit';
+import { runSql, slotWithDefaults, sourceKinds, storedName, waitUntil } from '@strandline/test-kit';
 import { fileOffsets, type PruneReport } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { OUTBOX_COLUMNS, Services, type Service } from '../shared/init-services.js';
@@ -24,7 +24,8 @@ async function prune(service: Service, wait: 'settled' | 'briefly'): Promise<Pru
 /** Leaves nothing on the server that knows of the stopped pipeline. */
 async function dropSlot(shop: Services, service: Service): Promise<void> {
   if (shop.kind !== 'postgres') return;
-  const drop = `select pg_drop_replication_slot('strandline_${service.name}')`;
+  const drop = `select pg_drop_replication_slot(slot_name) from pg_replication_slots
+    where slot_name in ('strandline_${service.name}', '${slotWithDefaults(service.name, shop.db.name)}')`;
   await waitUntil('the slot is dropped', () =>
     shop.db.run(drop).then(
       () => true,
@@ -43,6 +44,7 @@ const ownersOf = (shop: Services): string => `${shop.store}.strandline_letter_ow
 
 /** Leaves the store as version 0.2.0 does without a history. */
 async function runAsOlderRelease(shop: Services, service: Service): Promise<void> {
+  service.dropDefaults();
   service.edit(HISTORY, '');
   await (await service.start()).stop();
   await shop.db.run(`update ${ownersOf(shop)} set watermark = '0' where pipeline_name = '${service.name}'`);
@@ -53,6 +55,7 @@ describe.each(sourceKinds)('pruning with a shared SQL store on %s', (kind) => {
     await using shop = await Services.create(kind);
     const mails = await pruning(shop);
     const billing = await shop.add();
+    billing.dropDefaults();
     billing.edit(HISTORY, '');
     await (await billing.start()).stop();
     await shop.insert([1, 2]);
@@ -152,7 +155,7 @@ describe.each(sourceKinds)('pruning beside other pipelines on %s', (kind) => {
       await (await billing.start()).stop();
       await dropSlot(shop, billing);
       await using offsets = fileOffsets({ directory: mails.offsetsDirectory });
-      await offsets.remove?.(billing.name);
+      await offsets.remove?.(await storedName(offsets, billing.name));
       await shop.insert([1]);
       await mails.untilHandled(1);
       await expectHeldBy(mails, billing, /checkpoint/);

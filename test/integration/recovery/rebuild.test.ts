@@ -194,7 +194,7 @@ test('what would stop a rebuild is found before the hook runs', async () => {
 
 test('without onPartialReplay, a partial replay still calls the hook, and warns', async () => {
   await using app = await project('postgres');
-  app.edit("onPartialReplay: 'refuse',", '');
+  app.edit("onPartialReplay: 'refuse'", "onPartialReplay: 'warn'");
   const owner = await app.start();
   await app.insert([1], 'a');
   await owner.bookmark('deploy');

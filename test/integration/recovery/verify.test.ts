@@ -199,6 +199,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
 test('rows that were delivered while history was off are not missing', async () => {
   await using app = await VerifyProject.create('postgres', servers);
   await app.init();
+  app.dropDefaults();
   await app.deliver([1]);
   app.edit(/^ {2}history:/m, '  // history:');
   await app.deliver([2]);

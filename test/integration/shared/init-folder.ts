@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
-import { TestLog, waitUntil } from '@strandline/test-kit';
+import { TestLog, waitUntil, withOption, withoutDefaults } from '@strandline/test-kit';
 import type { OutboxEvent, Pipeline } from 'strandline';
 import { expect } from 'vitest';
 import { loadConfig } from '../../../packages/cli/src/config/load-config.js';
@@ -41,7 +41,11 @@ export class InitFolder implements AsyncDisposable {
 
   /** Of the role that `init --apply` has created. */
   get url(): string {
-    return this.variables['DATABASE_URL'] ?? '';
+    return this.variables['STRANDLINE_DATABASE_URL'] ?? '';
+  }
+
+  get database(): string {
+    return new URL(this.url).pathname.slice(1);
   }
 
   /** Runs `init`, which may fail. Earlier edits are dropped. */
@@ -64,7 +68,17 @@ export class InitFolder implements AsyncDisposable {
 
   /** Changes the config of the pipelines that are defined afterwards. */
   edit(pattern: string | RegExp, replacement: string): void {
-    this.#config = replaced(this.#config ?? this.#recordingConfig(), pattern, replacement);
+    this.#config = withOption(this.#config ?? this.#recordingConfig(), pattern, this.database).replace(
+      pattern,
+      replacement,
+    );
+  }
+
+  /** Rewrites the config as the `init` of 0.5.0 had it. Earlier edits are dropped. */
+  dropDefaults(): void {
+    const file = this.folder.file(this.#out);
+    this.#config = null;
+    writeFileSync(file, withoutDefaults(readFileSync(file, 'utf8'), this.database));
   }
 
   async define(): Promise<Pipeline> {
@@ -106,7 +120,7 @@ export class InitFolder implements AsyncDisposable {
     const { self } = this;
     const handler = `if (${self}.fails(event)) throw new PermanentError('refused'); ${self}.handled.push(event);`;
     let text = readFileSync(this.folder.file(this.#out), 'utf8');
-    text = replaced(text, "env('DATABASE_URL')", `${self}.url`);
+    text = replaced(text, /env\('STRANDLINE_DATABASE_URL'\)/g, `${self}.url`);
     text = replaced(text, 'handle(event', `log: ${self}.log, $&`);
     text = replaced(text, 'import {', '$& PermanentError,');
     return replaced(text, /ctx\.log\.info\(.*\);/, handler);

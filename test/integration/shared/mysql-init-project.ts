@@ -62,7 +62,7 @@ export class InitProject extends InitFolder {
       ...flags,
     );
     expect(code, stdout + stderr).toBe(exitCode);
-    project.edit(/firstStart: .*/, `$& ...${project.self}.options,`);
+    project.edit(/^ {2}\}\),$/m, `...${project.self}.options,\n$&`);
     return project;
   }
 

@@ -2,10 +2,14 @@ import type { Offset } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import {
   readerOf,
-  TestLog,
+  slotWithDefaults,
+  storedName,
   testDatabase,
+  TestLog,
   uniqueName,
   waitUntil,
+  withOption,
+  withoutDefaults,
   type DatabaseKind,
   type TestDatabase,
 } from '@strandline/test-kit';
@@ -91,6 +95,10 @@ export class VerifyProject implements AsyncDisposable {
     return this.#url;
   }
 
+  get slot(): string {
+    return slotWithDefaults(this.name, this.name);
+  }
+
   /** The name of a table of the SQL store. */
   table(name: string): string {
     return `${this.isPostgres ? 'strandline' : `strandline_${this.name}`}.strandline_${name}`;
@@ -135,23 +143,30 @@ export class VerifyProject implements AsyncDisposable {
     ];
     const { code, stderr } = await folder.ask(['init', '--table', 'outbox', '--key', 'k', ...args, ...flags]);
     expect(code, stderr).toBe(0);
-    this.#url = parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8'))['DATABASE_URL'] ?? '';
-    this.edit("env('DATABASE_URL')", JSON.stringify(this.#url));
+    this.#url =
+      parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8'))['STRANDLINE_DATABASE_URL'] ?? '';
+    this.edit("env('STRANDLINE_DATABASE_URL')", JSON.stringify(this.#url));
     this.edit(/directory: '.*'/, `directory: ${JSON.stringify(folder.file('offsets'))}`);
     this.edit(
       'import {',
       `import { appendFileSync, readFileSync } from 'node:fs';\nconst FOLDER = ${JSON.stringify(folder.file(''))} + '/';\nimport { PermanentError,`,
     );
     // These tests repair by hand, unless they set the option.
-    this.edit(/( {2}onGap: 'repair',\n)?(?= {2}\/\/ After this many)/, '');
+    this.edit(/( {2}onGap: 'repair',\n)?(?= {2}\/\/ Your code)/, '');
     this.edit('  handle(event', '  async handle(event');
     this.edit(/ctx\.log\.info\(.*\);/, HANDLER);
   }
 
   edit(pattern: string | RegExp, replacement: string): void {
-    const text = readFileSync(this.folder.file(CONFIG), 'utf8');
-    expect(text).toMatch(pattern);
+    const text = withOption(readFileSync(this.folder.file(CONFIG), 'utf8'), pattern, this.name);
     writeFileSync(this.folder.file(CONFIG), text.replace(pattern, replacement));
+  }
+
+  /** Rewrites the config as the `init` of 0.5.0 had it, but for the name of the slot. */
+  dropDefaults(): void {
+    const file = this.folder.file(CONFIG);
+    writeFileSync(file, withoutDefaults(readFileSync(file, 'utf8'), this.name));
+    if (this.isPostgres) this.edit('postgres({', `$& slot: '${this.slot}',`);
   }
 
   captureLog(): void {
@@ -246,8 +261,9 @@ export class VerifyProject implements AsyncDisposable {
   }
 
   /** Saves a changed offset as its last owner would. */
-  async editOffset(change: (offset: Offset) => Offset, name = this.name): Promise<void> {
+  async editOffset(change: (offset: Offset) => Offset, pipeline = this.name): Promise<void> {
     const offsets = fileOffsets({ directory: this.folder.file('offsets') });
+    const name = await storedName(offsets, pipeline);
     const offset = (await offsets.load(name)) ?? expect.fail('There is no offset.');
     expect(await offsets.commit(name, { ...change(offset), revision: offset.revision + 1 })).toBe('saved');
     await offsets.close();
@@ -256,7 +272,7 @@ export class VerifyProject implements AsyncDisposable {
   /** Drops the slot, or purges the binlog up to now. The pipeline must be stopped. */
   async loseLog(pipeline = this.name): Promise<void> {
     if (this.#postgres === null) return (await this.markLog())();
-    const slot = `strandline_${pipeline}`;
+    const slot = slotWithDefaults(pipeline, this.name);
     await this.#postgres.waitForSlot(slot, 'inactive');
     await this.sql(`select pg_drop_replication_slot('${slot}')`);
   }
@@ -269,7 +285,7 @@ export class VerifyProject implements AsyncDisposable {
       const newest = String((await this.sql('show binary logs')).at(-1)?.['Log_name']);
       return () => this.#purge(newest);
     }
-    const slot = `strandline_${this.name}`;
+    const { slot } = this;
     const [now] = await this.sql('select pg_current_wal_insert_lsn()::text as lsn');
     return async () => {
       await postgres.waitForSlot(slot, 'inactive');

@@ -21,8 +21,8 @@ async function project(): Promise<VerifyProject> {
 }
 
 /** The transactions that have ended at or after the slot's position. pg_upgrade refuses a slot that has any. */
-async function unread({ name }: VerifyProject): Promise<number> {
-  const slot = `pg_replication_slots where slot_name = 'strandline_${name}'`;
+async function unread(app: VerifyProject): Promise<number> {
+  const slot = `pg_replication_slots where slot_name = '${app.slot}'`;
   await waitUntil(
     'the slot is free',
     async () => (await runSql(server.url, `select from ${slot} and active`)).length === 0,
@@ -78,7 +78,7 @@ test('a slot that was advanced past an event after the stop is a gap, also witho
   await using app = await project();
   await app.deliver([1]);
   await app.insert([2]);
-  await app.sql(`select pg_replication_slot_advance('strandline_${app.name}', pg_current_wal_lsn())`);
+  await app.sql(`select pg_replication_slot_advance('${app.slot}', pg_current_wal_lsn())`);
   app.loseOffset();
   await expect(app.start()).rejects.toMatchObject({ code: 'PG_SLOT_ADVANCED' });
   expect(await app.verify()).toMatchObject({ code: 4, ids: ['2'] });
@@ -94,7 +94,7 @@ test('the slot stays before an event that waits for its key, until the runbook d
   app.loseOffset();
   expect(await app.verify()).toMatchObject({ code: 0, pending: 1 });
 
-  const values = { strandline_orders: `strandline_${app.name}` };
+  const values = { strandline_orders__shop: app.slot };
   for (const { text } of runbookCommands('major-upgrade', 'If pg_upgrade refuses the slot', values))
     await app.sql(text);
   expect(await app.verify()).toMatchObject({ code: 4, ids: ['1'] });
@@ -162,7 +162,7 @@ test('a renamed database continues at the offset, and a slot made by hand in ano
   expect(await app.command('verify --repair --yes')).toMatchObject({ code: 0 });
   await app.deliver([3]);
 
-  const slot = `'strandline_${app.name}'`;
+  const slot = `'${app.slot}'`;
   await unread(app);
   await app.sql(`select pg_drop_replication_slot(${slot})`);
   await insertAndDelete(4);

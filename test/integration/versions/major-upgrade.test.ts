@@ -1,7 +1,6 @@
 import { dumpPostgres, startPostgres, upgradePostgres, type PostgresServer } from '@strandline/servers';
 import { FailoverStage } from '@strandline/test-kit';
 import { readFileSync } from 'node:fs';
-import { redisOffsets } from 'strandline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cluster } from '../shared/postgres-cluster.js';
 import { runbookCommands } from '../shared/runbook.js';
@@ -57,16 +56,6 @@ async function writeTo(server: PostgresServer): Promise<void> {
 
 /** Runs the runbook's one command, and starts the pipeline. Returns the command's exit code. */
 async function continueOnNewServer(): Promise<number | null> {
-  // A repair watches a recent offset for 8 s, in case its owner still runs. replay-sequence covers that.
-  const offsets = redisOffsets({ url: stage.redisUrl });
-  const offset = (await offsets.load('shop')) ?? expect.fail('There is no offset.');
-  await offsets.commit('shop', {
-    ...offset,
-    revision: offset.revision + 1,
-    savedAt: new Date(0).toISOString(),
-  });
-  await offsets.close();
-
   const [command, ...others] = runbookCommands('major-upgrade', 'After the upgrade');
   expect(others).toEqual([]);
   const args = command?.kind === 'strandline' ? command.args : expect.fail('The runbook has no command.');

@@ -101,3 +101,4 @@ export { uniqueServerId } from './unique-server-id.js';
 export { waitUntil, watchFor, type WaitOptions } from './wait-until.js';
 export { restoreEnvironment } from './restore-environment.js';
 export { createProjectFolder, programFile } from './programs.js';
+export { slotWithDefaults, storedName, withOption, withoutDefaults } from './generated-config.js';

@@ -1,7 +1,7 @@
 import { ownDatabaseOf } from '@strandline/mysql/setup';
 import { deadLetters, type PipelineOptions } from 'strandline';
 
-/** The options that `strandline init` writes besides the name, the stores, the source and the handler. A test compares them. */
+/** The options that the config of `strandline init` has or implies, besides the name, the stores, the source and the handler. A test compares them. */
 export const GENERATED = {
   onUndeliverable: 'park',
   history: { retention: 7 * 24 * 3_600_000, payloads: false },

@@ -32,7 +32,7 @@ export interface StageOptions {
  */
 export class FailoverStage implements AsyncDisposable {
   /** Of the slot and of the publication. */
-  readonly slot = `strandline_${SHOP}`;
+  readonly slot = `strandline_${SHOP}__${SHOP}`;
   readonly project = new ShopProject();
   /** It connects to the current primary directly, and so keeps writing while `address` is cut. */
   readonly writer: ShopWriter;

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
+import { withOption } from '../generated-config.js';
 import { createProjectFolder, programFile } from '../programs.js';
 import { PARKED_KEY, SHOP, adminUrl, shopUrl } from './shop.js';
 import { isPostgres } from './sql-session.js';
@@ -73,23 +74,27 @@ export class ShopProject implements AsyncDisposable {
 
   /** Changes the config for the commands that start afterwards. */
   edit(pattern: string | RegExp, replacement: string): void {
-    const text = readFileSync(this.file(CONFIG), 'utf8');
-    const changed = text.replace(pattern, () => replacement);
-    if (changed === text) throw new Error(`The config does not contain ${String(pattern)}:\n${text}`);
-    writeFileSync(this.file(CONFIG), changed);
+    const text = withOption(readFileSync(this.file(CONFIG), 'utf8'), pattern, SHOP);
+    writeFileSync(
+      this.file(CONFIG),
+      text.replace(pattern, () => replacement),
+    );
   }
 
   /** The connection string of the role that `init` has created. */
   get roleUrl(): string {
-    return this.#env['DATABASE_URL'] ?? '';
+    return this.#env['STRANDLINE_DATABASE_URL'] ?? '';
   }
 
   /** Gives one of the pipeline's three database connections the host and port of this server or proxy. Once for each. */
   route(connection: 'source' | 'store' | 'inbox', to: { readonly url: string }): void {
     const { host } = new URL(to.url);
     const moved = JSON.stringify(Object.assign(new URL(this.roleUrl), { host }).href);
-    if (connection === 'source') this.edit(/^ {4}url,$/m, `    url: ${moved},`);
-    else if (connection === 'store') this.edit('{ url }', `{ url: ${moved} }`);
+    // The store would otherwise follow the source.
+    if (connection === 'source') this.edit('  deadLetters:', '  deadLetters:');
+    if (connection === 'source') this.edit(/^ {4}url: .*,$/m, `    url: ${moved},`);
+    else if (connection === 'store')
+      this.edit("{ url: env('STRANDLINE_DATABASE_URL') }", `{ url: ${moved} }`);
     else this.edit(new RegExp(`(?<=${SHOP}:${SHOP}@)[^/]+`), host);
   }
 
