@@ -60,7 +60,8 @@ const promises = [
   'exactly-once-effects',
 ].map((name) => `test/integration/promises/${name}.test.ts`);
 
-const longSimulations = 'test/simulation/test/{bursts,exemptions,mutants,projections,recovery}.test.ts';
+const longSimulations =
+  'test/simulation/test/{bursts,environments,exemptions,mutants,projections,recovery}.test.ts';
 
 /** Transforming the sources takes ten seconds, which each project of each run would spend again. The key is a file's content. */
 const experimental = { fsModuleCache: true, fsModuleCachePath: file('.cache/modules') };

@@ -310,6 +310,13 @@ export const EXEMPTIONS = {
       'If the key is being delivered, a skip or discard takes up to two seconds to stop it. Events that ran meanwhile count as handled.',
     neededBy: ['projections', 'a key is discarded while its dead letters run, and then rebuilt'],
   },
+
+  // Environments
+  emptyOutbox: {
+    page: 'docs/guides/verify.md',
+    sentence: 'A table that has no row from before the new log does suggest it, even if it is new.',
+    neededBy: ['environments', 18],
+  },
 } as const;
 
 export type Exemption = keyof typeof EXEMPTIONS;

@@ -1084,6 +1084,33 @@ const projections: readonly Mutation[] = [
   },
 ];
 
+const environments: readonly Mutation[] = [
+  {
+    name: 'databases of one name share an offset',
+    file: 'delivery/environment/offset-names.js',
+    line: 'hash.slice(0, 8)',
+    becomes: "''",
+  },
+  {
+    name: 'any database adopts an offset from before defaults',
+    file: 'delivery/environment/offset-names.js',
+    line: "(await database.relate(plain)) === 'same'",
+    becomes: 'true',
+  },
+  {
+    name: 'no database adopts an offset from before defaults',
+    file: 'delivery/environment/offset-names.js',
+    line: "(await database.relate(plain)) === 'same'",
+    becomes: 'false',
+  },
+  {
+    name: 'a first start skips the rows since the set-up',
+    file: 'recovery/first-start/rows-since-setup.js',
+    line: 'counts.pending === join.rows',
+    becomes: 'true',
+  },
+];
+
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
   delivery,
   bursts,
@@ -1091,4 +1118,5 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   groups,
   recovery,
   projections,
+  environments,
 };

@@ -1,6 +1,7 @@
 /** Each is loaded when it is played, so that the first four run in a tree without the packages `recovery` and `pipeline`. */
 export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
+  environments: async () => (await import('./environments/environments.js')).environments,
   bursts: async () => (await import('./delivery.js')).bursts,
   overflow: async () => (await import('./delivery.js')).overflow,
   groups: async () => (await import('./delivery.js')).groups,

@@ -17,6 +17,7 @@ describe.each([
   { name: 'groups', runs: 600 },
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
+  { name: 'environments', runs: 60 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(

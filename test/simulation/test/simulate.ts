@@ -15,6 +15,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   groups: 8,
   recovery: 200,
   projections: 60,
+  environments: 100,
 };
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {

@@ -1,0 +1,15 @@
+import { testSeed } from '@strandline/test-kit/seed';
+import { expect, test } from 'vitest';
+import { SHORT_RUN, simulate, violations } from './simulate.js';
+
+const RUNS = SHORT_RUN.environments;
+
+test(
+  `each database gets its own offset, and every row since its set-up (${String(RUNS)} schedules from seed ${String(testSeed)})`,
+  { timeout: 240_000 },
+  async () => {
+    const figures = await simulate('environments', '--seed', String(testSeed), '--runs', String(RUNS));
+    expect(violations('environments', figures)).toEqual([]);
+    expect(figures.seen['early']).toBeGreaterThan(RUNS / 2);
+  },
+);
