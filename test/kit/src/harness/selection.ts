@@ -39,10 +39,11 @@ export const CI = {
     'integration/packaging/released-*',
     'integration/upgrades/*',
     'integration/packaging/package-install',
-    // The simulations of recovery, rebuilds and bursts, and the schedule that needs each exemption
+    // The simulations of recovery, rebuilds, bursts and environments, and the schedule that needs each exemption
     'simulation/test/recovery',
     'simulation/test/projections',
     'simulation/test/bursts',
+    'simulation/test/environments',
     'simulation/test/exemptions',
     // The long unit suites, except that of outages
     'packages/cli/*',
@@ -114,6 +115,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   "an ORM's inbox": {
     file: 'integration/orms/orm-inbox-app',
     tests: ["on postgres prisma: with init's config", "on mysql prisma: with init's config"],
+  },
+  'one config in every environment': {
+    file: 'integration/orms/project-life',
+    tests: ['a project with Prisma on postgres', 'a project with Prisma on mysql'],
   },
   groups: {
     file: 'integration/delivery/groups',

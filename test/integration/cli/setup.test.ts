@@ -1,0 +1,396 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { startRedis } from '@strandline/servers';
+import { runSql, TestLog, waitUntil } from '@strandline/test-kit';
+import {
+  deadLetters,
+  definePipeline,
+  mysql,
+  PermanentError,
+  postgres,
+  redisOffsets,
+  setup,
+  type OutboxEvent,
+  type PipelineOptions,
+} from 'strandline';
+import { testPipeline } from 'strandline/testing';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
+import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
+
+const OUTBOX = { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' };
+const RESTORE_THEN_RESET = /restore[^]*strandline setup --reset/;
+
+describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120_000 }, (kind) => {
+  const isPostgres = kind === 'postgres';
+  const sourceOf = (url: string, more = {}) =>
+    (isPostgres ? postgres : mysql)({ url, outbox: OUTBOX, ...more });
+  let server: EnvironmentServer;
+  let redisUrl: string;
+
+  beforeAll(async () => {
+    const redis = await startRedis({ exclusive: true });
+    redisUrl = redis.url;
+    server = await environmentServer(kind);
+    return async () => {
+      await Promise.all([redis[Symbol.asyncDispose](), server[Symbol.asyncDispose]()]);
+    };
+  });
+
+  /** The short config in one database. The environments of a test share their Redis keys. A negative amount fails. */
+  function environment(name: string, at = server) {
+    const handled: number[] = [];
+    const log = new TestLog();
+    const url = at.url(name, 'strandline');
+    const offsets = () => redisOffsets({ url: redisUrl, keyPrefix: name.replace(/_.*/, '') });
+    onTestFinished(async () => {
+      for (const slot of await server.slots(name))
+        await server.run(`select pg_drop_replication_slot('${String(slot)}')`);
+    });
+    const define = (more: object = {}) => {
+      const handle = ({ payload }: OutboxEvent) => {
+        const { cents } = payload as { cents: number };
+        if (cents < 0) throw new PermanentError('a negative amount');
+        handled.push(cents);
+      };
+      const options = {
+        name: 'orders',
+        defaults: '0.6',
+        source: sourceOf(url),
+        offsets: offsets(),
+        onGap: 'repair',
+        log,
+        handle,
+        ...more,
+      };
+      const pipeline = definePipeline(options as PipelineOptions);
+      pipeline.finished.catch(() => undefined);
+      onTestFinished(() => pipeline.stop());
+      return pipeline;
+    };
+    const has = async (amounts: number[]) => {
+      await waitUntil('the last is handled', () => handled.at(-1) === amounts.at(-1));
+      expect(handled.splice(0)).toEqual(amounts);
+    };
+    return {
+      ...{ url, log, handled, define, has },
+      pay: (...amounts: number[]) => at.pay(name, ...amounts),
+      async setUp(reset = false, more = {}) {
+        await using pipeline = define(more);
+        const report = await setup(pipeline, { url: at.url(name), reset });
+        expect(report, JSON.stringify(report)).toMatchObject({ complete: true });
+        return report;
+      },
+      /** Starts, writes the last amount, and stops when that has arrived. */
+      async delivers(amounts: number[], more = {}) {
+        await using pipeline = define(more);
+        await pipeline.start();
+        await at.pay(name, ...amounts.slice(-1));
+        await has(amounts);
+      },
+      async refusal(more = {}) {
+        await using pipeline = define(more);
+        return await pipeline.start().then(() => `It has started: ${JSON.stringify(log)}`, String);
+      },
+      async offsets() {
+        const store = offsets();
+        return store.list().finally(() => store.close());
+      },
+      /** The options that `init` wrote in 0.5.0. */
+      former: () => ({
+        defaults: undefined,
+        source: sourceOf(
+          url,
+          isPostgres
+            ? { start: 'now' }
+            : { firstStart: 'now', outbox: { ...OUTBOX, table: `${name}.outbox` } },
+        ),
+        deadLetters: deadLetters(
+          isPostgres
+            ? { postgres: { url }, schema: 'strandline' }
+            : { mysql: { url }, schema: `strandline_${name}` },
+        ),
+        history: {},
+      }),
+    };
+  }
+
+  async function created(name: string, at = server) {
+    await at.create(name);
+    const one = environment(name, at);
+    await one.setUp();
+    return one;
+  }
+
+  /** Copies or renames a MySQL database, outside the binlog. */
+  async function transfer(from: string, to: string, how: 'copy' | 'rename') {
+    const tables = (await server.run(`show tables from ${from}`)).map((row) => String(Object.values(row)[0]));
+    const statements = tables.flatMap((t) =>
+      how === 'rename'
+        ? [`drop table if exists ${to}.${t}`, `rename table ${from}.${t} to ${to}.${t}`]
+        : [`create table ${to}.${t} like ${from}.${t}`, `insert into ${to}.${t} select * from ${from}.${t}`],
+    );
+    await server.run(
+      `set sql_log_bin = ${how === 'copy' ? '0' : '1'}`,
+      `create database if not exists ${to}`,
+      ...statements,
+    );
+  }
+
+  describe('the first start', () => {
+    test('delivers the rows since a set-up that was repeated, and they can be verified and rebuilt', async () => {
+      const shop = await created('since');
+      await shop.pay(1, 2);
+      expect((await shop.setUp()).steps).toEqual([]);
+      await shop.delivers([1, 2, 3]);
+      const pipeline = shop.define({ onReplayStart: () => undefined });
+      expect(await pipeline.verify()).toMatchObject({ verdict: 'complete' });
+      await pipeline.rebuild({ key: 'a' });
+      await shop.has([1, 2, 3]);
+    });
+
+    test('skips rows that the set-up has announced', async () => {
+      await server.create('filled');
+      const shop = environment('filled');
+      await shop.pay(1);
+      expect((await shop.setUp()).notes.join()).toContain('will skip the existing rows');
+      await shop.delivers([2]);
+    });
+
+    test('obeys an explicit start', async () => {
+      const shop = await created('explicit');
+      await shop.pay(1);
+      await shop.delivers([2], {
+        source: sourceOf(shop.url, { [isPostgres ? 'start' : 'firstStart']: 'now' }),
+      });
+    });
+
+    test("needs no set-up with an administrator's URL, and warns after a renaming", async () => {
+      await server.create('plain');
+      const shop = environment('plain');
+      await shop.delivers([1], { source: sourceOf(server.url('plain')) });
+      await shop.delivers([2], { source: sourceOf(server.url('plain')), name: 'sales' });
+      expect(JSON.stringify(shop.log)).toContain('The pipeline orders has read the same outbox');
+    });
+  });
+
+  describe('another name', () => {
+    test('of a copy stops it, and its reset leaves production alone', async () => {
+      const live = await created('copied');
+      await live.delivers([1]);
+      await live.pay(2);
+      const before = await live.offsets();
+      if (isPostgres) await server.run('create database copied_staging template copied');
+      else
+        for (const prefix of ['', 'strandline_'])
+          await transfer(`${prefix}copied`, `${prefix}copied_staging`, 'copy');
+      const copy = environment('copied_staging');
+      await copy.setUp();
+      expect(await copy.refusal()).toContain('setup --reset');
+      await copy.setUp(true);
+      await copy.delivers([11]);
+      expect(await live.offsets()).toEqual(expect.arrayContaining([...before]));
+      await live.delivers([2, 3]);
+    });
+
+    test('of the database itself stops it, and a repair loses nothing', async () => {
+      const before = await created('renamed');
+      await before.delivers([1]);
+      await before.pay(2);
+      await (isPostgres
+        ? server.run('alter database renamed rename to renamed_new')
+        : transfer('renamed', 'renamed_new', 'rename'));
+      const after = environment('renamed_new');
+      await after.setUp();
+      expect(await after.refusal()).toContain('verify --repair');
+      if (!isPostgres) await transfer('strandline_renamed', 'strandline_renamed_new', 'rename');
+      const folder = project('renamed_new');
+      await folder.ask('verify', '--repair', '--yes');
+      // On Postgres the slot still has the event.
+      if (!isPostgres) expect(folder.handled()).toBe('2');
+      await after.delivers(isPostgres ? [2, 3] : [3]);
+    });
+
+    test('of the server separates two databases of one name', async () => {
+      await using other = await environmentServer(kind);
+      const [here, there] = [await created('twin'), await created('twin', other)];
+      await here.delivers([1]);
+      await here.pay(2);
+      await there.delivers([11]);
+      await here.delivers([2, 3]);
+      expect(await here.offsets()).toHaveLength(2);
+    });
+  });
+
+  describe('defaults', () => {
+    test('can be added and removed beside a standby, and another database adopts nothing', async () => {
+      const shop = await created('older');
+      let owner = shop.define(shop.former());
+      await owner.start();
+      await (await created('older_staging')).delivers([11]);
+      for (const [round, options] of [{}, shop.former(), {}].entries()) {
+        const standby = shop.define(options);
+        await standby.start();
+        expect(standby.status().state).toBe('standby');
+        await owner.stop();
+        await shop.pay(round);
+        await shop.has([round]);
+        owner = standby;
+      }
+      expect((await shop.offsets()).map(({ pipeline }) => pipeline).toSorted()).toEqual([
+        'orders',
+        expect.stringContaining('/older_staging.'),
+      ]);
+      expect(await server.slots('older')).toEqual(isPostgres ? ['strandline_orders'] : []);
+    });
+
+    test('can be removed from a pipeline that began with them, and put back', async () => {
+      const shop = await created('born');
+      await shop.delivers([1]);
+      await shop.pay(2);
+      if (isPostgres) expect(await shop.refusal(shop.former())).toContain("slot: 'strandline_orders__born'");
+      await shop.delivers([2, 3], {
+        ...shop.former(),
+        ...(isPostgres && { source: sourceOf(shop.url, { slot: 'strandline_orders__born' }) }),
+      });
+      await shop.pay(4);
+      await shop.delivers([4, 5]);
+    });
+
+    test("do not leave behind a store that is among the application's tables", async () => {
+      await server.create('among');
+      const [shop, url] = [environment('among'), server.url('among')];
+      await shop.delivers([1], {
+        source: sourceOf(url),
+        deadLetters: deadLetters(isPostgres ? { postgres: { url } } : { mysql: { url } }),
+      });
+      expect(await shop.refusal({ source: sourceOf(url) })).toContain('Keep deadLetters');
+    });
+  });
+
+  test.each(['database', isPostgres ? 'schema' : 'tables'] as const)(
+    'a reset follows a drop of the %s',
+    async (what) => {
+      const shop = await created(`new${what}`);
+      const pipeline = shop.define();
+      await pipeline.start();
+      await shop.pay(-1);
+      await waitUntil('the key is parked', () => pipeline.status().parked > 0);
+      await pipeline.stop();
+      await shop.pay(2);
+      await server.recreate(`new${what}`, what);
+      expect(await shop.refusal()).toMatch(RESTORE_THEN_RESET);
+      await shop.setUp();
+      expect(await shop.refusal()).toMatch(RESTORE_THEN_RESET);
+      await shop.setUp(true);
+      await shop.pay(11);
+      await shop.delivers([11, 12]);
+      await shop.define({ onReplayStart: () => undefined }).rebuild({ key: 'a' });
+      await shop.has([11, 12]);
+    },
+  );
+
+  /** The same config in a folder, for commands. */
+  function project(name: string) {
+    const folder = new CommandFolder();
+    const source = isPostgres ? 'postgres' : 'mysql';
+    writeFileSync(
+      folder.file(CONFIG),
+      `import { appendFileSync } from 'node:fs';
+      import { definePipeline, env, ${source}, redisOffsets } from 'strandline';
+      export default definePipeline({ name: 'orders', defaults: '0.6',
+        source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
+        offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${name.replace(/_.*/, '')}' }),
+        handle: (event) => appendFileSync('handled', String(event.payload.cents)) });`,
+    );
+    onTestFinished(() => folder[Symbol.asyncDispose]());
+    return {
+      async ask(...args: string[]) {
+        const answer = await folder.ask(args, { STRANDLINE_DATABASE_URL: server.url(name, 'strandline') });
+        expect(answer.code, answer.stdout + answer.stderr).toBe(0);
+        return answer;
+      },
+      handled: () => readFileSync(folder.file('handled'), 'utf8'),
+    };
+  }
+
+  describe('setup', () => {
+    test('--sql prints a repeatable migration, whose first part fits another database', async () => {
+      await created('script');
+      await server.create('script_next');
+      const partsOf = async (name: string) =>
+        (await project(name).ask('setup', '--sql', '--url', server.url(name))).stdout.split('-- Part 2:');
+      const [[common = ''], [same, own = '']] = [await partsOf('script'), await partsOf('script_next')];
+      expect(same).toBe(common);
+      expect(common + own).not.toMatch(/create (role|user)|secret/i);
+      const statements = `${common}--${own}`
+        .replaceAll(/^--.*/gm, '')
+        .split(/;$/m)
+        .filter((text) => text.trim() !== '');
+      await runSql(server.url('script_next'), ...statements, ...statements);
+      const shop = environment('script_next');
+      await project('script_next').ask('setup', '--url', shop.url);
+      await shop.pay(1);
+      await shop.delivers([1, 2]);
+    });
+
+    test('refuses two databases, a wrong password, and a reset of a running pipeline', async () => {
+      const shop = await created('wrong');
+      await server.create('wrong_other');
+      await expect(setup(shop.define(), { url: server.url('wrong_other') })).rejects.toMatchObject({
+        code: 'SETUP_URL',
+      });
+      await expect(
+        shop.setUp(false, { source: sourceOf(shop.url.replace('secret', 'other')) }),
+      ).rejects.toMatchObject({ code: 'SETUP_LOGIN' });
+      await shop.define().start();
+      await expect(shop.setUp(true)).rejects.toThrow(/stop/i);
+      await shop.pay(1);
+      await shop.has([1]);
+    });
+  });
+
+  describe('testPipeline', () => {
+    test("waits for committed events, fails with the handler's error, and leaves nothing", async () => {
+      const shop = await created('tested');
+      const running = await testPipeline(shop.define());
+      await running.settled();
+      await shop.pay(1, 2);
+      await running.settled();
+      expect(shop.handled).toEqual([1, 2]);
+      await shop.pay(-1);
+      await expect(running.settled()).rejects.toThrow(new PermanentError('a negative amount'));
+      await running.stop();
+      expect([await server.slots('tested'), await shop.offsets(), (await shop.setUp()).steps]).toEqual([
+        [],
+        [],
+        [],
+      ]);
+    });
+
+    test("needs no set-up with an administrator's URL, and waits for follow-up events", async () => {
+      await server.create('bare');
+      const shop = environment('bare');
+      const handle = async ({ id }: OutboxEvent) => shop.handled.push(Number(id)) < 3 && (await shop.pay(0));
+      const running = await testPipeline(shop.define({ handle }), { url: server.url('bare') });
+      await shop.pay(0);
+      await running.settled();
+      await running.stop();
+      expect(shop.handled).toEqual([1, 2, 3]);
+      expect(
+        await runSql(
+          server.url('bare'),
+          isPostgres ? 'select from pg_publication' : "show tables like 'strandline%'",
+        ),
+      ).toEqual([]);
+    });
+
+    test('refuses a database in which the pipeline runs or has run', async () => {
+      const shop = await created('used');
+      const real = shop.define();
+      await real.start();
+      await expect(testPipeline(shop.define())).rejects.toMatchObject({ code: 'PIPELINE_IDENTITY' });
+      await real.stop();
+      await expect(testPipeline(shop.define())).rejects.toMatchObject({ code: 'PIPELINE_IDENTITY' });
+    });
+  });
+});
