@@ -3,7 +3,7 @@
 #   docker build --file infra/container/Dockerfile --tag strandline .
 #   docker run --env-file .env --volume ./strandline.config.ts:/config/strandline.config.ts:ro strandline
 #
-# Secrets come by variables, or by files: DATABASE_URL_FILE=/run/secrets/database-url with env('DATABASE_URL').
+# Secrets come by variables, or by files: STRANDLINE_DATABASE_URL_FILE=/run/secrets/database-url with env('STRANDLINE_DATABASE_URL').
 # With --read-only, add --volume /tmp: verify and automatic repair write temporary files there.
 
 FROM node:26-bookworm-slim AS build

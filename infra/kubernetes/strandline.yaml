@@ -1,7 +1,7 @@
 # Two replicas: one owns the pipelines, and the standby takes over within two seconds after it exits.
 # See docs/guides/deploying.md. Create these first:
 #
-#   kubectl create secret generic strandline --from-literal=DATABASE_URL=… --from-literal=REDIS_URL=…
+#   kubectl create secret generic strandline --from-literal=STRANDLINE_DATABASE_URL=… --from-literal=REDIS_URL=…
 #   kubectl create configmap strandline --from-file=strandline.config.ts
 apiVersion: apps/v1
 kind: Deployment
@@ -39,7 +39,7 @@ spec:
         - name: strandline
           image: strandline:latest
           ports: [{ name: admin, containerPort: 9464 }]
-          # env('DATABASE_URL') in the config reads that variable, or the file named by DATABASE_URL_FILE.
+          # env('STRANDLINE_DATABASE_URL') in the config reads that variable, or the file named by STRANDLINE_DATABASE_URL_FILE.
           envFrom: [{ secretRef: { name: strandline } }]
           volumeMounts:
             - { name: config, mountPath: /config, readOnly: true }

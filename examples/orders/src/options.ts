@@ -1,12 +1,5 @@
 import pg from 'pg';
-import {
-  deadLetters,
-  env,
-  fileOffsets,
-  postgres,
-  postgresPoolOptions,
-  type PipelineOptions,
-} from 'strandline';
+import { env, fileOffsets, postgres, postgresPoolOptions, type PipelineOptions } from 'strandline';
 
 const url = env('DATABASE_URL');
 
@@ -17,16 +10,14 @@ pool.on('error', () => undefined);
 /** The options that both pipelines share. */
 export function commonOptions(): Omit<PipelineOptions, 'name' | 'handle'> {
   return {
+    defaults: '0.6',
     source: postgres({
       url,
       outbox: { table: 'order_outbox', id: 'id', key: 'order_id', type: 'type', payload: 'payload' },
     }),
     offsets: fileOffsets({ directory: env('OFFSETS_DIRECTORY', '.offsets') }),
-    deadLetters: deadLetters({ postgres: { url } }),
-    // `waitFor` and `startFrom` read the history.
-    history: { retention: '7d' },
+    onGap: 'repair',
     concurrency: 8,
-    handlerTimeout: '30s',
     filter: ({ type }) => type !== 'order.viewed',
   };
 }
