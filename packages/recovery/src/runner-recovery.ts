@@ -24,7 +24,7 @@ import { FirstStart } from './first-start/first-start.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
-import { LAST_REPAIR, type RepairRecord } from './ledger/records.js';
+import { LAST_REPAIR, SET_UP, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
 import { unpin } from './history/pin.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
@@ -94,6 +94,11 @@ export class OwnerRecovery implements RunnerRecovery {
     return openStream(this.#runner.config, {
       ...request,
       repairOnly: this.#repairOnly,
+      load: async () => {
+        const offset = await request.load();
+        this.#firstStart.loaded(progress());
+        return offset;
+      },
       // The claim would name a new server in the offset, after which no start would check that server. `recover` makes the check.
       claim: async (seed, server) => {
         const mayHaveChanged =
@@ -143,8 +148,13 @@ export class OwnerRecovery implements RunnerRecovery {
   async claimed({ offset }: SourceStream, background: Background): Promise<void> {
     const [{ config, log }, lists] = [this.#runner, this.#lists];
     this.#isNewServer = false;
-    // Another process may have planned the latest repair.
-    if (lists !== undefined) this.#lastRepair = (await Ledger.read(lists, config.name)).get(LAST_REPAIR);
+    if (lists !== undefined) {
+      const ledger = await Ledger.read(lists, config.name);
+      // Another process may have planned the latest repair.
+      this.#lastRepair = ledger.get(LAST_REPAIR);
+      // The checkpoint has taken its place.
+      if (ledger.has(SET_UP)) await ledger.list(SET_UP).remove();
+    }
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);
     if (this.#firstStart.claimed()) await warnOfInactivePipelines(config, offset.identity, log);
@@ -183,8 +193,8 @@ export class OwnerRecovery implements RunnerRecovery {
 
   async close(error: unknown, last: Session | null): Promise<void> {
     if (isOwn(error)) this.#firstStart.explain(error);
-    if (isOwn(error)) await this.#onGap?.explain(error, last && readBy(last));
     await this.#tasks.idle();
+    if (isOwn(error)) await this.#onGap?.explain(error, last && readBy(last));
   }
 
   status(session: Session | null): RecoveryStatus {

@@ -56,7 +56,7 @@ test(
     project.write('app/route.js', ROUTE);
 
     const next = project.file('node_modules/.bin/next');
-    const webEnv = { ...env, ...parseEnv(project.read('.env.strandline')), NODE_ENV: undefined };
+    const webEnv = { ...env, ...parseEnv(project.read('.env.strandline')), NODE_ENV: '' };
     const worker = project.start(project.strandline, ['run', '--watch', ...DOTENV], env);
     await project.run(next, ['build'], webEnv);
     const pay = async (mode: string, cents: number) => {

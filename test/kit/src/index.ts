@@ -24,7 +24,7 @@ export { Cluster, STOCK } from './failover/postgres-cluster.js';
 export type { CommandProcess } from './failover/shop-project.js';
 export { SentinelPair } from './failover/sentinel-pair.js';
 export { shopUrl } from './failover/shop.js';
-export { runSql } from './failover/sql-session.js';
+export { runSql, type Row } from './failover/sql-session.js';
 export { FileHistory, historyWriter } from './history-file.js';
 export { History, MemoryHistory, recorded, type HistoryEntry, type Recorder } from './history.js';
 export type { CommittedOffset, KafkaRecordToWrite, PartitionOfTopic } from './kafka-client.js';

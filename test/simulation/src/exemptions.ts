@@ -312,9 +312,9 @@ export const EXEMPTIONS = {
   },
 
   // Environments
-  emptyOutbox: {
+  earlyGap: {
     page: 'docs/guides/verify.md',
-    sentence: 'A table that has no row from before the new log does suggest it, even if it is new.',
+    sentence: 'A pipeline that loses its log before it has delivered an event can stop too, because it has no history to compare yet.',
     neededBy: ['environments', 18],
   },
 } as const;

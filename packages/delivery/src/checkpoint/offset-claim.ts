@@ -8,7 +8,7 @@ import {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
-import { inLog } from '../support/position.js';
+import { inLog, repairOf } from '../support/position.js';
 import { recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 import { databaseToRecord } from './url-database.js';
@@ -103,8 +103,10 @@ export class OffsetClaim {
   /** Null if the former owner has committed since `current` was read, and may have named a newer checkpoint. It is fenced now. */
   async #fence(seed: OffsetSeed, current: ClaimedProgress): Promise<Offset | null> {
     const [{ offsets }, name, loaded] = [this.#config, storedAs(this.#config), this.progress];
+    // Before the first checkpoint, the seed would replace a lost offset, and it lacks the plan of a first start.
+    const losesPlan = current.offset === null && repairOf(loaded.offset?.watermark) !== null;
     // The checkpoint may be of another timeline than the offset that the source has checked, even at the same position.
-    if (current.behind === 'offset store' && loaded.saved !== null && loaded.behind === null)
+    if (losesPlan || (current.behind === 'offset store' && loaded.saved !== null && loaded.behind === null))
       throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
     // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
     const stored = current.saved ?? current.offset;

@@ -1,7 +1,7 @@
-import { databaseOf, type LogReaderRequest, type StrandlineError } from '@strandline/core';
+import { databaseOf, OwnershipLostError, type LogReaderRequest, type StrandlineError } from '@strandline/core';
 import { addToProblem, checkpointsOf, type PipelineConfig, type SavedProgress } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
-import { isNew, planFirstStart } from '../start-from/first-start.js';
+import { planFirstStart } from '../start-from/first-start.js';
 import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
 import { readSetup } from './setup-record.js';
@@ -18,6 +18,8 @@ export class FirstStart {
   readonly #opening: Opening;
   #hasRun = false;
   #isFirst = false;
+  /** The first offset has a plan, which a first start by the source would skip. */
+  #isPlanned = false;
 
   constructor(config: PipelineConfig, opening: Opening) {
     this.#config = config;
@@ -26,8 +28,17 @@ export class FirstStart {
 
   async prepare(): Promise<void> {
     const [config, opening] = [this.#config, this.#opening];
+    this.#isPlanned = false;
     if (config.environment !== undefined && !this.#hasRun) await this.#withDefaults();
     if (config.startFrom !== undefined) await planFirstStart(config, config.startFrom, opening);
+  }
+
+  /** Makes the runner start over if the offset store has lost a planned offset since `prepare`. */
+  loaded({ offset, behind }: SavedProgress): void {
+    const config = this.#config;
+    if (offset !== null) return;
+    const isCopied = behind === null && (config.startFrom && listsOf(config)) !== undefined && config.source.recovery !== undefined;
+    if (this.#isPlanned || isCopied) throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
   }
 
   /** @param progress what the source has loaded */
@@ -53,23 +64,23 @@ export class FirstStart {
     const { name, source, environment, offsets, startFrom } = config;
     // This asks the source for the offset's name, and its error says more about a wrong URL than the store's.
     await offsets.load(name);
-    const hasOwner = async (): Promise<boolean> =>
-      ((await checkpointsOf(config)?.load(name)) ?? null) !== null;
-    this.#hasRun = await hasOwner();
-    if (this.#hasRun) return;
+    const loadOwner = async (): Promise<SavedProgress['owner']> => (await checkpointsOf(config)?.load(name)) ?? null;
+    const owner = await loadOwner();
+    // No event is delivered before the first checkpoint.
+    this.#hasRun = (owner?.checkpoint ?? null) !== null;
     const [lists, settings] = [listsOf(config), databaseOf(source)?.settings()];
-    try {
-      if (environment?.isStoreImplied === true) await refuseOtherStore(config);
-      if (lists === undefined || settings === undefined || !(await isNew(config))) return;
+    if (this.#hasRun || lists === undefined || settings === undefined) return;
+    if (owner === null && environment?.isStoreImplied === true) await refuseOtherStore(config);
+    const note = await readSetup(lists, name, settings.tables);
+    const hasOffset = (await offsets.load(name)) !== null;
+    if (owner === null && !hasOffset) {
       this.#isFirst = true;
-      const note = await readSetup(lists, name, settings.tables);
-      await refuseMovedPipeline(config, note !== null, this.#opening.log);
-      if (note?.wasEmpty !== true || settings.start !== null || startFrom !== undefined) return;
-    } catch (error) {
-      // The state that was found is that of another process, which has just made the first start.
-      if (await hasOwner()) return;
-      throw error;
+      await refuseMovedPipeline(config, note !== null, this.#opening.log).catch(async (error: unknown) => {
+        // The state that was found may be that of another process, which has just made the first start.
+        if ((await loadOwner()) === null) throw error;
+      });
     }
-    await planRowsSinceSetup(config, this.#opening);
+    this.#isPlanned = note?.wasEmpty === true && settings.start === null && startFrom === undefined;
+    if (this.#isPlanned && !hasOffset) await planRowsSinceSetup(config, this.#opening);
   }
 }

@@ -5,13 +5,14 @@ import {
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
-import { PipelineError, repairPosition, rowsWithIds, type PipelineConfig } from '@strandline/delivery';
+import { loadProgress, PipelineError, repairPosition, rowsWithIds, type PipelineConfig } from '@strandline/delivery';
 import { RowOrder } from '../coverage/row-order.js';
 import { HistoryNotes } from '../history/notes.js';
+import { Ledger } from '../ledger/ledger.js';
+import { SET_UP } from '../ledger/records.js';
 import { recordEmptyBaseline } from '../repair/baseline.js';
 import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { readIds } from '../repair/unread-ids.js';
-import { isNew } from '../start-from/first-start.js';
 import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { openContext, withRepairLock, type VerifyContext } from '../verify/context.js';
@@ -29,23 +30,33 @@ export async function planRowsSinceSetup(
   { signal, log }: Omit<LogReaderRequest, 'from'>,
 ): Promise<void> {
   const context = await openContext(config, signal, log);
-  const { recovery, offsets, pipeline, outbox } = context;
+  const { lists, offsets, pipeline, outbox } = context;
   await withRepairLock(context, async ({ confirmLock }) => {
-    if (!(await isNew(config))) return;
-    const prepared = await existingSlot(context);
-    const seed = prepared ?? (await recovery.restart());
-    const watermark = await storePlan(context, seed).catch(async (error: unknown) => {
-      // A slot that nobody reads would retain the log.
-      if (prepared === null)
-        await confirmLock()
-          .then(() => recovery.undoRestart?.())
-          .catch(() => undefined);
-      throw error;
-    });
+    if ((await loadProgress(config)).offset !== null) return;
+    const ledger = await Ledger.read(lists, pipeline);
+    const note = ledger.get(SET_UP);
+    if (note === null) return;
+    const offset = note.offset ?? (await firstOffset(context, confirmLock));
     await confirmLock();
-    await offsets.claim(pipeline, { identity: seed.identity, watermark }, -1);
-    log.info({ position: seed.watermark }, 'first start of this pipeline, with all rows since its set-up');
+    await ledger.set(SET_UP, { ...note, offset });
+    await offsets.claim(pipeline, offset, -1);
+    log.info({ position: offset.watermark }, 'first start of this pipeline, with all rows since its set-up');
   }).finally(() => outbox.close());
+}
+
+async function firstOffset(context: VerifyContext, confirmLock: () => Promise<void>): Promise<OffsetSeed> {
+  const { recovery } = context;
+  const prepared = await existingSlot(context);
+  const seed = prepared ?? (await recovery.restart());
+  const watermark = await storePlan(context, seed).catch(async (error: unknown) => {
+    // A slot that nobody reads would retain the log.
+    if (prepared === null)
+      await confirmLock()
+        .then(() => recovery.undoRestart?.())
+        .catch(() => undefined);
+    throw error;
+  });
+  return { identity: seed.identity, watermark };
 }
 
 async function existingSlot({

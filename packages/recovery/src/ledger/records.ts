@@ -178,8 +178,10 @@ const setUp = z.object({
   wasEmpty: z.boolean(),
   /** An operator has confirmed that the pipeline begins anew in this database. */
   wasReset: z.boolean(),
+  /** The offset that a first start has planned, in case the offset store loses it before there is a checkpoint. */
+  offset: z.optional(z.object({ identity: z.record(text, text), watermark: text })),
 });
-/** What a set-up found before the pipeline had run. `setup` and `init`, 0.6.0. */
+/** What a set-up found before the pipeline had run. The first session removes it. `setup` and `init`, 0.6.0. */
 export const SET_UP = kind('set up', { note: json(setUp) });
 export type SetupNote = NoteOf<typeof SET_UP>;
 

@@ -18,7 +18,8 @@ export class Site extends World {
   /** The numbers of the rows that the handler was given, in order. */
   readonly handled: number[] = [];
   hasDefaults = true;
-  wasEmptyAtGap = false;
+  hadEarlyGap = false;
+  hasStopped = false;
   readonly #name: string;
 
   constructor(

@@ -74,11 +74,12 @@ export class EnvironmentWorld {
       });
     await site.sleep(FIRST_START + SPAN + 1);
     this.#take({ kind: 'write', key: 'z' }, site);
-    const isDone = (): boolean => site.rows.every(({ n }) => site.handled.includes(n));
+    const isDone = (): boolean => site.hasStopped || site.rows.every(({ n }) => site.handled.includes(n));
     while (!isDone() && this.clock.now < PATIENCE) await site.sleep(100);
     if (!isDone())
       this.fail(new Error(`a row is lost: site ${String(site.number)} has handled ${site.handled.join()}`));
     this.#checkOrder(site);
+    if (site.hasStopped) return;
     await site.sleep(500);
     const outcome = await site.runIn(this.#client(site), PATIENCE, (pipeline) => pipeline.verify());
     if (outcome.kind !== 'done' || outcome.value.verdict !== 'complete')
@@ -89,12 +90,6 @@ export class EnvironmentWorld {
   #client(site: Site): { process: Process; pipeline: Pipeline } {
     const process = site.newProcess('command');
     return { process, pipeline: site.define(process, this.#offsetsOf(process, site)) };
-  }
-
-  /** An operator's remedy for the stop of a process, which then restarts. */
-  async #repair(stopped: Process, site: Site): Promise<void> {
-    await site.runIn(this.#client(site), PATIENCE, (pipeline) => pipeline.repair({ accept: true }));
-    this.#kill(stopped, site);
   }
 
   #checkOrder({ rows, handled }: Site): void {
@@ -111,7 +106,7 @@ export class EnvironmentWorld {
     const { database } = site;
     const processes = [...this.#running].flatMap(([process, at]) => (at === site ? process : []));
     site.say(() => `site ${String(site.number)}: ${kind} ${key}`);
-    site.wasEmptyAtGap ||= site.rows.length === 0 && (kind === 'lose log' || kind === 'failover');
+    site.hadEarlyGap ||= site.handled.length === 0 && (kind === 'lose log' || kind === 'failover');
     if (kind === 'write') {
       site.rows.push(...database.commit([{ key, fate: 'ok' }], this.clock.wall));
       this.seen.early += Number(processes.length === 0);
@@ -130,14 +125,10 @@ export class EnvironmentWorld {
       const pipeline = site.define(process, this.#offsetsOf(process, site));
       const failed = (error: unknown): void => {
         if (error instanceof StrandlineError && error.transient) this.#kill(process, site);
-        else if (
-          exempt(
-            'emptyOutbox',
-            site.wasEmptyAtGap && String(error).includes('nothing shows that the outbox keeps its rows'),
-          )
-        )
-          void this.#repair(process, site);
-        else this.fail(new Error(`the pipeline stops: ${String(error)}`));
+        else if (!exempt('earlyGap', site.hadEarlyGap && String(error).includes('The log no longer has')))
+          this.fail(new Error(`the pipeline stops: ${String(error)}`));
+        else if (String(error).includes('repair was refused')) site.hasStopped = true;
+        else this.#kill(process, site);
       };
       this.#running.set(process, site);
       this.clock.answer(process, 0, () => {
