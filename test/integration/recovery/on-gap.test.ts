@@ -2,6 +2,7 @@ import { startMariadb, startReplica, withConnection } from '@strandline/servers'
 import { sourceKinds, TcpProxy, waitUntil } from '@strandline/test-kit';
 import type { Pipeline } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
+import { lockName } from '../../../packages/mysql/src/connection/lock.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { Cluster, filler } from '../shared/postgres-cluster.js';
 import { range, VerifyProject } from '../shared/verify-project.js';
@@ -209,7 +210,15 @@ test('a start notices a slot that was replaced after it was checked', async () =
   await expect(opening.then((stream) => stream.close())).rejects.toMatchObject({ code: 'PG_SLOT_ADVANCED' });
 });
 
-test('a former owner reports lost commits that no offset shows', async () => {
+/** @param check gets the owner, which has handled a row that the replica lacks, and waits for a server */
+async function afterLostCommit(
+  check: (
+    app: VerifyProject,
+    owner: Pipeline,
+    failOver: () => Promise<void>,
+    replicaUrl: string,
+  ) => Promise<void>,
+): Promise<void> {
   await using primary = await startMariadb({ origin: 'local', exclusive: true });
   await using replica = await startReplica(primary, {
     origin: 'local',
@@ -228,19 +237,39 @@ test('a former owner reports lost commits that no offset shows', async () => {
 
   await primary.kill();
   await waitUntil('it tries to open again', () => pipeline.status().notOpened !== null);
-  app.loseOffset();
-  await replica.promote();
-  address.redirect(replica.url);
-  await app.insert([3]);
-  await app.untilHandled(3);
+  const failOver = async () => {
+    await replica.promote();
+    address.redirect(replica.url);
+  };
+  await check(app, pipeline, failOver, replica.url);
+}
 
-  const { doubts } = await waitUntil('verify has a doubt', async () => {
-    const report = await app.verify();
-    return report.verdict === 'unknown' ? report : null;
-  });
-  expect(doubts).toMatchObject([{ code: 'lost-commits' }]);
-  expect(doubts[0]?.problem).toContain('no longer has them: 2.');
-});
+test('a former owner that stands by before it stops at lost commits leaves no doubt after the repair', () =>
+  afterLostCommit(async (app, owner, failOver, replicaUrl) => {
+    await withConnection(replicaUrl, async (other) => {
+      await other.query('select get_lock(?, 0)', [lockName(`${app.name}.outbox`, owner.name)]);
+      await failOver();
+      await waitUntil('it stands by', () => owner.status().state === 'standby');
+    });
+    await expect(owner.finished).rejects.toThrow('no longer has them: 2.');
+    await app.command('verify --repair --yes');
+    expect(await app.verify()).toMatchObject({ verdict: 'complete', doubts: [] });
+  }));
+
+test('a former owner reports lost commits that no offset shows', () =>
+  afterLostCommit(async (app, _, failOver) => {
+    app.loseOffset();
+    await failOver();
+    await app.insert([3]);
+    await app.untilHandled(3);
+
+    const { doubts } = await waitUntil('verify has a doubt', async () => {
+      const report = await app.verify();
+      return report.verdict === 'unknown' ? report : null;
+    });
+    expect(doubts).toMatchObject([{ code: 'lost-commits' }]);
+    expect(doubts[0]?.problem).toContain('no longer has them: 2.');
+  }));
 
 describe('a gap stops the pipeline, and the error names the condition', () => {
   test.each<[string, (app: VerifyProject) => unknown, RegExp]>([

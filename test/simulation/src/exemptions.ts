@@ -314,7 +314,8 @@ export const EXEMPTIONS = {
   // Environments
   earlyGap: {
     page: 'docs/guides/verify.md',
-    sentence: 'A pipeline that loses its log before it has delivered an event can stop too, because it has no history to compare yet.',
+    sentence:
+      'A pipeline that loses its log before it has delivered an event can stop too, because it has no history to compare yet.',
     neededBy: ['environments', 18],
   },
 } as const;

@@ -1,4 +1,9 @@
-import { databaseOf, OwnershipLostError, type LogReaderRequest, type StrandlineError } from '@strandline/core';
+import {
+  databaseOf,
+  OwnershipLostError,
+  type LogReaderRequest,
+  type StrandlineError,
+} from '@strandline/core';
 import { addToProblem, checkpointsOf, type PipelineConfig, type SavedProgress } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { planFirstStart } from '../start-from/first-start.js';
@@ -37,8 +42,12 @@ export class FirstStart {
   loaded({ offset, behind }: SavedProgress): void {
     const config = this.#config;
     if (offset !== null) return;
-    const isCopied = behind === null && (config.startFrom && listsOf(config)) !== undefined && config.source.recovery !== undefined;
-    if (this.#isPlanned || isCopied) throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
+    const isCopied =
+      behind === null &&
+      (config.startFrom && listsOf(config)) !== undefined &&
+      config.source.recovery !== undefined;
+    if (this.#isPlanned || isCopied)
+      throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
   }
 
   /** @param progress what the source has loaded */
@@ -64,7 +73,8 @@ export class FirstStart {
     const { name, source, environment, offsets, startFrom } = config;
     // This asks the source for the offset's name, and its error says more about a wrong URL than the store's.
     await offsets.load(name);
-    const loadOwner = async (): Promise<SavedProgress['owner']> => (await checkpointsOf(config)?.load(name)) ?? null;
+    const loadOwner = async (): Promise<SavedProgress['owner']> =>
+      (await checkpointsOf(config)?.load(name)) ?? null;
     const owner = await loadOwner();
     // No event is delivered before the first checkpoint.
     this.#hasRun = (owner?.checkpoint ?? null) !== null;

@@ -5,7 +5,13 @@ import {
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
-import { loadProgress, PipelineError, repairPosition, rowsWithIds, type PipelineConfig } from '@strandline/delivery';
+import {
+  loadProgress,
+  PipelineError,
+  repairPosition,
+  rowsWithIds,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import { RowOrder } from '../coverage/row-order.js';
 import { HistoryNotes } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';

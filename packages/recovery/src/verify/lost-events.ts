@@ -14,6 +14,7 @@ import { HistoryNotes, listsOf } from '../history/notes.js';
 import { HistoryRecorder, type RecentEvent } from '../history/recorder.js';
 import { entriesBetween, isLogSpan } from '../history/spans.js';
 import type { TimelineRequest } from '../history/timeline.js';
+import type { LoneDoubt } from '../ledger/records.js';
 
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
@@ -83,10 +84,21 @@ export async function reportUnnoticedLoss(request: LostEventsRequest, read: Read
   if (lost.length === 0) return;
   const problem = `${list(request, lost, false)} New rows may have reused their ids, and a receiver that deduplicates drops those.`;
   const notes = await HistoryNotes.read(listsOf(request), request.name);
-  await notes.setDoubt(`lost commits of epoch ${String(read.offset.epoch)}`, {
-    code: 'lost-commits',
-    problem,
-  });
+  await notes.setDoubt(doubtOf(read), { code: 'lost-commits', problem });
+}
+
+/**
+ * For a former owner that stops with a list of its lost events. It may have stood by for a process that only took the lock to meet the
+ * same error. The pipeline has not continued then, and the operator who confirms the repair need not accept the loss a second time.
+ */
+export async function withdrawUnnoticedLoss(request: LostEventsRequest, read: ReadEvents): Promise<void> {
+  if ((await request.offsets.load(request.name))?.epoch !== read.offset.epoch) return;
+  const notes = await HistoryNotes.read(listsOf(request), request.name);
+  if (notes.isOpenDoubt(doubtOf(read))) await notes.setGap(doubtOf(read), { doubts: [] });
+}
+
+function doubtOf({ offset }: ReadEvents): LoneDoubt {
+  return `lost commits of epoch ${String(offset.epoch)}`;
 }
 
 function list({ opening }: LostEventsRequest, lost: readonly RecentEvent[], isComplete: boolean): string {

@@ -15,6 +15,7 @@ import { openContext, withRepairLock, type LockedContext, type VerifyContext } f
 import {
   describeLostEvents,
   reportUnnoticedLoss,
+  withdrawUnnoticedLoss,
   type LostEventsRequest,
   type ReadEvents,
 } from './lost-events.js';
@@ -108,6 +109,7 @@ export class OnGap {
           notRepaired(error, await whyUnusable(request.source, request.opening, read?.offset ?? offset));
       }
       addToProblem(error, await describeLostEvents(request, read));
+      if (read !== null) await withdrawUnnoticedLoss(request, read);
     });
   }
 
