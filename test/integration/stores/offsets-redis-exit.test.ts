@@ -6,6 +6,8 @@ import { describe, expect, it } from 'vitest';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const nobody = "{ host: '127.0.0.1', port: 1 }";
+/** Fires only if something else keeps the process. It follows the script, because a busy machine takes seconds to load the modules. */
+const WATCHDOG = 'setTimeout(() => { throw process.getActiveResourcesInfo(); }, 5_000).unref();';
 
 /**
  * A process ends by itself when nothing keeps it: no socket, no timer. It runs on the build, and nothing in it
@@ -76,11 +78,10 @@ describe('nothing is left behind', () => {
   ];
   for (const [what, prints, script] of cases) {
     it(what, async () => {
-      const code = `import { redisOffsets } from '@strandline/stores/redis'; ${script}`;
+      const code = `import { redisOffsets } from '@strandline/stores/redis'; ${script}${WATCHDOG}`;
       const { stdout, stderr } = await promisify(execFile)('node', ['--input-type=module', '--eval', code], {
         cwd: root,
         env: { ...process.env, REDIS: await providedUrl('redisUrl') },
-        timeout: 8_000,
       });
       expect(stderr).toBe('');
       expect(stdout.trim()).toBe(prints);
