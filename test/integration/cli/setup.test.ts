@@ -93,7 +93,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       },
       async offsets() {
         const store = offsets();
-        return store.list().finally(() => store.close());
+        onTestFinished(() => store.close());
+        return store.list();
       },
       /** The options that `init` wrote in 0.5.0. */
       former: () => ({

@@ -15,7 +15,9 @@ test.each(['ts', 'mjs'])(
   { timeout: 120_000 },
   async (extension) => {
     await using folder = new CommandFolder();
-    const write = (name: string, text: string) => writeFileSync(folder.file(`${name}.${extension}`), text);
+    const write = (name: string, text: string) => {
+      writeFileSync(folder.file(`${name}.${extension}`), text);
+    };
     write(
       'strandline.config',
       `import { definePipeline, memoryOffsets } from 'strandline';

@@ -39,7 +39,9 @@ test.each(['postgres', 'mysql'] as const)(
     async function checkout(name: string, role?: string) {
       await server.create(name);
       const folder = await AppFolder.create('prisma', server.url(name, 'app'));
-      onTestFinished(() => folder[Symbol.dispose]());
+      onTestFinished(() => {
+        folder[Symbol.dispose]();
+      });
       folder.write('.env', `DATABASE_URL=${server.url(name, 'app')}\n`);
       if (committed !== null) folder.write(CONFIG, committed);
       const env = { REDIS_URL: redis.url, STRANDLINE_DATABASE_URL: role && server.url(name, role) };

@@ -1,10 +1,20 @@
 import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
-import { runSql, type DatabaseKind } from '@strandline/test-kit';
+import { runSql, type DatabaseKind, type Row } from '@strandline/test-kit';
 
 const STARTS = { postgres: startPostgres, mysql: startMysql, mariadb: startMariadb };
 
+export interface EnvironmentServer extends AsyncDisposable {
+  url(database: string, username?: string): string;
+  create(name: string): Promise<void>;
+  run(...statements: string[]): Promise<Row[]>;
+  recreate(name: string, what: 'database' | 'schema' | 'tables'): Promise<void>;
+  pay(name: string, ...amounts: number[]): Promise<unknown>;
+  payments(name: string): Promise<unknown[]>;
+  slots(name: string): Promise<unknown[]>;
+}
+
 /** A private server with stock settings, on which the manual's names are free. The application's user is `app`. */
-export async function environmentServer(kind: DatabaseKind) {
+export async function environmentServer(kind: DatabaseKind): Promise<EnvironmentServer> {
   const server = await STARTS[kind]({ exclusive: true });
   const isPostgres = kind === 'postgres';
   await runSql(
@@ -63,5 +73,3 @@ export async function environmentServer(kind: DatabaseKind) {
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   };
 }
-
-export type EnvironmentServer = Awaited<ReturnType<typeof environmentServer>>;

@@ -137,8 +137,8 @@ export class Setup {
   async #grant({ settings, options }: Configured, choice: Choice): Promise<void> {
     const { server, survey } = this.#target;
     const tables = new Set(tablesOf(choice).map(tableText));
-    const obstacles = survey.tables.flatMap(
-      (table) => (tables.has(tableText(table)) && table.obstacle) || [],
+    const obstacles = survey.tables.flatMap((table) =>
+      tables.has(tableText(table)) ? (table.obstacle ?? []) : [],
     );
     const steps = [...obstacles.map(obstacleStep), ...(await server.missing(choice))];
     if (steps.some(hasPassword) && settings.password === null)
@@ -184,7 +184,7 @@ export class Setup {
 
   async #reset(one: Configured, { name, storeSchema = null }: Choice, keepsInbox: boolean): Promise<void> {
     const items = await one.reset(keepsInbox);
-    const denied = items.flatMap((item) => (item.outcome === 'denied' && item.statement) || []);
+    const denied = items.flatMap((item) => (item.outcome === 'denied' ? (item.statement ?? []) : []));
     await this.#run(
       denied.map((text) => statement(text, "The pipeline's role may not remove this.")),
       null,

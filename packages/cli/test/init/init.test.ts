@@ -130,6 +130,7 @@ describe('interactive prompts', () => {
     const { choice, offsets, webhook } = await decide(SURVEY, OPTIONS, asker);
     expect(choice).toEqual({
       name: 'shop-outbox-events',
+      hasDefaults: true,
       create: false,
       start: 'now',
       role: 'strandline',

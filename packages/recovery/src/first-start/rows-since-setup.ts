@@ -37,17 +37,24 @@ export async function planRowsSinceSetup(
 ): Promise<void> {
   const context = await openContext(config, signal, log);
   const { lists, offsets, pipeline, outbox } = context;
-  await withRepairLock(context, async ({ confirmLock }) => {
-    if ((await loadProgress(config)).offset !== null) return;
-    const ledger = await Ledger.read(lists, pipeline);
-    const note = ledger.get(SET_UP);
-    if (note === null) return;
-    const offset = note.offset ?? (await firstOffset(context, confirmLock));
-    await confirmLock();
-    await ledger.set(SET_UP, { ...note, offset });
-    await offsets.claim(pipeline, offset, -1);
-    log.info({ position: offset.watermark }, 'first start of this pipeline, with all rows since its set-up');
-  }).finally(() => outbox.close());
+  try {
+    await withRepairLock(context, async ({ confirmLock }) => {
+      if ((await loadProgress(config)).offset !== null) return;
+      const ledger = await Ledger.read(lists, pipeline);
+      const note = ledger.get(SET_UP);
+      if (note === null) return;
+      const offset = note.offset ?? (await firstOffset(context, confirmLock));
+      await confirmLock();
+      await ledger.set(SET_UP, { ...note, offset });
+      await offsets.claim(pipeline, offset, -1);
+      log.info(
+        { position: offset.watermark },
+        'first start of this pipeline, with all rows since its set-up',
+      );
+    });
+  } finally {
+    await outbox.close();
+  }
 }
 
 async function firstOffset(context: VerifyContext, confirmLock: () => Promise<void>): Promise<OffsetSeed> {

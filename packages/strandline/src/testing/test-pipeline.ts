@@ -79,10 +79,15 @@ export async function testPipeline(
   // `settled` reports it.
   copy.finished.catch(() => undefined);
   let stopped: Promise<void> | undefined;
-  const stop = (): Promise<void> =>
-    (stopped ??= stopAndForget(copy, 'load' in options)
-      .finally(stopListening)
-      .finally(() => throwaway.remove()));
+  const cleanUp = async (): Promise<void> => {
+    try {
+      await stopAndForget(copy, 'load' in options);
+    } finally {
+      stopListening();
+      await throwaway.remove();
+    }
+  };
+  const stop = (): Promise<void> => (stopped ??= cleanUp());
   await copy.start().catch(async (error: unknown) => {
     await stop().catch(() => undefined);
     throw error;
@@ -96,7 +101,7 @@ async function untilSettled(copy: Pipeline, errors: ReadonlyMap<string, unknown>
   for (let before = -1; before !== copy.status().settled;) {
     before = copy.status().settled;
     const log = await copy.source.inspect(request);
-    for (; ; await pause(POLL_INTERVAL)) {
+    for (;;) {
       const { state, halted, watermark } = copy.status();
       if (state === 'failed') await copy.finished;
       if (state === 'stopped')
@@ -107,6 +112,7 @@ async function untilSettled(copy: Pipeline, errors: ReadonlyMap<string, unknown>
         );
       if (halted > 0) throw await errorOfHaltedKey(copy, errors);
       if (watermark !== null && log.compare(watermark, log.head) >= 0) break;
+      await pause(POLL_INTERVAL);
     }
   }
 }
