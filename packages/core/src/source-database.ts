@@ -15,7 +15,7 @@ export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefau
 
 export interface SourceDefaults {
   /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
-  savedIdentity(): Promise<SourceIdentity | null>;
+  savedIdentity(pipeline: string): Promise<SourceIdentity | null>;
 }
 
 export interface SourceDatabase {
@@ -80,4 +80,4 @@ export function defaultsOf(request: unknown): SourceDefaults | undefined {
 
 /** A restore of production looks like a developer's new database, so this always follows the remedy for a restore. */
 export const RESET_REMEDY =
-  'Only if this database was recreated or copied for development or tests, run `strandline setup --reset`, which discards the progress and dead letters that the pipeline has here.';
+  'Only if this database was recreated or copied for development or tests, run `strandline setup --reset` with an administrator in --url or DATABASE_URL. It discards the progress and dead letters that the pipeline has here.';

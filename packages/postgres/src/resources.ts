@@ -5,6 +5,7 @@ import { inspectServer } from './catalog/server.js';
 import { readSlots, type SlotFacts } from './catalog/slot.js';
 import { PostgresSourceError } from './config/errors.js';
 import { withSession, type Connector } from './connection/connection.js';
+import { slotInDatabase } from './continuity/environment.js';
 import { checkOwner } from './continuity/identity.js';
 import type { SessionRequest } from './continuity/session-request.js';
 
@@ -36,10 +37,16 @@ export async function findResources(
     const otherUser = neighbours.find(({ identity }) => identity['slot'] === slot);
     if (own !== undefined) resources.push(slotResource(connector, own, otherUser?.pipeline));
     if (found !== undefined) {
-      // A slot that is named after another publication reads that one: Strandline gives both the same name.
+      // A slot that is named after another publication reads that one: Strandline names both after their pipeline.
+      const slotsOf = (name: string): string[] => [
+        name,
+        slotInDatabase(name.replace(/^strandline_/, ''), database),
+      ];
       const otherSlots = slots
         .filter((one) => one !== own && !one.temporary && one.plugin === 'pgoutput')
-        .filter((one) => !publications.some((other) => other !== found && other.name === one.name));
+        .filter(
+          (one) => !publications.some((other) => other !== found && slotsOf(other.name).includes(one.name)),
+        );
       const statement = `drop publication if exists ${quoteName(publication)};`;
       // The publication that is named after a pipeline with several tables is expected to have them all.
       const hasOtherTables = found.allTables || (await readPublishedTables(sql, publication)).size > 1;

@@ -18,6 +18,7 @@ import {
   type PrunerRequest,
   type ResourcesRequest,
   type Source,
+  type SourceDefaults,
   type SourceIdentity,
   type SourceResources,
   type SourceStream,
@@ -78,8 +79,8 @@ export class PostgresSource implements Source {
   readonly #config: PostgresConfig;
   /** The version of the server that was last opened. */
   #version = 0;
-  /** With `defaults`: the pipeline's slot, once it is known. */
-  #slot: string | undefined;
+  /** With `defaults`: the slots that are known, by pipeline. `startFrom` also reads the log of another. */
+  readonly #slots = new Map<string, string>();
 
   constructor(config: PostgresConfig) {
     this.#config = config;
@@ -227,12 +228,19 @@ export class PostgresSource implements Source {
       const slot =
         defaults === undefined || named !== null
           ? request.slot
-          : (presumed ??
-            (this.#slot ??= await this.#slotOf(request, open.pipeline, () => defaults.savedIdentity())));
+          : (presumed ?? (await this.#knownSlot(request, open.pipeline, defaults)));
       return await operation({ ...request, slot, config: { ...this.#config, create: false } });
     } catch (error) {
       throw open.signal.aborted ? open.signal.reason : await explainStreamFailure(error, request);
     }
+  }
+
+  async #knownSlot(request: SessionRequest, pipeline: string, defaults: SourceDefaults): Promise<string> {
+    const slot =
+      this.#slots.get(pipeline) ??
+      (await this.#slotOf(request, pipeline, () => defaults.savedIdentity(pipeline)));
+    this.#slots.set(pipeline, slot);
+    return slot;
   }
 
   async #slotOf(

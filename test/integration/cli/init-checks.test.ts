@@ -130,7 +130,7 @@ describe.each(databaseKinds)('init --apply on %s', (kind) => {
     await expectRefusal('was not set up for');
   });
 
-  test('tries every capability as the role, beside an open transaction, and leaves nothing behind', async () => {
+  test('tries every capability as the role, beside an open transaction, and leaves only the record of the set-up', async () => {
     await using project = await Project.create(kind);
     const { url } = project.db;
     const insert = "insert into outbox values (2, 'a', '{}')";
@@ -167,7 +167,7 @@ describe.each(databaseKinds)('init --apply on %s', (kind) => {
     const left =
       kind === 'postgres'
         ? `select slot_name from pg_replication_slots where database = current_database()
-           union all select tablename from pg_tables where schemaname = 'strandline'`
+           union all select tablename from pg_tables where schemaname = 'strandline' and tablename <> 'strandline_id_lists'`
         : "show tables like 'strandline%'";
     expect(await runSql(url, left)).toEqual([]);
     expect(readdirSync(project.folder.file('.'))).not.toContain('offsets');
@@ -194,9 +194,14 @@ describe('init on Postgres', () => {
     await using project = await Project.create('postgres');
     await using other = await Project.create('postgres');
     const { name, role } = project.db;
-    const expectRefusal = async (url: string, table: string, reason: string): Promise<void> => {
+    const expectRefusal = async (
+      url: string,
+      table: string,
+      reason: string,
+      ...more: string[]
+    ): Promise<void> => {
       const flags = ['--url', url, '--table', table, '--name', name, '--role', role, '--key', 'k', '--apply'];
-      const { code, stdout, stderr } = await other.folder.ask(['init', ...flags]);
+      const { code, stdout, stderr } = await other.folder.ask(['init', ...flags, ...more]);
       expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
       expect(stderr).toContain(reason);
     };
@@ -204,7 +209,8 @@ describe('init on Postgres', () => {
       create publication strandline_${name} for table outbox with (publish_via_partition_root = true)`);
     await expectRefusal(project.db.url, 'second', 'is for public.outbox');
     await project.db.run(`select pg_create_logical_replication_slot('strandline_${name}', 'pgoutput')`);
-    await expectRefusal(other.db.url, 'outbox', `belongs to the database ${name}`);
+    // With defaults, each database has its own slot.
+    await expectRefusal(other.db.url, 'outbox', `belongs to the database ${name}`, '--no-dead-letters');
   });
 
   test('exits with 1 if the role cannot do what the catalog allows, and doctor reports the same', async () => {
@@ -326,6 +332,7 @@ describe.each(['mysql', 'mariadb'] as const)('tables that %s hides from the user
     const { name, role } = project.db;
     await project.init('--apply');
     const own = `strandline_${name}`;
+    await project.db.run(`drop table ${own}.strandline_id_lists`);
     await project.db.run(`revoke all on \`${own.replaceAll('_', '\\_')}\`.* from ${role}`);
     for (const table of [...DEAD_LETTER_TABLES, 'strandline_starts'])
       await project.db.run(`grant create, select, insert, update, delete on ${own}.${table} to ${role}`);

@@ -110,7 +110,9 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     expect(urlIn(env).username).toBe(db.role);
 
     vi.stubEnv('STRANDLINE_DATABASE_URL', urlIn(env).href);
-    const doctor = await strandline('doctor', '--json');
+    // The second init has loaded the config into this process.
+    writeFileSync('copy.config.ts', folder.read('strandline.config.ts'));
+    const doctor = await strandline('doctor', '--json', '--config', 'copy.config.ts');
     expect(doctor.stderr).toBe('');
     expect(doctor.stdout).not.toContain('cannot query');
     // On the others newcomer.test.ts runs each config, by the command.
@@ -304,7 +306,7 @@ describe('strandline init', () => {
       done: true,
     });
     expect(JSON.parse((await strandline(...args)).stdout)).toMatchObject({ steps: adviceOn(kind) });
-    expect(folder.read('strandline.config.ts')).toContain("strandline_outbox'");
+    expect(folder.read('strandline.config.ts')).toContain("preset: 'strandline'");
     expect(folder.read('strandline.config.ts')).toMatch(
       /order of created_at, not in commit order.*\n.*\n {2}onGap: 'repair',\n/,
     );
@@ -319,7 +321,8 @@ describe('strandline init', () => {
       expect(await strandline('init', '--url', db.url, '--role', db.role, ...flags)).toMatchObject({
         code: 0,
       });
-      expect(folder.read('strandline.config.ts')).toContain("snapshotOrder: ['created_at']");
+      // The preset has the order.
+      expect(folder.read('strandline.config.ts')).toMatch(/preset: 'strandline'[^]*tart: 'snapshot'/);
     },
   );
 

@@ -149,6 +149,16 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       await shop.has([1, 2, 3]);
     });
 
+    test("of a pipeline with startFrom leaves the other's slot alone", async () => {
+      const shop = await created('follows');
+      await shop.pay(1);
+      await shop.delivers([1, 2]);
+      const second = { name: 'second', startFrom: { pipeline: 'orders', at: 'earliest' } };
+      await shop.setUp(false, second);
+      await shop.delivers([1, 2, 3], second);
+      await shop.delivers([3, 4], { onGap: 'stop' });
+    });
+
     test('skips rows that the set-up has announced', async () => {
       await server.create('filled');
       const shop = environment('filled');

@@ -30,6 +30,7 @@ test.each(['ts', 'mjs'])(
     write('handler', 'export const handle = (;');
     const run = folder.start(['run', '--watch'], { program: [process.execPath, BIN] });
     await run.says('waiting for a file to change');
+    expect(run.stderr).toContain(`handler.${extension}:1:`);
     write('handler', handler('one'));
     await run.says('begins one');
     run.stderr = '';

@@ -208,7 +208,7 @@ describe.each(['mysql', 'mariadb'] as const)('our tables on %s', (kind) => {
     const { stdout } = await service.apply(['outbox'], []);
     expect(JSON.parse(stdout)).toMatchObject({
       complete: true,
-      notes: [expect.stringContaining('may not set up a database')],
+      notes: [expect.stringContaining('may not set up a database'), expect.stringContaining('was empty')],
     });
   });
 });

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { startRedis } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import { expect, onTestFinished, test } from 'vitest';
@@ -84,6 +84,9 @@ test.each(['postgres', 'mysql'] as const)(
 
     // A second clone on the same server.
     const second = await checkout('shop_ada');
+    // Without an administrator, it must save no password that the server does not have.
+    await second.ends(1, second.start(['setup']));
+    expect(existsSync(second.folder.file('.env.strandline'))).toBe(false);
     await second.asAdmin('setup');
     await second.pay(11, 12);
     await second.delivers([11, 12]);

@@ -54,6 +54,10 @@ test(
     project.write('handler.mjs', HANDLER);
     mkdirSync(project.file('app'));
     project.write('app/route.js', ROUTE);
+    project.write(
+      'package.json',
+      JSON.stringify({ ...(JSON.parse(project.read('package.json')) as object), type: 'module' }),
+    );
 
     const next = project.file('node_modules/.bin/next');
     const webEnv = { ...env, ...parseEnv(project.read('.env.strandline')), NODE_ENV: '' };

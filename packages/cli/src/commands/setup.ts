@@ -108,8 +108,13 @@ async function run(
     const question = `Discard the undelivered events, dead letters and history of ${names} in ${setup.address}? If this is production after a restore, answer no.`;
     await confirm(question, flags.yes, streams);
   }
-  // Before the server has the password.
-  const loginNotes = chosen === null ? [] : [saveLogin({ ...logins, chosen }, flags.variables)];
+  const loginNotes = new Set<string>();
+  const keepLogin = (): void => {
+    if (chosen !== null) loginNotes.add(saveLogin({ ...logins, chosen }, flags.variables));
+  };
+  // A new password is saved just before the server gets it. A user who may not create the role may not even see that it exists.
+  if (knowsLogin && logins.maySave) setup.beforeNewRole = keepLogin;
+  else keepLogin();
   const colors = colorsFor(stdout);
   const applied = await setup.apply(flags.reset === true, knowsLogin).catch(async (error: unknown) => {
     if (flags.json !== true && setup.report.steps.length > 0)
@@ -127,7 +132,7 @@ async function run(
     ...failures.map((one) => `\n${examinationText(one, colors)}`),
     complete
       ? `\n${setup.address} fits the config.\n`
-      : '\nThe set-up is not finished. Do what is listed above, and run it again.\n',
+      : '\nThe set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.\n',
   ];
   await written(stdout, flags.json === true ? json({ ...report, failures }) : text.join(''));
   return complete ? exitCodes.stopped : exitCodes.fault;
@@ -140,7 +145,7 @@ function saveLogin(
 ): string {
   const shown = `${variable}=${shownUrl(chosen.url)}`;
   if (!chosen.hasPassword)
-    return `The role exists and its password is unknown here, so the checks were not run. The pipeline needs ${shown}, with that password.`;
+    return `The role exists and its password is unknown here, so the checks were not run. The pipeline needs ${shown}, with that password. If it is lost, set the variable to a new role and password, and run setup again.`;
   if (!maySave)
     return `${file} is for another database, and was not changed. Here the pipeline needs ${shown}, with the same password.`;
   writeEnvFile(path.resolve(file), [{ name: variable, value: chosen.url }]);

@@ -43,6 +43,10 @@ function defaultOf(module: unknown): unknown {
 
 function remedyFor(cause: unknown): string {
   const { code } = cause as { code?: unknown };
+  // jiti names the place of a syntax error on the second line, and it may be in an imported file.
+  const place =
+    cause instanceof Error ? /^ParseError: .*\n\s*(\S.*:\d+:\d+)$/.exec(cause.message)?.[1] : undefined;
+  if (place !== undefined) return `Correct the config or its import, at ${place}.`;
   return code === 'MODULE_NOT_FOUND' || code === 'ERR_MODULE_NOT_FOUND'
     ? 'Install what the config imports, or correct the import.'
     : 'Correct the config; --verbose prints the stack.';

@@ -16,6 +16,7 @@ import { decide, pipelineNameOf, type Decision } from './decide.js';
 import type { ExistingConfig } from './existing-config.js';
 import { withSamples } from './guess/guess.js';
 import { savedIdentity } from './saved-identity.js';
+import { tableText } from './table-text.js';
 
 /** What `init` is going to write and run. */
 export interface InitPlan {
@@ -109,5 +110,15 @@ function withFlags(configured: Configured, survey: Survey, flags: Choice): Choic
     own.hasDefaults === true && configured.options.deadLetters === undefined
       ? {}
       : { deadLetters: flags.deadLetters, storeSchema: undefined };
-  return { ...own, table, several: several ?? own.several, create, prune, reads, start, ...store };
+  const isAmongOwn = own.several?.matches.some((one) => tableText(one) === tableText(table)) === true;
+  return {
+    ...own,
+    table,
+    several: several ?? (isAmongOwn ? own.several : undefined),
+    create,
+    prune,
+    reads,
+    start,
+    ...store,
+  };
 }

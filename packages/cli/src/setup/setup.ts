@@ -34,6 +34,8 @@ interface Target {
 
 /** Makes one database fit the pipelines of a config, with the plan of `init`. It writes no file. */
 export class Setup {
+  /** Called before a statement gives a role its password. */
+  beforeNewRole: (() => void) | undefined;
   readonly #pipelines: readonly Configured[];
   readonly #target: Target;
   readonly #notes: string[];
@@ -147,6 +149,7 @@ export class Setup {
         `The role ${choice.role} does not exist, and the pipeline's URL has no password to create it with.`,
         'Add a password to that URL, or create the role yourself.',
       );
+    if (steps.some((step) => step.by === null && hasPassword(step))) this.beforeNewRole?.();
     await this.#run(steps, settings.password);
     this.#notes.push(...(await server.storePlace(choice)).notes);
     if (options.deadLetters !== undefined && !choice.deadLetters)

@@ -58,8 +58,8 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       formerOffset,
     },
     source: withDefaults(source, {
-      savedIdentity: async () =>
-        ((await offsets.load(pipeline)) ?? (await checkpoints?.load(pipeline))?.checkpoint)?.identity ?? null,
+      savedIdentity: async (name) =>
+        ((await offsets.load(name)) ?? (await checkpoints?.load(name))?.checkpoint)?.identity ?? null,
     }),
   };
 }

@@ -1,10 +1,17 @@
 import {
   databaseOf,
   OwnershipLostError,
+  RESET_REMEDY,
   type LogReaderRequest,
   type StrandlineError,
 } from '@strandline/core';
-import { addToProblem, checkpointsOf, type PipelineConfig, type SavedProgress } from '@strandline/delivery';
+import {
+  addToProblem,
+  checkpointsOf,
+  requireProgress,
+  type PipelineConfig,
+  type SavedProgress,
+} from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { planFirstStart } from '../start-from/first-start.js';
 import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
@@ -16,6 +23,8 @@ type Opening = Omit<LogReaderRequest, 'from'>;
 /** The codes of errors that a missing set-up explains. */
 const NOT_SET_UP =
   /_(PRIVILEGE|AUTHENTICATION|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
+/** Those with which a running pipeline meets a dropped schema. */
+const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
 
 /** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
 export class FirstStart {
@@ -62,10 +71,16 @@ export class FirstStart {
     return isFirst && databaseOf(this.#config.source) !== undefined && this.#config.startFrom === undefined;
   }
 
-  /** Adds the likely cause to the error that ends a start. */
+  /** Adds the likely cause to the error that stops the pipeline. */
   explain(error: StrandlineError): void {
-    if (this.#config.environment !== undefined && !this.#hasRun && NOT_SET_UP.test(error.code))
+    if (this.#config.environment === undefined) return;
+    if (!this.#hasRun && NOT_SET_UP.test(error.code))
       addToProblem(error, 'If this database is not set up for the config yet, `strandline setup` does that.');
+    else if (DROPPED.test(error.code) && !error.message.includes(RESET_REMEDY))
+      addToProblem(
+        error,
+        `If a restore or a migration has removed the grants, \`strandline setup\` brings them back. ${RESET_REMEDY}`,
+      );
   }
 
   async #withDefaults(): Promise<void> {
@@ -81,8 +96,8 @@ export class FirstStart {
     const [lists, settings] = [listsOf(config), databaseOf(source)?.settings()];
     if (this.#hasRun || lists === undefined || settings === undefined) return;
     if (owner === null && environment?.isStoreImplied === true) await refuseOtherStore(config);
+    const hasOffset = (await requireProgress(config)).offset !== null;
     const note = await readSetup(lists, name, settings.tables);
-    const hasOffset = (await offsets.load(name)) !== null;
     if (owner === null && !hasOffset) {
       this.#isFirst = true;
       await refuseMovedPipeline(config, note !== null, this.#opening.log).catch(async (error: unknown) => {
