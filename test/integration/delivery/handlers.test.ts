@@ -65,9 +65,9 @@ test("examples/orders applies typed events in the schema of the application's UR
   await db.waitFor('the view follows live events', "select last_event = 'order.shipped' from shop.orders");
   await db.waitFor(
     'both pipelines park the invalid event',
-    'select count(*) = 2 from public.strandline_dead_letters',
+    'select count(*) = 2 from strandline.strandline_dead_letters',
   );
-  const { rows } = await db.pool.query('select * from public.strandline_dead_letters');
+  const { rows } = await db.pool.query('select * from strandline.strandline_dead_letters');
   expect(JSON.stringify(rows)).toContain('payload.amountCents must be of type number');
   for (const { child } of [run, rebuild]) child.kill('SIGTERM');
   expect([await run.exitCode(), await rebuild.exitCode()]).toEqual([0, 0]);

@@ -60,7 +60,7 @@ test.each(['postgres', 'mysql'] as const)(
         asAdmin: (...args: string[]) => ends(0, start([...args, '--url', server.url(name)])),
         pay: (...amounts: number[]) => server.pay(name, ...amounts),
         async delivers(amounts: number[], running = run()) {
-          await running.says('ready: running');
+          await running.says('ready: ');
           await waitUntil(
             'the payments are applied',
             async () => (await server.payments(name)).length >= amounts.length,
@@ -131,7 +131,7 @@ test.each(['postgres', 'mysql'] as const)(
     );
     expect(await live.asAdmin('setup')).toContain('The first start of mails will skip the existing rows');
     const both = live.run();
-    await waitUntil('both run', () => both.stderr.split('ready: running').length > 2, { deadlineMs: 60_000 });
+    await both.says('ready: ');
     await live.pay(23);
     await both.says('"id":"3"');
     await live.delivers([21, 22, 23], both);

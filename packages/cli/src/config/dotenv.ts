@@ -49,9 +49,14 @@ export function readDotenv(file: string | undefined, { stderr }: Pick<Streams, '
   try {
     text = readTextFile(file);
   } catch (cause) {
-    const error = new CliError('CLI_FILE', `${file} cannot be read.`, 'Correct the path after --dotenv.', {
-      cause,
-    });
+    const error = new CliError(
+      'CLI_FILE',
+      `${file} cannot be read.`,
+      'Correct the path after --dotenv. In a new clone, strandline setup writes .env.strandline.',
+      {
+        cause,
+      },
+    );
     stderr.write(describeError(error, { verbose: false }));
     throw new CommanderError(exitCodes.usage, 'strandline.dotenv', error.message);
   }
