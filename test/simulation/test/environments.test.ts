@@ -13,3 +13,9 @@ test(
     expect(figures.seen['early']).toBeGreaterThan(RUNS / 2);
   },
 );
+
+test('the regression schedules pass', async () => {
+  const { runs, broken } = await simulate('environments', '--found');
+  expect(broken).toEqual([]);
+  expect(runs).toBeGreaterThan(1);
+});

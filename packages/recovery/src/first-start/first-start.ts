@@ -95,15 +95,17 @@ export class FirstStart {
     this.#hasRun = (owner?.checkpoint ?? null) !== null;
     const [lists, settings] = [listsOf(config), databaseOf(source)?.settings()];
     if (this.#hasRun || lists === undefined || settings === undefined) return;
-    if (owner === null && environment?.isStoreImplied === true) await refuseOtherStore(config);
+    // The state that a check finds may be that of another process, which has just made the first start.
+    const unlessBegun = async (error: unknown): Promise<void> => {
+      if ((await loadOwner()) === null) throw error;
+    };
+    if (owner === null && environment?.isStoreImplied === true)
+      await refuseOtherStore(config).catch(unlessBegun);
     const hasOffset = (await requireProgress(config)).offset !== null;
     const note = await readSetup(lists, name, settings.tables);
     if (owner === null && !hasOffset) {
       this.#isFirst = true;
-      await refuseMovedPipeline(config, note !== null, this.#opening.log).catch(async (error: unknown) => {
-        // The state that was found may be that of another process, which has just made the first start.
-        if ((await loadOwner()) === null) throw error;
-      });
+      await refuseMovedPipeline(config, note !== null, this.#opening.log).catch(unlessBegun);
     }
     this.#isPlanned = note?.wasEmpty === true && settings.start === null && startFrom === undefined;
     if (this.#isPlanned && !hasOffset) await planRowsSinceSetup(config, this.#opening);

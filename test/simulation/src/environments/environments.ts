@@ -6,7 +6,10 @@ import { EnvironmentWorld } from './world.js';
 /** The names and the first start of a pipeline with `defaults`, in two databases that share an offset store. */
 export const environments = new Simulation<EnvironmentScenario>({
   runs: { default: 2_000, mutant: 300 },
-  found: [],
+  found: [
+    { name: 'the offset store loses a planned first offset', scenario: environmentScenarioOf(44) },
+    { name: 'a check finds the first start of another process', scenario: environmentScenarioOf(961) },
+  ],
   scenarioOf: environmentScenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),
   figuresOf: ({ steps }) => {
