@@ -106,7 +106,9 @@ export class EnvironmentWorld {
     const { database } = site;
     const processes = [...this.#running].flatMap(([process, at]) => (at === site ? process : []));
     site.say(() => `site ${String(site.number)}: ${kind} ${key}`);
-    site.hadEarlyGap ||= site.handled.length === 0 && (kind === 'lose log' || kind === 'failover');
+    // A pipeline that has recovered from an early gap has no excuse at the next one.
+    if (kind === 'lose log' || kind === 'failover')
+      site.hadEarlyGap = site.hasStopped || site.handled.length === 0;
     if (kind === 'write') {
       site.rows.push(...database.commit([{ key, fate: 'ok' }], this.clock.wall));
       this.seen.early += Number(processes.length === 0);
