@@ -202,7 +202,7 @@ export class Executor {
   markStuck(strand: Strand): boolean {
     if (strand.state !== 'running' || !this.slots.markStuck(strand.lane)) return false;
     this.strands.move(strand, 'stuck');
-    if (strand.group !== undefined) strand.group.stuck += 1;
+    if (strand.group !== undefined) this.groups?.stuck(strand.group);
     return true;
   }
 
@@ -231,7 +231,11 @@ export class Executor {
     const { groups, strands } = this;
     if (groups === null) return lanes.flatMap((lane) => strands.queueOf(lane).toArray());
     const named = key === null ? undefined : strands.get(key);
-    const mayRun = named?.state === 'ready' && named.group?.waits === false && lanes.includes(named.lane);
+    const mayRun =
+      named?.state === 'ready' &&
+      named.group !== undefined &&
+      groups.allows(named.group) &&
+      lanes.includes(named.lane);
     const group = own ?? (mayRun ? named.group : groups.nextToProbe(lanes));
     return group === undefined ? [] : groups.probeCandidates(group, lanes, key, this.#options.random());
   }

@@ -7,6 +7,9 @@ interface GroupSource {
   /** The group of the strand's first event. */
   ofHead(strand: Strand): Group;
   values(): Iterable<Group>;
+  /** Brings a group's places up to date, here and in its share of the slots. */
+  update(group: Group): void;
+  readonly seconds: number;
 }
 
 /**
@@ -49,7 +52,7 @@ export class GroupTurns implements StrandQueue {
   push(strand: Strand): void {
     const group = (strand.group = this.#groups.ofHead(strand));
     group[this.#lane].push(strand);
-    this.update(group);
+    this.#groups.update(group);
   }
 
   shift(): Strand | null {
@@ -57,8 +60,8 @@ export class GroupTurns implements StrandQueue {
     if (queue === null) return null;
     const strand = queue.shift();
     this.#line.remove(queue);
-    this.#line.add(queue);
-    this.update(queue.group);
+    this.#join(queue);
+    this.#groups.update(queue.group);
     return strand;
   }
 
@@ -67,7 +70,7 @@ export class GroupTurns implements StrandQueue {
       const { group } = part.strand;
       invariant(group !== undefined, 'a ready strand has no group');
       group[this.#lane].remove([part]);
-      this.update(group);
+      this.#groups.update(group);
     }
   }
 
@@ -78,7 +81,7 @@ export class GroupTurns implements StrandQueue {
   withdraw(fits: (strand: Strand) => boolean): Strand[] {
     return [...this.#groups.values()].flatMap((group) => {
       const withdrawn = group[this.#lane].withdraw(fits);
-      this.update(group);
+      this.#groups.update(group);
       return withdrawn;
     });
   }
@@ -87,10 +90,15 @@ export class GroupTurns implements StrandQueue {
   update(group: Group): void {
     const queue = this.#lane === 'live' ? group.live : group.stored;
     const runnable = group.waits ? 0 : queue.size;
-    if (queue.runnable === 0 && runnable > 0) this.#line.add(queue);
+    if (queue.runnable === 0 && runnable > 0) this.#join(queue);
     else if (queue.runnable > 0 && runnable === 0) this.#line.remove(queue);
     this.#size += runnable - queue.runnable;
     queue.runnable = runnable;
+  }
+
+  #join(queue: GroupQueue<Strand>): void {
+    queue.since = this.#groups.seconds;
+    this.#line.add(queue);
   }
 
   #next(): GroupQueue<Strand> | null {

@@ -9,6 +9,8 @@ export class GroupQueue<Strand extends Queued<Strand>> extends ReadyQueue<Strand
   newer: GroupQueue<Strand> | null = null;
   /** Its strands that may run: all of them, or none while the group waits. It has a place in the turns unless this is 0. */
   runnable = 0;
+  /** When it took that place, in `Groups.seconds`. */
+  since = 0;
 
   constructor(readonly group: GroupOf<Strand>) {
     super();
@@ -25,8 +27,16 @@ export class Member<Strand extends Queued<Strand>> {
     readonly event: OutboxEvent,
     /** Its number in arrival order. */
     readonly ordinal: number,
+    /** In `Groups.seconds`. */
+    readonly readAt: number,
   ) {}
 }
+
+/**
+ * `hanging`: a group's calls time out. `failing`: they keep failing, but quickly. Each kind has a share of the slots. If they had
+ * one together, a tenant with a few seconds of errors would wait for the timeouts of all the tenants that hang.
+ */
+export type Trouble = 'failing' | 'hanging';
 
 /**
  * The events that share turns, limits and a circuit breaker, such as those of one tenant. A group belongs to an event and not
@@ -50,6 +60,15 @@ export class GroupOf<Strand extends Queued<Strand>> {
   probe: Probe | null = null;
   /** A call has failed in a way that an outage could explain, and none has succeeded since. */
   isFailing = false;
+  /** The number of its latest call that has succeeded; 0 before the first. */
+  lastSuccess = 0;
+  /** Its calls that have failed since, in any way, and when the first of them began, in `Groups.seconds`. */
+  failures = 0;
+  failingSince = 0;
+  /** Set by `Groups.setTrouble`. */
+  trouble: Trouble | null = null;
+  /** It waits for a slot in the share of the groups with its trouble. Set by `GroupShare`. */
+  awaitsShare = false;
   /** The sweeps since it last had a new event or the end of a call. */
   sweeps = 0;
 
@@ -58,9 +77,14 @@ export class GroupOf<Strand extends Queued<Strand>> {
     readonly concurrency: number,
   ) {}
 
-  /** No call may start. A timed-out call still counts, because it may still be working at the destination. */
-  get waits(): boolean {
+  /** Its own limits allow no call. A timed-out call still counts, because it may still be working at the destination. */
+  get isAtLimit(): boolean {
     return this.isPaused || this.running >= this.concurrency;
+  }
+
+  /** No call may start. */
+  get waits(): boolean {
+    return this.isAtLimit || this.awaitsShare;
   }
 
   /** Its keys would gain nothing from a free handler. */

@@ -1,6 +1,7 @@
 import type { OutboxEvent } from './event.js';
+import { GroupShare } from './group-share.js';
 import { GroupTurns } from './group-turns.js';
-import { GroupOf, Member } from './group.js';
+import { GroupOf, Member, type Trouble } from './group.js';
 import type { Entry, Group, Lane, Strand } from './strand.js';
 
 export interface GroupOptions {
@@ -14,13 +15,20 @@ export interface GroupOptions {
 const MAX_ADDED = 16_384;
 /** About how many of a group's strands a probe is chosen from. Weighing 100,000 would stall the other groups. */
 const PROBE_CANDIDATES = 1_000;
+/** The part of the slots that the groups with one kind of trouble share. */
+const TROUBLED_SHARE = 1 / 4;
 
 /** The groups that have work or have had some lately, and their turns in each lane. */
 export class Groups {
   readonly live: GroupTurns;
   readonly stored: GroupTurns;
   readonly nameOf: GroupOptions['nameOf'];
+  /** A coarse clock that the caller advances, so that no event or call has to read one. It stands while the process stalls. */
+  seconds = 0;
   readonly #concurrency: number;
+  readonly #shares: Readonly<Record<Trouble, GroupShare>>;
+  /** The troubles of the latest forgotten groups. One whose keys are all parked has no work until their next retry. */
+  readonly #remembered = new Map<string, Trouble>();
   readonly #byName = new Map<string, Group>();
   #forgetAt = MAX_ADDED;
   #calls = 0;
@@ -31,6 +39,9 @@ export class Groups {
     this.#concurrency = concurrency;
     this.live = new GroupTurns('live', this, slots);
     this.stored = new GroupTurns('stored', this, slots);
+    const limit = Math.max(1, Math.floor(slots * TROUBLED_SHARE));
+    const share = (): GroupShare => new GroupShare(limit, this.#updateTurns.bind(this));
+    this.#shares = { failing: share(), hanging: share() };
   }
 
   get(name: string | undefined): Group | undefined {
@@ -44,7 +55,7 @@ export class Groups {
   /** Counts an admitted event for its group, until `Progress` settles it. */
   track(entry: Entry): void {
     const group = this.#of(entry.event);
-    entry.member = new Member(group, entry.event, entry.ordinal);
+    entry.member = new Member(group, entry.event, entry.ordinal, this.seconds);
     group.unsettled.add(entry.member);
   }
 
@@ -61,19 +72,56 @@ export class Groups {
     this.#calls += 1;
     group.lastCall = this.#calls;
     group.running += 1;
-    this.#update(group);
+    this.update(group);
   }
 
   ended(group: Group, wasStuck: boolean): void {
     group.running -= 1;
     if (wasStuck) group.stuck -= 1;
     group.sweeps = 0;
-    this.#update(group);
+    this.update(group);
+  }
+
+  /** A call of the group has timed out, and has given up its slot. */
+  stuck(group: Group): void {
+    group.stuck += 1;
+    this.update(group);
+  }
+
+  setTrouble(group: Group, trouble: Trouble | null): void {
+    if (trouble === group.trouble) return;
+    if (group.trouble !== null) this.#shares[group.trouble].leave(group);
+    group.trouble = trouble;
+    this.update(group);
+  }
+
+  /** Gives a group in trouble the next free slot of its share. */
+  prefer(group: Group): void {
+    if (group.trouble !== null) group.lastCall = 0;
+    this.update(group);
+  }
+
+  /** Whether a call of the group may start out of turn. */
+  allows({ isAtLimit, trouble }: Group): boolean {
+    return !isAtLimit && (trouble === null || this.#shares[trouble].hasRoom);
+  }
+
+  /** Whether a group may start its first call. */
+  get hasUntried(): boolean {
+    return [...this.live.groups(), ...this.stored.groups()].some(
+      ({ lastCall, trouble }) => lastCall === 0 && trouble === null,
+    );
+  }
+
+  /** To be called after the group's strands, calls or limits have changed. */
+  update(group: Group): void {
+    if (group.trouble !== null) this.#shares[group.trouble].update(group);
+    this.#updateTurns(group);
   }
 
   pause(group: Group, isPaused: boolean): void {
     group.isPaused = isPaused;
-    this.#update(group);
+    this.update(group);
   }
 
   /**
@@ -110,6 +158,8 @@ export class Groups {
     if (group === undefined) {
       if (this.#byName.size >= this.#forgetAt) this.#forget(({ isFailing }) => !isFailing);
       group = new GroupOf<Strand>(name, this.#concurrency);
+      group.trouble = this.#remembered.get(name) ?? null;
+      this.#remembered.delete(name);
       this.#byName.set(name, group);
     }
     group.sweeps = 0;
@@ -117,12 +167,19 @@ export class Groups {
   }
 
   #forget(matches: (group: Group) => boolean): void {
-    for (const group of this.#byName.values())
-      if (group.isIdle && matches(group)) this.#byName.delete(group.name);
+    for (const group of this.#byName.values()) {
+      if (!group.isIdle || !matches(group)) continue;
+      this.#byName.delete(group.name);
+      if (group.trouble !== null) this.#remembered.set(group.name, group.trouble);
+    }
+    for (const name of this.#remembered.keys()) {
+      if (this.#remembered.size <= MAX_ADDED) break;
+      this.#remembered.delete(name);
+    }
     this.#forgetAt = this.#byName.size + Math.max(MAX_ADDED, this.#byName.size);
   }
 
-  #update(group: Group): void {
+  #updateTurns(group: Group): void {
     this.live.update(group);
     this.stored.update(group);
   }

@@ -159,6 +159,10 @@ export class DeadLetterQueue {
       }
   }
 
+  get canOverflow(): boolean {
+    return this.#isolation.canOverflow;
+  }
+
   /** Null for a live key. */
   stateOf(key: string): StoredKey['reportedState'] {
     return this.#keys.get(key)?.reportedState ?? null;

@@ -5,6 +5,7 @@ import type { CrashDetector } from './crash-detector.js';
 import type { FollowerWriter } from './follower-writer.js';
 import type { HeadWriter } from './head-writer.js';
 import type { LookAhead } from './look-ahead.js';
+import { passedKeys } from './passed-groups.js';
 import { SLOW_EVENT, SlowKeys, waitsForGroup, type SlowKey } from './slow-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
@@ -18,6 +19,9 @@ const AFTER_REFUSAL = 60_000;
 const OUTPACED = 10;
 /** If the log cannot be searched, an open breaker lets one window overflow in this many milliseconds, to reach new keys. */
 const BLIND_STEP = 60_000;
+
+const FILLS_WINDOW = 'slow, failing or held keys are filling the window';
+const HOLDS_LOG = 'the keys of a waiting group are holding back the log';
 
 interface Move {
   readonly strands: readonly Strand[];
@@ -36,7 +40,7 @@ interface IsolationParts {
 /**
  * Keeps slow, failing and held keys, and those of a group that waits, from filling the window: their queued events overflow to
  * the dead-letter table, from where they are released at once. A head stays live, with its attempts, unless heads alone take too
- * much of the window.
+ * much of the window, or their group has held back the log for long.
  */
 export class Isolation {
   readonly #context: SessionContext;
@@ -51,11 +55,18 @@ export class Isolation {
     this.#slowKeys = new SlowKeys(context);
   }
 
+  /** False if overflow is not automatic, or the table has no room for it. */
+  get canOverflow(): boolean {
+    const isFull = performance.now() < this.#headsAt || this.#parts.followers.fullKeys.length > 0;
+    return this.#context.config.recovery.isolates && !isFull;
+  }
+
   /** To be called every `CHECK_INTERVAL`. */
   check(): void {
     const { executor, config, gate } = this.#context;
     const { progress, strands, slots } = executor;
     if (!config.recovery.isolates) return;
+    this.#releaseLog();
     if (gate.outageFor === 0) this.#settledBeforeOutage = progress.settled;
     if (this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
       this.#slowKeys.reset();
@@ -76,14 +87,32 @@ export class Isolation {
       slow.map(({ strand }) => strand),
       isOutage,
     );
-    if (move.strands.length > 0 && (isOutage || this.#othersWait(slow))) this.#overflow(move);
+    if (move.strands.length > 0 && (isOutage || this.#othersWait(slow))) this.#overflow(move, FILLS_WINDOW);
+  }
+
+  #releaseLog(): void {
+    const { executor, gate } = this.#context;
+    if (this.#cannotMove() || gate.isPaused || performance.now() < this.#headsAt) return;
+    // Only events that go in front of dead letters must fit into one write.
+    const passed = passedKeys(this.#context).filter(
+      ({ key, length }) =>
+        !this.#parts.catchUp.isAhead(key) && (length <= WRITE_CHUNK || !executor.parked.has(key)),
+    );
+    const move = this.#withHeads(passed);
+    if (move.strands.length > 0) this.#overflow(move, HOLDS_LOG);
+  }
+
+  #cannotMove(): boolean {
+    const { executor, guard } = this.#context;
+    const { table, crashes } = this.#parts;
+    return executor.holds.paused || guard.unconfirmed || !table.available || crashes.active;
   }
 
   /** The cause of the backlog is not in any key, or the table cannot help. */
   #allKeysWait(): boolean {
-    const { config, executor, gate, guard, isLogPaused } = this.#context;
-    const { table, crashes, lookAhead } = this.#parts;
-    if (executor.holds.paused || guard.unconfirmed || !table.available || crashes.active) return true;
+    const { config, executor, gate, isLogPaused } = this.#context;
+    const { lookAhead } = this.#parts;
+    if (this.#cannotMove()) return true;
     const moved = executor.progress.settled - this.#settledBeforeOutage;
     const mayMove = moved < config.window.events * Math.floor(gate.outageFor / BLIND_STEP);
     // While only some groups are down, the others may wait behind them, as in a repair, which no search can pass.
@@ -99,7 +128,7 @@ export class Isolation {
 
   /** Heads move only when a later check finds that moving the other events was not enough. */
   #plan(slow: readonly Strand[], isOutage: boolean): Move {
-    const { parked, strands } = this.#context.executor;
+    const { parked } = this.#context.executor;
     const queued = slow.filter(
       ({ key, length, inFlight }) => length > Math.max(1, inFlight) && !parked.has(key),
     );
@@ -110,13 +139,15 @@ export class Isolation {
         state === 'backoff' || state === 'held' || (state === 'ready' && (attempt > 0 || isOutage));
       return (waits || waitsForGroup(strand)) && length <= WRITE_CHUNK;
     });
-    return {
-      strands: waiting.slice(0, Math.max(0, MAX_STORING_HEADS - strands.counts().exhausted)),
-      withHeads: true,
-    };
+    return this.#withHeads(waiting);
   }
 
-  #overflow({ strands, withHeads }: Move): void {
+  #withHeads(waiting: readonly Strand[]): Move {
+    const { exhausted } = this.#context.executor.strands.counts();
+    return { strands: waiting.slice(0, Math.max(0, MAX_STORING_HEADS - exhausted)), withHeads: true };
+  }
+
+  #overflow({ strands, withHeads }: Move, cause: string): void {
     const { followers, heads } = this.#parts;
     const refused = (): void => {
       this.#headsAt = performance.now() + AFTER_REFUSAL;
@@ -127,7 +158,7 @@ export class Isolation {
     }
     this.#context.log.warn(
       { key: strands[0]?.key, count: strands.length },
-      'slow, failing or held keys are filling the window: their events overflow to the dead-letter table, and are handled from there',
+      `${cause}: their events overflow to the dead-letter table, and are handled from there`,
     );
     this.#context.advance();
   }

@@ -1,4 +1,5 @@
 import { invariant, isUndeliverable, type DeadLetter, type Strand } from '@strandline/core';
+import { namesTimeout } from '../engine/group-troubles.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import type { Tasks } from '../support/promises.js';
@@ -115,6 +116,7 @@ export class LoadedPages {
     if (stored.isPoison) gate.failedBefore(strand.head.event);
     else if (!isResumed && storedError !== undefined) gate.storedWith(strand.head.event, storedError);
     if (suspect === 0) this.#parts.crashes.watch(strand);
+    if (mayBeOutage && stored.head === null) this.#inheritTimeout(strand, letters[0]);
     stored.attempts = null;
     stored.noteHead(strand, executor.groups);
     const includesStored = isResumed && attempts.includesStored;
@@ -124,6 +126,13 @@ export class LoadedPages {
     this.#markTimer ??= setInterval(() => void this.markAll(), config.commitInterval).unref();
     this.#unloadIfWaiting(page);
     this.#dispatchSoon();
+  }
+
+  /** An earlier owner has seen this group time out. Finding that out again would stop all groups for another timeout. */
+  #inheritTimeout({ group }: Strand, letter: DeadLetter | undefined): void {
+    const error = letter?.failure?.history.at(-1)?.error;
+    if (group?.lastSuccess === 0 && error !== undefined && namesTimeout(error))
+      this.#context.executor.groups?.setTrouble(group, 'hanging');
   }
 
   /** Both commands remove the key's first waiting dead letter, which is the page's head or one that is not marked yet. */

@@ -50,6 +50,7 @@ export class CallGate {
   /** The number of the call that has succeeded last. */
   #lastSuccess = 0;
   #wasThrottled = false;
+  #isDraining = false;
   /** What the latest call that met an outage has thrown. */
   #outageError: unknown;
   #inboxError: unknown;
@@ -137,7 +138,7 @@ export class CallGate {
 
   /** Whether the dispatcher may start a call now. After a refusal it must call `serve`. */
   allows(): boolean {
-    if (this.groups?.hasStarted === false) return false;
+    if (this.groups?.hasStarted === false || (this.#isDraining && this.#destination.isOpen)) return false;
     if (this.#probes.urgent !== null && this.#destination.isOpen) {
       const now = performance.now();
       if (this.#destination.readyAt(now, true) <= now) return true;
@@ -147,7 +148,10 @@ export class CallGate {
 
   /** Null unless the dispatcher's next call is a probe. */
   nextProbe(): Probe | null {
-    return this.#destination.isOpen ? this.#probes.next(this.activeKey) : null;
+    if (!this.#destination.isOpen) return null;
+    const probe = this.#probes.next(this.activeKey);
+    // A group that has had no call is more likely to work than any key of those that fail.
+    return this.groups?.hasUntried === true ? { ...probe, key: this.#probes.urgent } : probe;
   }
 
   /** The dispatcher starts a call, which gets its numbers here. */
@@ -166,6 +170,12 @@ export class CallGate {
   /** Wakes the waiters that may start a call. */
   serve(): void {
     this.#queue.serve();
+  }
+
+  /** The session is ending, so no more probes start. */
+  drain(): void {
+    this.#isDraining = true;
+    this.groups?.drain();
   }
 
   /** The dispatcher starts no more calls. */
@@ -214,7 +224,19 @@ export class CallGate {
   /** A timeout counts towards opening the breaker at once, because the handler may never end. */
   timedOut(event: OutboxEvent, ctx: CallContext, error: unknown): void {
     this.#outageError = error;
+    if (ctx.inGroup !== undefined) this.groups?.troubled(ctx.inGroup, error, true);
     this.#isOutage(ctx, event.key, this.#headOf(event), error);
+  }
+
+  /** Without a `handlerTimeout`, a long call may be normal. It counts as a timeout only for a group that is failing already. */
+  hung({ inGroup }: CallContext): void {
+    if (inGroup !== undefined && (inGroup.group.trouble ?? inGroup.group.probe) !== null)
+      this.groups?.troubled(inGroup, undefined, true);
+  }
+
+  /** Whether the destination has asked the call's group to wait. */
+  isThrottled({ inGroup }: CallContext): boolean {
+    return this.groups?.destinationOf(inGroup?.group)?.isThrottled === true;
   }
 
   /** Pauses all keys, or those of the call's group, if the handler has asked for it. */
@@ -233,6 +255,7 @@ export class CallGate {
     if (attempt === 1) head.attempts = 0;
     if (head.storedError !== null) head.isPoison ||= isSameError(head.storedError, shortError(error));
     this.obeyRateLimit(ctx);
+    if (ctx.inGroup !== undefined) this.groups?.troubled(ctx.inGroup, error, ctx.signal.aborted);
     const isTransient = isRetryable(retry, error);
     const isEvidence = ctx.rateLimited === null && (isTransient || isRefused(retry, error));
     this.#ended(ctx, isEvidence ? 'ended' : 'withdrawn');

@@ -22,6 +22,7 @@ export function timeOut(context: SessionContext, event: OutboxEvent, ctx: CallCo
       { ...call, runningFor },
       'handler appears to be hung: its key waits and it counts against concurrency. Set handlerTimeout to abort such calls',
     );
+    context.gate.hung(ctx);
     return;
   }
   context.counters.timeouts += 1;

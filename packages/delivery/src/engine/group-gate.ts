@@ -9,23 +9,24 @@ import {
 import type { PipelineConfig } from '../config/config.js';
 import { MAX_TIMEOUT } from '../config/validation.js';
 import { Destination } from './destination.js';
+import { GroupTroubles, type GroupCall } from './group-troubles.js';
 import { Probes } from './probes.js';
 
-/** Milliseconds. A group is forgotten after one to two such periods without work. */
-const SWEEP_INTERVAL = 5_000;
+/** Seconds. A group is forgotten after one to two such periods without work. */
+const SWEEP_INTERVAL = 5;
+/** Milliseconds for which a group rests after a long timeout, so that its keys can overflow before the next call holds the log. */
+const AFTER_TIMEOUT = 1_000;
 /** The longest wait of a new session, in milliseconds, for a call that the previous owner may just have made. */
 const MAX_INHERITED_WAIT = 1_000;
-
-/** A handler call, with the number that its group has given it. */
-export interface GroupCall {
-  readonly group: Group;
-  readonly call: number;
-}
 
 /** What makes one group wait for a time. A healthy group without a rate limit has none of this. */
 interface Restraint {
   readonly destination: Destination;
   readonly probes: Probes;
+  /** The number of the probe that the next one waits for. */
+  awaited: number | null;
+  /** See `AFTER_TIMEOUT`. On the monotonic clock. */
+  restsUntil: number;
   timer: NodeJS.Timeout | undefined;
   /** When the timer fires, on the monotonic clock. */
   dueAt: number;
@@ -49,6 +50,7 @@ export interface GroupGateOptions {
  * keys, or fewer if several groups fail and no other has had work lately. So one group never opens it.
  */
 export class GroupGate {
+  readonly troubles: GroupTroubles;
   readonly #options: GroupGateOptions;
   readonly #restraints = new WeakMap<Group, Restraint>();
   /** Each with the pipeline's number of its first failed call. */
@@ -56,12 +58,14 @@ export class GroupGate {
   readonly #sweeper: NodeJS.Timeout;
   /** While it is set, no call starts, so that a takeover does not exceed the rate limit. */
   #startTimer: NodeJS.Timeout | undefined;
+  #isDraining = false;
   #stopped = false;
 
   constructor(options: GroupGateOptions) {
     const { groups, config, dispatch } = options;
     const rateLimit = config.groups?.rateLimit;
     this.#options = options;
+    this.troubles = new GroupTroubles(groups);
     const start = (): void => {
       this.#startTimer = undefined;
       dispatch();
@@ -69,20 +73,26 @@ export class GroupGate {
     if (rateLimit !== undefined)
       this.#startTimer = setTimeout(start, Math.min(MAX_INHERITED_WAIT, 1_000 / rateLimit));
     this.#sweeper = setInterval(() => {
+      groups.seconds += 1;
+      if (groups.seconds % SWEEP_INTERVAL !== 0) return;
       groups.sweep();
       for (const group of this.#suspects.keys())
         if (groups.get(group.name) !== group) this.#suspects.delete(group);
-    }, SWEEP_INTERVAL).unref();
+    }, 1_000).unref();
   }
 
   get hasStarted(): boolean {
     return this.#startTimer === undefined;
   }
 
+  get hasUntried(): boolean {
+    return this.#options.groups.hasUntried;
+  }
+
   /** Whether a strand is ready that waits for nothing but its turn and its group's limits. */
   get hasWork(): boolean {
     return [...this.#options.groups.values()].some(
-      (group) => group.hasReady && group.probe === null && this.destinationOf(group)?.isThrottled !== true,
+      (group) => group.hasReady && !onlyProbes(group) && this.destinationOf(group)?.isThrottled !== true,
     );
   }
 
@@ -118,6 +128,7 @@ export class GroupGate {
   /** Makes a strand the next probe of its group, without the delay, if that group's breaker is open. */
   probeWith({ key, group }: Strand): void {
     const probes = this.probesOf(group);
+    if (group !== undefined) this.#options.groups.prefer(group);
     if (probes === undefined || !group?.probe) return;
     probes.urgent = key;
     this.#update(group);
@@ -129,18 +140,23 @@ export class GroupGate {
 
   begin(group: Group): GroupCall {
     const hasRateLimit = this.#options.config.groups?.rateLimit !== undefined;
-    if (!hasRateLimit && !this.#restraints.has(group)) return { group, call: (group.calls += 1) };
-    const { destination, probes } = this.#restrain(group);
+    const beganAt = this.#options.groups.seconds;
+    if (!hasRateLimit && !this.#restraints.has(group)) return { group, call: (group.calls += 1), beganAt };
+    const restraint = this.#restrain(group);
+    const { destination, probes } = restraint;
     probes.began(destination.isOpen);
     // Takes the limiter's slot for this call, unless the wait for it has done so.
     destination.readyAt(performance.now());
     const call = destination.begin();
+    restraint.awaited = destination.isOpen ? call : null;
     this.#update(group);
-    return { group, call };
+    return { group, call, beganAt };
   }
 
   /** @param inPipeline the call's number in the pipeline */
-  succeeded({ group, call }: GroupCall, inPipeline: number, head: FailingHead | undefined): void {
+  succeeded(ended: GroupCall, inPipeline: number, head: FailingHead | undefined): void {
+    const { group, call } = ended;
+    this.troubles.succeeded(ended);
     if (this.#suspects.size > 0)
       for (const [suspect, firstCall] of this.#suspects)
         if (firstCall < inPipeline) this.#suspects.delete(suspect);
@@ -149,7 +165,19 @@ export class GroupGate {
     destination.succeeded(call, head);
     group.isFailing = destination.isOpen;
     if (!group.isFailing) this.#suspects.delete(group);
-    this.#update(group);
+    this.#update(group, call);
+  }
+
+  /**
+   * A call has failed in any way, or has timed out and may still be running.
+   *
+   * @param isOverdue it has exceeded `handlerTimeout`, or is reported as hung
+   */
+  troubled(ended: GroupCall, error: unknown, isOverdue: boolean): void {
+    const { group, call } = ended;
+    this.troubles.failed(ended, error, isOverdue);
+    if (this.troubles.isSlow(ended)) this.#restrain(group).restsUntil = performance.now() + AFTER_TIMEOUT;
+    this.#update(group, call);
   }
 
   /** Returns true if the failure is put down to an outage of the group. */
@@ -172,12 +200,19 @@ export class GroupGate {
   /** Reports any other end of a call to the group's destination. */
   ended({ group, call }: GroupCall, how: 'ended' | 'withdrawn' | 'ignored'): void {
     this.destinationOf(group)?.[how](call);
-    this.#update(group);
+    this.#update(group, call);
   }
 
   throttle(group: Group, delay: number): void {
     this.#restrain(group).destination.throttle(delay);
     this.#update(group);
+  }
+
+  /** Starts no more probes: the drain would have to wait for them. */
+  drain(): void {
+    this.#isDraining = true;
+    for (const group of this.#options.groups.values())
+      if (onlyProbes(group)) this.#options.groups.pause(group, true);
   }
 
   /** Wakes no more groups. */
@@ -188,19 +223,30 @@ export class GroupGate {
     for (const group of this.#options.groups.values()) clearTimeout(this.#restraints.get(group)?.timer);
   }
 
-  /** Pauses the group until its destination allows a call, or lets it run. */
-  #update(group: Group): void {
+  /**
+   * Pauses the group until its destination allows a call, or lets it run.
+   *
+   * @param ended the number of a call that has ended or timed out
+   */
+  #update(group: Group, ended?: number): void {
     const restraint = this.#restraints.get(group);
     if (restraint === undefined || this.#stopped) return;
     const { destination, probes } = restraint;
     const now = performance.now();
-    const dueAt = destination.readyAt(now, probes.urgent !== null);
+    const readyAt = destination.readyAt(now, probes.urgent !== null);
     group.probe = destination.isOpen ? probes.next(null) : null;
+    if (ended === restraint.awaited || !destination.isOpen) restraint.awaited = null;
+    const isBarred = this.#isDraining
+      ? onlyProbes(group)
+      : restraint.awaited !== null && probes.urgent === null;
+    const dueAt = isBarred
+      ? Infinity
+      : Math.max(readyAt, group.trouble === 'hanging' ? restraint.restsUntil : now);
     this.#options.groups.pause(group, dueAt > now);
     if (dueAt === restraint.dueAt && dueAt > now) return;
     clearTimeout(restraint.timer);
     restraint.dueAt = dueAt;
-    if (dueAt <= now) return;
+    if (dueAt <= now || isBarred) return;
     const wake = (): void => {
       restraint.dueAt = NaN;
       this.#update(group);
@@ -220,8 +266,20 @@ export class GroupGate {
       rateLimiter: rateLimit === undefined ? undefined : new RateLimiter(rateLimit),
     };
     const destination = new Destination(limits, log, group);
-    const restraint = { destination, probes: new Probes(skips), timer: undefined, dueAt: NaN };
+    const restraint = {
+      destination,
+      probes: new Probes(skips),
+      awaited: null,
+      restsUntil: 0,
+      timer: undefined,
+      dueAt: NaN,
+    };
     this.#restraints.set(group, restraint);
     return restraint;
   }
+}
+
+/** Whether the group's calls only find out if it has recovered. */
+function onlyProbes({ probe, trouble }: Group): boolean {
+  return probe !== null || trouble === 'hanging';
 }

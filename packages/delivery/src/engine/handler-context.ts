@@ -15,7 +15,7 @@ import { failureOf } from '@strandline/core/mistakes';
 import type { PipelineConfig } from '../config/config.js';
 import { MAX_TIMEOUT } from '../config/validation.js';
 import type { WatchedCall } from '../telemetry/call-watch.js';
-import type { GroupCall } from './group-gate.js';
+import type { GroupCall } from './group-troubles.js';
 import { idempotencyKey } from './idempotency-key.js';
 
 /** Whether one key, its group or the whole pipeline waits after a rate-limited call. Null for any other call. */

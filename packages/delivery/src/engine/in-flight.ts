@@ -109,6 +109,15 @@ export class InFlight {
     for (const slot of this.#busy) slot.ctx?.abort(reason);
   }
 
+  /** Aborts the calls of the groups that hang. They spend no attempt. */
+  abortHanging(reason: unknown): void {
+    for (const { ctx } of this.#busy) {
+      if (ctx?.inGroup?.group.trouble !== 'hanging' || ctx.signal.aborted) continue;
+      this.#context.cutShort.add(ctx);
+      ctx.abort(reason);
+    }
+  }
+
   close(): void {
     clearInterval(this.#sweeper);
   }
@@ -173,6 +182,7 @@ export class InFlight {
       timeOut(this.#context, event, ctx);
     }
     // Timed-out handlers no longer count against the concurrency, and a hung batch has released its search.
-    if (this.#hasTimeout || executor.batches !== null) this.#context.advance();
+    // A hung probe no longer keeps its group's next one waiting.
+    if (this.#hasTimeout || (executor.batches ?? executor.groups) !== null) this.#context.advance();
   };
 }

@@ -57,6 +57,10 @@ export class Outcomes {
   /** Defers, retries or gives up the events that the strand has in flight. */
   failed(strand: Strand, ctx: CallContext, thrown: unknown): void {
     const { executor, counters, gate, happenings, log } = this.#context;
+    if (this.#context.cutShort.has(ctx)) {
+      this.apply(strand, ctx, NOT_CALLED, false);
+      return;
+    }
     const delay = deferralOf(thrown);
     if (delay !== null) {
       if (isInboxWait(thrown)) gate.inboxRefused((thrown as Error).cause);

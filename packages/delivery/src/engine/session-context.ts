@@ -80,6 +80,8 @@ export class SessionContext {
   readonly labels: PipelineLabels;
   /** The contexts of calls that wait for the SQL store, before or after their handler. `handlerTimeout` does not run for them. */
   readonly untimed = new WeakSet<object>();
+  /** The contexts of calls that a drain has aborted early. Their failure says nothing about their events. */
+  readonly cutShort = new WeakSet<object>();
   /** Admission waits for capacity, so no batch can grow until a call ends. */
   isLogPaused = false;
 

@@ -14,6 +14,8 @@ import type { OffsetKeeper } from './offset-keeper.js';
 
 /** Milliseconds that handlers get after their signal is aborted. */
 const ABORT_GRACE = 5_000;
+/** Milliseconds for which a drain awaits the calls of groups that hang, unless `drainTimeout` is set. */
+const HANGING_GRACE = 5_000;
 const NOT_ENDED = 'handlers did not end in time; their events will be delivered again';
 
 export interface Components {
@@ -98,10 +100,11 @@ export class Shutdown {
   }
 
   async #drain(): Promise<void> {
-    const { config, guard, signals, stream } = this.#context;
+    const { gate, guard, signals, stream } = this.#context;
     if (guard.unconfirmed) this.#stopTaking();
+    gate.drain();
     signals.dispatch();
-    if (!(await within(config.drainTimeout, this.idle()))) {
+    if (!(await this.#awaitCalls())) {
       this.#abort(new Error('The pipeline is stopping, and drainTimeout has expired'));
       if (!(await within(ABORT_GRACE, this.idle()))) this.#warn(NOT_ENDED);
     }
@@ -111,6 +114,22 @@ export class Shutdown {
     await this.#background?.stop();
     await this.#close(true);
     await stream.close();
+  }
+
+  /** False if `drainTimeout` expires. No group is served meanwhile, so one that hangs does not get all of that time. */
+  async #awaitCalls(): Promise<boolean> {
+    const { drainTimeout, recovery } = this.#context.config;
+    const abortHanging = (): void => {
+      const reason = new Error("The pipeline is stopping, and this group's last calls have timed out");
+      this.#components.dispatcher.inFlight.abortHanging(reason);
+    };
+    // It repeats, because a group's first timeout may come during the drain.
+    const timer = recovery.abortsHanging ? setInterval(abortHanging, HANGING_GRACE) : undefined;
+    try {
+      return await within(drainTimeout, this.idle());
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   /** Waits for every handler, so that the next session cannot overlap one. After `stop` there is no next session. */

@@ -22,19 +22,23 @@ export interface SessionView {
     readonly gate: View<
       CallGate,
       'status' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone' | 'givesUp'
-    > & { readonly groups: View<GroupGate, 'destinationOf'> | null };
+    > & { readonly groups: View<GroupGate, 'destinationOf' | 'troubles'> | null };
   };
   readonly halted: View<HaltedKeys, 'retryAt'>;
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
-  readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys' | 'releasedHeads'> | null;
+  readonly deadLetters: View<
+    DeadLetterQueue,
+    'status' | 'stateOf' | 'failingKeys' | 'releasedHeads' | 'canOverflow'
+  > | null;
 }
 
 export interface ExecutorView extends View<Executor, 'counts'> {
   readonly progress: View<Executor['progress'], 'watermark' | 'oldest' | 'settled' | 'unsettled'>;
   readonly strands: View<Executor['strands'], 'get' | 'values'>;
   readonly parked: View<Executor['parked'], 'get' | 'keys'>;
-  readonly holds: View<Executor['holds'], 'has'>;
-  readonly groups: View<Groups, 'get' | 'values' | 'nameOf'> | null;
+  readonly holds: View<Executor['holds'], 'has' | 'paused'>;
+  readonly slots: View<Executor['slots'], 'hasFree'>;
+  readonly groups: View<Groups, 'get' | 'values' | 'nameOf' | 'live' | 'stored' | 'seconds'> | null;
 }
 
 type View<T, Members extends keyof T> = Readonly<Pick<T, Members>>;

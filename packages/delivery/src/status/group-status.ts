@@ -1,7 +1,8 @@
-import type { Group, ShortError } from '@strandline/core';
+import { shortError, type Group, type ShortError } from '@strandline/core';
 import type { SessionView } from '../session/view.js';
 import { canonicalKey } from '../support/short-key.js';
 import { TopN } from '../support/top-n.js';
+import { isLogBlocked, starvingGroups } from './starving-groups.js';
 
 /** The groups that are listed for each reason: failing, the largest backlog, and the oldest event. */
 const LISTED_GROUPS = 5;
@@ -11,7 +12,7 @@ export interface GroupStatus {
   readonly group: string;
   /**
    * `outage`: its circuit breaker is open. `throttled`: the destination has asked it to wait. `limited`: its keys wait for
-   * `groups.concurrency` or `groups.rateLimit`. Otherwise `active`.
+   * `groups.concurrency`, `groups.rateLimit` or the slots that failing groups share. Otherwise `active`.
    */
   readonly state: 'active' | 'limited' | 'throttled' | 'outage';
   /** Its unsettled events in the window. */
@@ -22,7 +23,7 @@ export interface GroupStatus {
   readonly running: number;
   /** The commit time of its oldest event in either place, ISO 8601 UTC. */
   readonly oldestCommit: string;
-  /** The latest error of its outage; otherwise null. */
+  /** The latest error during its outage, or while its calls time out; otherwise null. */
   readonly error: ShortError | null;
   /** Until when the destination has asked it to wait, ISO 8601 UTC; otherwise null. */
   readonly throttledUntil: string | null;
@@ -33,6 +34,12 @@ export interface GroupsStatus {
   readonly active: number;
   readonly failing: number;
   readonly throttled: number;
+  /** The groups whose calls time out, but for too few keys to open their circuit breakers. Absent if there are none. */
+  readonly hanging?: number | undefined;
+  /** The healthy groups that have had no slot for 10 seconds, because of other groups' calls. Absent if there are none. */
+  readonly starving?: number | undefined;
+  /** Present while failing or throttled groups fill the window and cannot overflow. */
+  readonly blocksLog?: true | undefined;
   /** Up to five each of those that fail or else are throttled, have the largest backlog, and have the oldest event. The largest backlog is first. */
   readonly listed: readonly GroupStatus[];
 }
@@ -64,7 +71,8 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   const all = [...backlogs.values()];
   const failing = all.filter(({ group }) => (group?.probe ?? null) !== null);
   const throttled = all.filter(({ group }) => group?.probe === null && isThrottled(group, session));
-  const waiting = [...top(failing, sizeOf), ...top(throttled, sizeOf)].slice(0, LISTED_GROUPS);
+  const hanging = all.filter(({ group }) => group?.probe === null && group.trouble === 'hanging');
+  const waiting = [failing, hanging, throttled].flatMap((some) => top(some, sizeOf)).slice(0, LISTED_GROUPS);
   // An event makes its commit time on demand, which is too slow for thousands of groups.
   const firstRead = top(all, ({ group }) => -(group?.unsettled.oldest?.ordinal ?? Infinity));
   const candidates = new Set([...firstRead, ...all.filter(({ storedEvents }) => storedEvents > 0)]);
@@ -72,7 +80,18 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   const listed = [...new Set([...waiting, ...top(all, sizeOf), ...oldest])]
     .sort((a, b) => sizeOf(b) - sizeOf(a))
     .map((backlog) => statusOf(backlog, session));
-  return { groups: { active: all.length, failing: failing.length, throttled: throttled.length, listed } };
+  const starving = starvingGroups(session).length;
+  return {
+    groups: {
+      active: all.length,
+      failing: failing.length,
+      throttled: throttled.length,
+      ...(hanging.length > 0 && { hanging: hanging.length }),
+      ...(starving > 0 && { starving }),
+      ...(waiting.length > 0 && isLogBlocked(session) && { blocksLog: true }),
+      listed,
+    },
+  };
 }
 
 export function isThrottled(group: Group | undefined, { dispatcher }: SessionView): boolean {
@@ -99,6 +118,7 @@ function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
   const destination = dispatcher.gate.groups?.destinationOf(group);
   const isOutage = destination?.isOpen === true;
   const isLimited = group?.waits === true && group.hasReady;
+  const timeout = group?.trouble === 'hanging' ? dispatcher.gate.groups?.troubles.errorOf(group) : undefined;
   return {
     group: canonicalKey(name),
     state: isOutage
@@ -112,7 +132,7 @@ function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
     storedEvents,
     running: group?.running ?? 0,
     oldestCommit: oldestCommitOf(backlog),
-    error: isOutage ? destination.status().lastError : null,
+    error: isOutage ? destination.status().lastError : timeout === undefined ? null : shortError(timeout),
     throttledUntil: destination?.status().throttledUntil ?? null,
   };
 }

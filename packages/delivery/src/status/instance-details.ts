@@ -154,6 +154,9 @@ const detailsSchema = z.object({
       active: number,
       failing: number,
       throttled: number,
+      hanging: number.optional(),
+      starving: number.optional(),
+      blocksLog: z.literal(true).optional(),
       listed: z
         .array(
           z.object({

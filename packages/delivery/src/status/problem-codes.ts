@@ -132,8 +132,13 @@ export const PROBLEMS = {
   ],
   GROUPS_FAILING: [
     'warning',
-    'An outage of some groups: the circuit breaker of each is open. The other groups continue.',
+    'An outage of some groups: the circuit breaker of each is open, or its calls time out. The other groups continue. A tenant that has left can be [removed](../guides/groups.md#remove-a-tenant).',
     `${NO_ACTION_HERE}: each group resumes by itself once its cause is fixed`,
+  ],
+  GROUPS_STARVING: [
+    'warning',
+    'Groups that do not fail have had no handler slot for 10 seconds, while calls of other groups fail or take over 5 seconds. Or waiting groups fill the window, and cannot overflow.',
+    'If it outlasts their first timeouts, shorten the timeout of the calls, set groups.concurrency, or raise concurrency',
   ],
   PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
   REPLAY_HOLD: [
@@ -219,9 +224,10 @@ const DATABASE: readonly ProblemCode[] = [...BACKLOG, ...SQL_STORE, 'INBOX_UNAVA
 /** The problems that follow from another one. If several causes are present, the first one here takes them. */
 export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode[]])[] = [
   ['PAUSED', [...FAILURES, 'NOTHING_SUCCEEDS']],
-  ['BREAKER_OPEN', [...OUTAGE, 'THROTTLED', 'GROUPS_FAILING']],
+  ['BREAKER_OPEN', [...OUTAGE, 'THROTTLED', 'GROUPS_FAILING', 'GROUPS_STARVING']],
   ['INBOX_UNAVAILABLE', OUTAGE],
   ['THROTTLED', OUTAGE],
+  ['GROUPS_STARVING', BACKLOG],
   ['GROUPS_FAILING', [...BACKLOG, 'NOTHING_SUCCEEDS']],
   ['GROUPS_THROTTLED', [...BACKLOG, 'NOTHING_SUCCEEDS']],
   ['NOTHING_SUCCEEDS', FAILURES],

@@ -1,4 +1,5 @@
 import { byReplay, entryKey } from '../state/replay-holds.js';
+import { groupProblems } from './group-problems.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import type { KeyFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
@@ -8,11 +9,10 @@ import {
   CONSEQUENCES,
   FIX_IN_TIME,
   NO_ACTION_HERE,
-  PROBLEMS,
   SQL_STORE,
   type Problem,
-  type ProblemCode,
 } from './problem-codes.js';
+import { count, problem, span, type Found } from './problem-text.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
@@ -41,11 +41,6 @@ export interface StoreFacts {
   readonly hasUnreadableOwner: boolean;
   /** Such as `partitions 2-3`. */
   readonly unownedPartitions: string | null;
-}
-
-interface Found extends Problem {
-  /** Its possible causes, where the code alone does not tell them. */
-  readonly follows?: readonly ProblemCode[];
 }
 
 /** What a command queries, and the problems by which the owner reports an outage there. */
@@ -331,22 +326,8 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   if (details === null) return;
 
   const { halted, full, hung, hungFor, failing, groups } = details;
-  const groupsIn = (wanted: string, number: number): string => {
-    const names =
-      groups?.listed.flatMap(({ group, state }) => (state === wanted ? group || '(no group)' : [])) ?? [];
-    const more = names.length < number ? ', …' : '';
-    const which = stores === undefined || names.length === 0 ? '' : ` (${names.join(', ')}${more})`;
-    return count(number, 'group') + which;
-  };
-  if (groups !== undefined && groups.throttled > 0)
-    yield problem(
-      'GROUPS_THROTTLED',
-      `the destination asked ${groupsIn('throttled', groups.throttled)} to wait`,
-    );
-  if (groups !== undefined && groups.failing > 0) {
-    const message = `the destination is failing for ${groupsIn('outage', groups.failing)}`;
-    yield problem('GROUPS_FAILING', message, isLimited(details, true) ? { action: FIX_IN_TIME } : {});
-  }
+  if (groups !== undefined)
+    yield* groupProblems(groups, stores !== undefined, isLimited(details, groups.hanging === undefined));
   if (halted > 0) yield problem('KEYS_HALTED', `${count(halted, 'key')} halted: the offset cannot advance`);
   if (full > 0)
     yield problem(
@@ -409,17 +390,4 @@ function* notices(details: InstanceDetails): Generator<Problem> {
       `${keys} being delivered through the dead-letter table, after an overflow or a retry`,
     );
   }
-}
-
-function problem(code: ProblemCode, message: string, overrides: Partial<Found> = {}): Found {
-  const [severity, , action] = PROBLEMS[code];
-  return { code, severity, message, action, ...overrides };
-}
-
-function count(number: number, one: string, many = `${one}s`): string {
-  return `${String(number)} ${number === 1 ? one : many}`;
-}
-
-function span(seconds: number): string {
-  return seconds < 600 ? `${String(Math.round(seconds))} s` : `${String(Math.round(seconds / 60))} min`;
 }

@@ -1,0 +1,38 @@
+import type { Group } from '@strandline/core';
+import { SLOW_CALL } from '../engine/group-troubles.js';
+import type { SessionView } from '../session/view.js';
+
+/** Seconds without a slot after which a group starves. */
+export const STARVES_AFTER = 10;
+
+/**
+ * The groups that are not in trouble and get no slot, because other groups hold them with calls that fail or do not end.
+ * A long round of quick, successful calls is only a backlog, which has problem codes of its own.
+ */
+export function starvingGroups({ executor, dispatcher }: SessionView): Group[] {
+  const { groups, slots, holds } = executor;
+  if (groups === null || holds.paused) return [];
+  const lanes = (['live', 'stored'] as const).filter((lane) => !slots.hasFree(lane));
+  const waiting = lanes.flatMap((lane) =>
+    [...groups[lane].groups()].filter(
+      (group) =>
+        group.trouble === null && group.running === 0 && groups.seconds - group[lane].since > STARVES_AFTER,
+    ),
+  );
+  if (waiting.length === 0) return [];
+  const isBlocked = [...dispatcher.inFlight.calls()].some(
+    ({ context: { inGroup } }) =>
+      inGroup !== undefined &&
+      (inGroup.group.trouble !== null || groups.seconds - inGroup.beganAt >= SLOW_CALL),
+  );
+  return isBlocked ? [...new Set(waiting)] : [];
+}
+
+/** Whether nothing can run or be read, and overflow cannot change that. Any group may then starve unseen, in the log. */
+export function isLogBlocked({ executor, backpressure, deadLetters }: SessionView): boolean {
+  const isFull = backpressure.reason === 'window' || backpressure.reason === 'key';
+  if (!isFull || deadLetters?.canOverflow === true) return false;
+  return [...(executor.groups?.values() ?? [])].every(
+    ({ running, failures }) => running === 0 || failures > 0,
+  );
+}
