@@ -202,7 +202,7 @@ export class Executor {
   markStuck(strand: Strand): boolean {
     if (strand.state !== 'running' || !this.slots.markStuck(strand.lane)) return false;
     this.strands.move(strand, 'stuck');
-    if (strand.group !== undefined) this.groups?.stuck(strand.group);
+    if (strand.group !== undefined) this.groups?.stuck(strand, strand.group);
     return true;
   }
 
@@ -240,13 +240,14 @@ export class Executor {
     return group === undefined ? [] : groups.probeCandidates(group, lanes, key, this.#options.random());
   }
 
-  #endCall({ key, state, lane, group }: Strand): void {
+  #endCall(strand: Strand): void {
+    const { key, state, lane, group } = strand;
     invariant(
       state === 'running' || state === 'stuck',
       () => `the strand of key ${JSON.stringify(key)} is not running`,
     );
     // Across keys, the slot belongs to the batch.
     if (this.batches === null) this.slots.release(lane, state === 'stuck');
-    if (group !== undefined) this.groups?.ended(group, state === 'stuck');
+    if (group !== undefined) this.groups?.ended(strand, group);
   }
 }

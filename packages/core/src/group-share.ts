@@ -32,7 +32,7 @@ export class GroupShare {
   /** To be called when a group joins, and whenever its calls, strands or limits change. */
   update(group: Group): void {
     const wantsCall = group.hasReady && !group.isAtLimit;
-    this.#count(group, group.running - group.stuck);
+    this.#count(group, group.unproven);
     if (!wantsCall || this.#places.get(group) !== group.lastCall) this.#dequeue(group);
     if (wantsCall && !this.#places.has(group)) this.#enqueue(group);
     this.#admit();

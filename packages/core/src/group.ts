@@ -65,6 +65,16 @@ export class GroupOf<Strand extends Queued<Strand>> {
   /** Its calls that have failed since, in any way, and when the first of them began, in `Groups.seconds`. */
   failures = 0;
   failingSince = 0;
+  /**
+   * The slots of the calls that it has begun since a call last succeeded, and the number of all groups' calls by then. Only these count
+   * against a share: one call that hung last week must not keep a group from getting over a few errors today.
+   */
+  unproven = 0;
+  provenAt = 0;
+  /** Since when it has had such a call, in `Groups.seconds`. */
+  unprovenSince = 0;
+  /** Since then a call was reported as hung, and no timeout will end it. */
+  hasHung = false;
   /** Set by `Groups.setTrouble`. */
   trouble: Trouble | null = null;
   /** It waits for a slot in the share of the groups with its trouble. Set by `GroupShare`. */

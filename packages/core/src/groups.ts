@@ -71,21 +71,35 @@ export class Groups {
       if ((entry.member?.group.name ?? this.nameOf(entry.event)) !== group.name) strand.inFlight = count;
     this.#calls += 1;
     group.lastCall = this.#calls;
+    strand.call = this.#calls;
     group.running += 1;
+    if (group.unproven === 0) group.unprovenSince = this.seconds;
+    group.unproven += 1;
     this.update(group);
   }
 
-  ended(group: Group, wasStuck: boolean): void {
+  ended({ state, call = 0 }: Strand, group: Group): void {
     group.running -= 1;
-    if (wasStuck) group.stuck -= 1;
+    if (state === 'stuck') group.stuck -= 1;
+    else if (call > group.provenAt) group.unproven -= 1;
     group.sweeps = 0;
     this.update(group);
   }
 
   /** A call of the group has timed out, and has given up its slot. */
-  stuck(group: Group): void {
+  stuck({ call = 0 }: Strand, group: Group): void {
+    if (call > group.provenAt) group.unproven -= 1;
     group.stuck += 1;
     this.update(group);
+  }
+
+  /** One success ends a group's trouble. */
+  succeeded(group: Group): void {
+    group.failures = 0;
+    group.unproven = 0;
+    group.provenAt = this.#calls;
+    group.hasHung = false;
+    this.setTrouble(group, null);
   }
 
   setTrouble(group: Group, trouble: Trouble | null): void {

@@ -101,6 +101,8 @@ export class Strand {
   nextReady: Strand | null = null;
   /** With groups: the one in which it is ready or running, or was last. */
   declare group?: Group;
+  /** With groups: the number of its latest call among those of all groups. */
+  declare call?: number;
   /** How many events from the head on are in flight. */
   inFlight = 0;
   /** Handler calls for the present head so far. */

@@ -230,7 +230,9 @@ export class CallGate {
 
   /** Without a `handlerTimeout`, a long call may be normal. It counts as a timeout only for a group that is failing already. */
   hung({ inGroup }: CallContext): void {
-    if (inGroup !== undefined && (inGroup.group.trouble ?? inGroup.group.probe) !== null)
+    if (inGroup === undefined) return;
+    inGroup.group.hasHung = true;
+    if ((inGroup.group.trouble ?? inGroup.group.probe) !== null)
       this.groups?.troubled(inGroup, undefined, true);
   }
 

@@ -9,7 +9,7 @@ import {
 import type { PipelineConfig } from '../config/config.js';
 import { MAX_TIMEOUT } from '../config/validation.js';
 import { Destination } from './destination.js';
-import { GroupTroubles, type GroupCall } from './group-troubles.js';
+import { GroupTroubles, SLOW_CALL, type GroupCall } from './group-troubles.js';
 import { Probes } from './probes.js';
 
 /** Seconds. A group is forgotten after one to two such periods without work. */
@@ -27,6 +27,8 @@ interface Restraint {
   awaited: number | null;
   /** See `AFTER_TIMEOUT`. On the monotonic clock. */
   restsUntil: number;
+  /** See `#doubtOthers`. */
+  doubtedUntil: number;
   timer: NodeJS.Timeout | undefined;
   /** When the timer fires, on the monotonic clock. */
   dueAt: number;
@@ -175,7 +177,9 @@ export class GroupGate {
    */
   troubled(ended: GroupCall, error: unknown, isOverdue: boolean): void {
     const { group, call } = ended;
+    const before = group.trouble;
     this.troubles.failed(ended, error, isOverdue);
+    if (group.trouble === 'hanging' && before !== 'hanging') this.#doubtOthers(ended);
     if (this.troubles.isSlow(ended)) this.#restrain(group).restsUntil = performance.now() + AFTER_TIMEOUT;
     this.#update(group, call);
   }
@@ -224,6 +228,25 @@ export class GroupGate {
   }
 
   /**
+   * Tenants often begin to hang together. The slot of A's first timeout would go to B, whose own call is about to time out, that one
+   * to C, and so on, and all slots would be lost for a second timeout. So a group whose calls are as old, or are slow, starts no more
+   * until one of them ends, or for as long as this one has taken.
+   */
+  #doubtOthers({ beganAt }: GroupCall): void {
+    const { groups } = this.#options;
+    const took = groups.seconds - beganAt;
+    // The clock has whole seconds.
+    const age = Math.max(1, Math.min(SLOW_CALL, took - 1));
+    if (took === 0) return;
+    for (const group of groups.values()) {
+      if (group.trouble !== null || group.unproven === 0 || groups.seconds - group.unprovenSince < age)
+        continue;
+      this.#restrain(group).doubtedUntil = performance.now() + took * 1_000;
+      this.#update(group);
+    }
+  }
+
+  /**
    * Pauses the group until its destination allows a call, or lets it run.
    *
    * @param ended the number of a call that has ended or timed out
@@ -235,13 +258,14 @@ export class GroupGate {
     const now = performance.now();
     const readyAt = destination.readyAt(now, probes.urgent !== null);
     group.probe = destination.isOpen ? probes.next(null) : null;
+    if (ended !== undefined) restraint.doubtedUntil = 0;
     if (ended === restraint.awaited || !destination.isOpen) restraint.awaited = null;
     const isBarred = this.#isDraining
       ? onlyProbes(group)
       : restraint.awaited !== null && probes.urgent === null;
     const dueAt = isBarred
       ? Infinity
-      : Math.max(readyAt, group.trouble === 'hanging' ? restraint.restsUntil : now);
+      : Math.max(readyAt, group.trouble === 'hanging' ? restraint.restsUntil : restraint.doubtedUntil);
     this.#options.groups.pause(group, dueAt > now);
     if (dueAt === restraint.dueAt && dueAt > now) return;
     clearTimeout(restraint.timer);
@@ -271,6 +295,7 @@ export class GroupGate {
       probes: new Probes(skips),
       awaited: null,
       restsUntil: 0,
+      doubtedUntil: 0,
       timer: undefined,
       dueAt: NaN,
     };

@@ -63,8 +63,7 @@ export class GroupTroubles {
       this.#flowedAt = beganAt;
     } else if (group.name !== this.#flowing) this.#otherFlowedAt = Math.max(this.#otherFlowedAt, beganAt);
     group.lastSuccess = Math.max(group.lastSuccess, call);
-    group.failures = 0;
-    this.#groups.setTrouble(group, null);
+    this.#groups.succeeded(group);
   }
 
   /** @param isOverdue the call has exceeded `handlerTimeout`, or is reported as hung */
@@ -78,8 +77,8 @@ export class GroupTroubles {
     if (isOverdue || this.isSlow(ended) || [error, ...causesOf(error)].map(readThrown).some(namesTimeout))
       this.#groups.setTrouble(group, 'hanging');
     // The calls that a hanging group still has may hang too, and must not fill the share of those that fail quickly.
-    else if (group.trouble === 'hanging' ? group.running <= 1 : group.failures >= FAILURES_IN_A_ROW)
-      this.#groups.setTrouble(group, 'failing');
+    else if (group.trouble === 'hanging' ? group.unproven <= 1 : group.failures >= FAILURES_IN_A_ROW)
+      this.#groups.setTrouble(group, group.hasHung && group.unproven > 1 ? 'hanging' : 'failing');
   }
 
   isSlow({ beganAt }: GroupCall): boolean {
