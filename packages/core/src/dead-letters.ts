@@ -340,5 +340,14 @@ export interface DeadLetterStoreClient {
   skipHead(pipeline: string, key: string, letter?: string): Promise<DeadLetter | null>;
   /** Discards all waiting and skipped dead letters of a key, releases the key, and returns their number. */
   discard(pipeline: string, key: string): Promise<number>;
+  /**
+   * Retries or discards those of these dead letters that are waiting or skipped, and no others. It releases a key only if its first
+   * waiting dead letter is among them. Without this method, the dead letters of a group can only be listed and exported.
+   */
+  resolve?(
+    pipeline: string,
+    ids: readonly string[],
+    action: 'retry' | 'discard',
+  ): Promise<{ readonly letters: number; readonly released: readonly string[] }>;
   close(): Promise<void>;
 }

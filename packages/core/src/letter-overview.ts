@@ -1,3 +1,4 @@
+import type { FailureHistory } from './failure-history.js';
 import type { ShortError } from './short-error.js';
 
 /** The last error of a waiting dead letter. */
@@ -7,6 +8,7 @@ export interface DeadLetterFailure {
   readonly key: string;
   readonly eventId: string;
   readonly error: ShortError;
+  readonly history?: FailureHistory;
 }
 
 /** A dead letter that is not handled. A `released` one is on its way to the handler, and `skipped` includes discarded. */

@@ -214,6 +214,29 @@ export class DeadLetterRows {
     return [...new Set(matching.map(({ event }) => event.key))];
   }
 
+  resolve(
+    pipeline: string,
+    ids: readonly string[],
+    action: 'retry' | 'discard',
+  ): { letters: number; released: string[] } {
+    const entry = this.pipelines.get(pipeline);
+    if (entry === undefined) return { letters: 0, released: [] };
+    const chosen = this.matching(pipeline, {})
+      .filter((one) => isHeld(one) && ids.includes(String(one.id)))
+      .sort(byPlace);
+    for (const letter of chosen.filter(({ state }) => action === 'retry' && state === 'skipped')) {
+      letter.state = 'waiting';
+      letter.place = entry.nextPlace;
+      entry.nextPlace += 1;
+    }
+    const released = chosen
+      .filter((one) => waitingOf(entry, one.event.key)[0] === one)
+      .map(({ event }) => event.key);
+    for (const key of released) entry.keys.set(key, AT_ONCE);
+    if (action === 'discard') for (const letter of chosen) letter.state = 'discarded';
+    return { letters: chosen.length, released };
+  }
+
   matching(pipeline: string, { key, type, error, olderThan, state }: DeadLetterFilter): StoredLetter[] {
     const letters = this.pipelines.get(pipeline)?.letters.values() ?? [];
     return [...letters].filter((letter) => {

@@ -189,6 +189,7 @@ export class MemoryDeadLetters {
           }),
         ),
       retry: (pipeline, filter) => done(() => this.#table.retry(pipeline, filter)),
+      resolve: (pipeline, ids, action) => done(() => this.#table.resolve(pipeline, ids, action)),
       skipHead: (pipeline, key, letter) =>
         done(() => {
           const entry = this.#table.pipelines.get(pipeline);

@@ -183,6 +183,30 @@ export function clientCases(each: Each): void {
     assert.deepEqual(await client.retry(PIPELINE, { state: 'discarded' }), []);
   });
 
+  each(
+    'resolve, if present, changes only the given dead letters, and releases a key only with its first',
+    async (claimed) => {
+      const { store, client, fence } = claimed;
+      if (client.resolve === undefined) return;
+      await fill(claimed);
+      const all = await client.list(PIPELINE, {}, { after: null, limit: 10 });
+      const resolve = async (action: 'retry' | 'discard', ...events: string[]): Promise<unknown> =>
+        client.resolve?.(
+          PIPELINE,
+          all.filter((one) => events.includes(one.event.id)).map(({ id }) => id),
+          action,
+        );
+      assert.deepEqual(await resolve('retry', '2'), { letters: 1, released: [] });
+      assert.deepEqual(await resolve('discard', '2', '3', '4'), { letters: 3, released: ['b'] });
+      assert.deepEqual(await resolve('discard', '2'), { letters: 0, released: [] });
+      assertFields(await client.counts(PIPELINE), { keys: 1, waiting: 1, skipped: 1 });
+      assert.deepEqual(await resolve('retry', '4', '5'), { letters: 1, released: ['c'] });
+      assert.deepEqual((await store.released(fence, 10)).toSorted(), ['b', 'c']);
+      assert.deepEqual([await waiting(claimed, 'a'), await waiting(claimed, 'c')], [['1'], ['5']]);
+      assertFields(await client.counts(PIPELINE), { keys: 2, waiting: 2, skipped: 0 });
+    },
+  );
+
   each('an owner and two clients that work concurrently keep the counts consistent', async (claimed) => {
     const { store, client, fence } = claimed;
     await using second = closing(store.desk());

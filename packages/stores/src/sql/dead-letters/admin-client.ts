@@ -1,6 +1,7 @@
 import type { DeadLetter, DeadLetterStoreClient, DeadLetterCounts, DeadLetterFilter } from '@strandline/core';
 import { updateMatching } from './update-matching.js';
 import type { SqlSession } from '../database/dialect.js';
+import { resolveById } from './by-id.js';
 import { conditionsOf } from './filter.js';
 import { AT_ONCE, countDown, releaseKey } from './key-row.js';
 import { fromRow, SELECTED } from './letter-rows.js';
@@ -119,6 +120,17 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
       await this.#release(session, owner, key, waiting);
       return all;
     });
+  }
+
+  resolve(
+    pipeline: string,
+    ids: readonly string[],
+    action: 'retry' | 'discard',
+  ): ReturnType<typeof resolveById> {
+    const valid = ids.filter((id) => ID.test(id));
+    return this.#change(pipeline, { letters: 0, released: [] }, (session, owner) =>
+      resolveById(session, this.#tables, owner, valid, action),
+    );
   }
 
   close(): Promise<void> {

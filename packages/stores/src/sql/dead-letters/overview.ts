@@ -2,6 +2,7 @@ import type {
   DeadLetterFailure,
   DeadLetterOutcome,
   DeadLetterOverview,
+  FailureHistory,
   ShortError,
   WaitingKey,
 } from '@strandline/core';
@@ -40,7 +41,7 @@ export class SqlLetterOverview implements DeadLetterOverview {
 
   async failures(pipeline: string, after: string | null): Promise<readonly DeadLetterFailure[]> {
     const rows = await this.#transactions.rows(
-      `select id, event_key, event_id, error_name, error_code, error_message from ${this.#tables.letters}
+      `select id, event_key, event_id, error_name, error_code, error_message, failure_history from ${this.#tables.letters}
         where ${this.#ofPipeline} and state = 'waiting' and error_name is not null and id > ? order by id limit ?`,
       [hashOf(pipeline), after ?? '0', FAILURES_PAGE],
     );
@@ -49,6 +50,7 @@ export class SqlLetterOverview implements DeadLetterOverview {
       key: textOf(row, 'event_key'),
       eventId: textOf(row, 'event_id'),
       error: errorOf(row),
+      history: JSON.parse(textOrNull(row, 'failure_history') ?? '[]') as FailureHistory,
     }));
   }
 

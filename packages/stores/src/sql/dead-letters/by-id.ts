@@ -1,0 +1,103 @@
+import { chunksOf, LIST } from '../database/chunks.js';
+import type { Row, SqlSession } from '../database/dialect.js';
+import { marks } from '../database/insert.js';
+import { runForList } from '../database/multi-row.js';
+import { integerOf, textOf } from '../database/row.js';
+import { hashOf } from '../database/text.js';
+import { headsOf } from './first-letters.js';
+import { AT_ONCE, KeyRows } from './key-row.js';
+import { saveCounts, type Owner } from './owner-row.js';
+import type { Tables } from './tables.js';
+
+/** The chosen dead letters of one key. */
+interface OfKey {
+  readonly waiting: string[];
+  readonly skipped: string[];
+}
+
+/** See `DeadLetterStoreClient.resolve`. */
+export async function resolveById(
+  session: SqlSession,
+  tables: Tables,
+  owner: Owner,
+  ids: readonly string[],
+  action: 'retry' | 'discard',
+): Promise<{ readonly letters: number; readonly released: readonly string[] }> {
+  const byKey = new Map<string, OfKey>();
+  let [lowest, highest] = [Infinity, -Infinity];
+  for await (const row of unresolved(session, tables, owner, ids)) {
+    const key = textOf(row, 'event_key');
+    const ofKey = byKey.get(key) ?? { waiting: [], skipped: [] };
+    byKey.set(key, ofKey);
+    ofKey[row['state'] as keyof OfKey].push(String(row['id']));
+    if (row['state'] !== 'skipped') continue;
+    lowest = Math.min(lowest, integerOf(row, 'place'));
+    highest = Math.max(highest, integerOf(row, 'place'));
+  }
+  const released = await updateKeys(session, tables, owner, byKey, action);
+  const skipped = [...byKey.values()].flatMap((ofKey) => ofKey.skipped);
+  const all = [...byKey.values()].flatMap(({ waiting }) => waiting).concat(skipped);
+  const update = (change: string) => (count: number) =>
+    `update ${tables.letters} set ${change} where id in (${marks(count)})`;
+  if (action === 'discard') {
+    await runForList(session, update("state = 'discarded'"), all);
+    await saveCounts(session, tables, { ...owner, held: owner.held - all.length });
+  } else if (skipped.length > 0) {
+    // All sequence numbers move by the same amount, which preserves their order.
+    const distance = owner.nextPlace - lowest;
+    await runForList(session, update("state = 'waiting', place = place + ?"), skipped, [distance]);
+    await saveCounts(session, tables, { ...owner, nextPlace: highest + distance + 1 });
+  }
+  return { letters: all.length, released };
+}
+
+async function* unresolved(
+  session: SqlSession,
+  { letters }: Tables,
+  owner: Owner,
+  ids: readonly string[],
+): AsyncGenerator<Row> {
+  for (const chunk of chunksOf([...new Set(ids)], LIST)) {
+    // Found by id alone: without statistics, Postgres may prefer an index that begins with the pipeline.
+    const { rows } = await session.run(
+      `select id, pipeline, state, place, event_key from ${letters} where id in (${marks(chunk.length)})`,
+      chunk,
+    );
+    yield* rows.filter(
+      (row) =>
+        integerOf(row, 'pipeline') === owner.id && (row['state'] === 'waiting' || row['state'] === 'skipped'),
+    );
+  }
+}
+
+/** Adjusts the keys' counts, and returns those that it has released. It must run before their dead letters change. */
+async function updateKeys(
+  session: SqlSession,
+  tables: Tables,
+  owner: Owner,
+  byKey: ReadonlyMap<string, OfKey>,
+  action: 'retry' | 'discard',
+): Promise<string[]> {
+  const released: string[] = [];
+  for (const chunk of chunksOf([...byKey])) {
+    const keys = chunk.map(([key]) => key);
+    const heads = await headsOf(
+      session,
+      tables,
+      keys.map((key) => hashOf(owner.pipeline, key)),
+    );
+    const rows = await KeyRows.read(session, tables, owner, keys);
+    for (const [index, [key, { waiting, skipped }]] of chunk.entries()) {
+      if (action === 'discard' && waiting.length === 0) continue;
+      const [row, head] = [rows.get(key), heads[index]];
+      const isFirst = head === undefined || waiting.includes(String(head['id']));
+      rows.set(key, {
+        waiting: (row?.waiting ?? 0) + (action === 'discard' ? -waiting.length : skipped.length),
+        releaseAt: isFirst ? AT_ONCE : (row?.releaseAt ?? null),
+      });
+      if (isFirst) released.push(key);
+    }
+    await rows.save();
+  }
+  return released;
+}
