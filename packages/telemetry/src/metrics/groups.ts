@@ -5,7 +5,10 @@ import { each, isOwner, type Instrument } from './instrument.js';
 function byGroup(read: (group: GroupStatus, wall: number) => number): Instrument['read'] {
   return (snapshot) => {
     const listed = isOwner(snapshot) ? (snapshot.status.groups?.listed ?? []) : [];
-    return listed.map((one) => ({ labels: { group: one.group }, value: read(one, snapshot.wall) }));
+    return listed.map((one) => ({
+      labels: { group: snapshot.groupLabel(one.group) },
+      value: read(one, snapshot.wall),
+    }));
   };
 }
 
@@ -16,11 +19,15 @@ export const GROUPS: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{group}',
     labels: ['state'],
-    help: 'Groups that have a backlog (active), and those among them whose circuit breaker is open (failing) or that were asked to wait (throttled)',
+    help: 'Groups that have a backlog (active), and those among them whose circuit breaker is open or whose calls time out (failing), or that were asked to wait (throttled)',
     read: (snapshot) => {
       const { groups } = snapshot.status;
       if (!isOwner(snapshot) || groups === undefined) return [];
-      return each('state', { active: groups.active, failing: groups.failing, throttled: groups.throttled });
+      return each('state', {
+        active: groups.active,
+        failing: groups.failing + (groups.hanging ?? 0),
+        throttled: groups.throttled,
+      });
     },
   },
   {
@@ -28,7 +35,7 @@ export const GROUPS: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{event}',
     labels: ['group'],
-    help: 'Events of a group that wait in the window or the dead-letter table, without parked ones. For at most 15 groups',
+    help: 'Events of a group that wait in the window or the dead-letter table, without parked ones. For at most 15 groups, under pseudonyms if logKeys hides names',
     read: byGroup(({ events, storedEvents }) => events + storedEvents),
   },
   {

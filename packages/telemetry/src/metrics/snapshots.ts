@@ -1,4 +1,5 @@
 import type { InstanceDetails, Pipeline, PipelineStatus, Totals } from '@strandline/pipeline';
+import { groupLabelOf } from './group-label.js';
 import { ServerPoller, type ServerStats } from './server-poller.js';
 
 export interface MetricsSnapshot {
@@ -6,6 +7,7 @@ export interface MetricsSnapshot {
   readonly totals: Totals;
   readonly details: InstanceDetails;
   readonly server: ServerStats | null;
+  readonly groupLabel: (group: string) => string;
   /** `now` is from `performance.now()`, and `wall` from `Date.now()`. */
   readonly now: number;
   readonly wall: number;
@@ -29,6 +31,7 @@ export class Snapshots {
       totals: pipeline.totals(),
       details: pipeline.details(),
       server: server.latest(),
+      groupLabel: groupLabelOf(pipeline),
       now: performance.now(),
       wall: Date.now(),
     }));
