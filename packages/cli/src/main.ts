@@ -78,6 +78,9 @@ export async function addCommands(program: Command, streams: Streams, name = '')
     Promise.all((named.length > 0 ? named : COMMANDS).map(([, load]) => load())),
   ]);
   const runner = new CommandRunner(streams);
+  program.on('option:dotenv', (file: string) => {
+    runner.dotenv = file;
+  });
   for (const add of adders) add(program, runner);
   return runner;
 }

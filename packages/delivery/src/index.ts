@@ -26,6 +26,7 @@ export type { CommandOptions } from './commands/control-limits.js';
 export type { CommandResult, ControlClient } from './commands/controls.js';
 export {
   DeadLetterOperations,
+  type DeadLetterQuery,
   type DeadLetterClient,
   type DeadLetterPageOptions,
 } from './commands/dead-letters.js';
@@ -217,3 +218,8 @@ export type { HungCall } from './telemetry/hung-calls.js';
 export { hashedKey } from './telemetry/logger.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
 export { PROTECTIONS } from './config/defaults.js';
+export { payloadViewOf } from './commands/keys.js';
+export { letterRecord, type LetterRecord } from './commands/letter-record.js';
+export { detailsOf, sortInstances, type Instance, type Instances } from './status/instances.js';
+export { keyArgument, shellWord } from './support/shell-word.js';
+export { errorPattern } from './telemetry/error-pattern.js';

@@ -99,7 +99,9 @@ export class LivePipeline {
     this.#log = log;
     this.#lifecycle = lifecycle;
     this.#runner = runner;
-    this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
+    this.deadLetters = deadLetters
+      ? new DeadLetterOperations(context, deadLetters, parking.limits, config.groups)
+      : null;
     this.control = new ControlOperations(context, (replay) => recovery.unpin(config, replay));
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#retryAll = new RetryAll(context, this.deadLetters);

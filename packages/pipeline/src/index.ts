@@ -154,5 +154,18 @@ export { InvalidEventError } from './api/routing/errors.js';
 export { route, routeEffect } from './api/routing/route.js';
 export type { CompleteRoutes, RouteOptions, Router, Routes, TypedEvent } from './api/routing/types.js';
 export { internalsOf, type PipelineInternals } from './api/internals.js';
-export { PROTECTIONS } from '@strandline/delivery';
+export {
+  detailsOf,
+  errorPattern,
+  keyArgument,
+  letterRecord,
+  payloadViewOf,
+  PROTECTIONS,
+  shellWord,
+  sortInstances,
+  type DeadLetterQuery,
+  type Instance,
+  type Instances,
+  type LetterRecord,
+} from '@strandline/delivery';
 export { recordSetup } from '@strandline/recovery';

@@ -4,6 +4,7 @@ export { hasChecksum } from './history/entries.js';
 export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
 export { recordedRows } from './history/recorded-rows.js';
+export { Restorer } from './history/restore.js';
 export { expiredRecordOf, RowMatcher } from './history/row-matcher.js';
 export { hasFinished, isCut, isLogSpan } from './history/spans.js';
 export { entriesOf } from './history/stretches.js';

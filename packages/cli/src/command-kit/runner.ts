@@ -1,5 +1,5 @@
 import { CHECK_ENVIRONMENT } from '@strandline/delivery/starts';
-import type { Pipeline } from '@strandline/pipeline';
+import { shellWord, type Pipeline } from '@strandline/pipeline';
 import { requireCapability, type Capability } from '../config/capabilities.js';
 import { mustBeConfirmable } from './confirm.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
@@ -28,6 +28,8 @@ export interface CommandContext<Client> {
   readonly pipeline: string;
   readonly client: Client;
   readonly streams: Streams;
+  /** The flags, each after a space, with which a printed command reaches this pipeline in this environment. */
+  readonly flagsFor: (pipeline: string) => string;
 }
 
 type Selection = readonly [Pipeline, ...Pipeline[]];
@@ -42,6 +44,8 @@ export type Action<Client> = (
 export class CommandRunner {
   readonly streams: Streams;
   exitCode: ExitCode = exitCodes.stopped;
+  /** The value of `--dotenv`. */
+  dotenv: string | undefined;
 
   constructor(streams: Streams) {
     this.streams = streams;
@@ -80,10 +84,19 @@ export class CommandRunner {
       return;
     }
 
+    const flagsFor = (name: string): string =>
+      Object.entries({
+        config: options.config,
+        dotenv: this.dotenv,
+        pipeline: config.pipelines.length > 1 ? name : undefined,
+      })
+        .map(([flag, value]) => (value === undefined ? '' : ` --${flag} ${shellWord(value)}`))
+        .join('');
     try {
       if (spec.checksEnvironment !== true) for (const pipeline of pipelines) await checkEnvironment(pipeline);
       this.exitCode =
-        (await action({ pipeline: pipelines[0].name, client, streams }, pipelines)) ?? exitCodes.stopped;
+        (await action({ pipeline: pipelines[0].name, client, streams, flagsFor }, pipelines)) ??
+        exitCodes.stopped;
     } catch (error) {
       this.exitCode = exitCodes.fault;
       report(error, `pipeline ${pipelines.map(({ name }) => name).join(', ')}`);

@@ -29,7 +29,8 @@ With --key, lists the recorded events of that key, oldest first. Without it, lis
 It changes nothing, and the pipeline need not be running.
 
 An event is delivered, pending, parked (any waiting dead letter), skipped (its dead letter was skipped or discarded) or
-filtered. It is recorded a few seconds after it, or any later event, has settled.
+filtered. It is recorded a few seconds after it, or any later event, has settled. Its type and group come from its dead
+letter, the history's payloads or its outbox row. If that row is deleted, changed or unreadable, the list says so.
 
 Exit codes:
   0    success, even if the key has no events
@@ -49,29 +50,54 @@ export function addHistory(program: Command, runner: CommandRunner): void {
     )
     .addHelpText('after', HELP)
     .action((options: HistoryOptions) =>
-      runner.run(options, { needs: 'history' }, async ({ client, streams }, [pipeline]) =>
-        written(streams.stdout, await answer(client, pipeline, await withFullKey(pipeline, options))),
+      runner.run(options, { needs: 'history' }, async ({ client, streams, flagsFor }, [pipeline]) =>
+        written(
+          streams.stdout,
+          await answer(client, pipeline, await withFullKey(pipeline, options), flagsFor(pipeline.name)),
+        ),
       ),
     );
 }
 
-async function answer(history: HistoryClient, pipeline: Pipeline, options: HistoryOptions): Promise<string> {
+async function answer(
+  history: HistoryClient,
+  pipeline: Pipeline,
+  options: HistoryOptions,
+  flags: string,
+): Promise<string> {
   const { name } = pipeline;
   if (options.key === undefined) {
     const coverage = await history.coverage();
     return options.json === true ? json({ pipeline: name, ...coverage }) : coverageText(name, coverage);
   }
-  const events = await history.ofKey(options.key, { limit: options.limit });
+  const events = await history.ofKey(options.key, {
+    limit: options.limit,
+    ...(history.payload && { describe: true }),
+  });
   if (options.json === true) return json({ pipeline: name, ...events });
   const isPending = events.events.some(({ state }) => state === 'pending');
-  return eventsText(name, events) + (await explainKeys(pipeline)([options.key], isPending || 'maybe'));
+  return eventsText(name, events) + (await explainKeys(pipeline, flags)([options.key], isPending || 'maybe'));
 }
 
 function eventsText(pipeline: string, { key, events, more }: KeyEvents): string {
-  const rows = events.map(({ committedAt, id, state, position }) =>
-    [committedAt, id, state, position].map(printable),
+  const hasGroups = events.some(({ group }) => group !== undefined);
+  const rows = events.map(({ committedAt, id, state, position, type, group = '', row }) =>
+    [
+      committedAt,
+      id,
+      state,
+      position,
+      row === undefined ? (type ?? '') : `(row ${row})`,
+      ...(hasGroups ? [group] : []),
+    ].map(printable),
   );
-  const list = rows.length === 0 ? '' : table([['COMMITTED AT', 'ID', 'STATE', 'POSITION'], ...rows]);
+  const list =
+    rows.length === 0
+      ? ''
+      : table([
+          ['COMMITTED AT', 'ID', 'STATE', 'POSITION', 'TYPE', ...(hasGroups ? ['GROUP'] : [])],
+          ...rows,
+        ]);
   const older = more ? '; raise --limit for older ones' : '';
   return `${list}${pipeline}: ${amount(events.length, 'event')} of key ${printable(shortKey(key))}${older}\n`;
 }

@@ -1,9 +1,7 @@
-import { KeyExplainer, type Pipeline } from '@strandline/pipeline';
+import { detailsOf, KeyExplainer, sortInstances, type Pipeline } from '@strandline/pipeline';
 import { commandsFor, waitText } from '../output/key-wait.js';
 import { controlsOf } from './collect.js';
-import { sortInstances } from './instances.js';
 import { query, valueOf } from './query.js';
-import { detailsOf } from './report.js';
 
 /** Milliseconds. The answers only add to a command's result, which must not wait long for a store that it does not need. */
 const TIMEOUT = 2_000;
@@ -15,7 +13,7 @@ const TIMEOUT = 2_000;
  */
 export type ExplainKeys = (keys: readonly string[], arePending?: boolean | 'maybe') => Promise<string>;
 
-export function explainKeys(pipeline: Pipeline): ExplainKeys {
+export function explainKeys(pipeline: Pipeline, flags = ''): ExplainKeys {
   const { name, offsets, deadLetters } = pipeline;
   const read = async <T>(ask: () => Promise<T>): Promise<T | null> => valueOf(await query(ask, TIMEOUT));
   return async (keys, arePending = false) => {
@@ -28,7 +26,7 @@ export function explainKeys(pipeline: Pipeline): ExplainKeys {
     const instances = sortInstances(reports ?? [], null);
     const isStopped = reports?.length === 0;
     const sources = { details: detailsOf(instances), isStopped, controls, stored, now: Date.now() };
-    const explainer = new KeyExplainer(sources, commandsFor);
+    const explainer = new KeyExplainer(sources, commandsFor(flags));
     const texts = keys.map((key) => {
       const wait = explainer.of(key, arePending === true ? 'pending' : undefined);
       if (wait !== null) return waitText({ key, ...wait });

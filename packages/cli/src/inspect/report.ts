@@ -1,17 +1,17 @@
 import type { HeldKey, DeadLetterCounts, Order } from '@strandline/core';
 import {
+  detailsOf,
   KeyExplainer,
-  mergeDetails,
   problemsOf,
   shortKey,
+  sortInstances,
   splitHolds,
-  type InstanceDetails,
+  type Instances,
   type Problem,
   type ReplayHoldView,
   type StuckKey,
 } from '@strandline/pipeline';
-import { commandsFor } from '../output/key-wait.js';
-import { sortInstances, type Instances } from './instances.js';
+import { commandsFor, withFlags } from '../output/key-wait.js';
 import { lagOf, type Lag } from './lag.js';
 import type { PipelineSnapshot } from './collect.js';
 import { valueOf, type QueryResult, type FailedQuery } from './query.js';
@@ -59,7 +59,8 @@ export interface StatusReport extends Instances {
   readonly problems: readonly string[];
 }
 
-export function reportOf(snapshot: PipelineSnapshot): StatusReport {
+/** @param flags see `CommandContext.flagsFor` */
+export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
   const { pipeline, at } = snapshot;
   const offset = valueOf(snapshot.offset);
   const log = valueOf(snapshot.log);
@@ -110,22 +111,16 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     ...process,
     details,
     stores: storeFactsOf(rest, log?.isOwned === true),
-  });
+  }).map((one) => ({ ...one, action: withFlags(one.action, flags) }));
   const problems = problemDetails
     .filter(({ severity }) => severity !== 'info')
     .map(({ message, action }) => `${message.replace(/\.$/, '')}. ${action}`);
   const isStopped = problemDetails.some(({ code }) => code === 'NO_OWNER');
   const sources = { details, isStopped, controls, stored: snapshot.stored ?? null, now: at };
-  const stuckKeys = new KeyExplainer(sources, commandsFor)
+  const stuckKeys = new KeyExplainer(sources, commandsFor(flags))
     .stuck()
     .map((one) => ({ ...one, key: shortKey(one.key) }));
   return { ...rest, stuckKeys, problemDetails, problems };
-}
-
-/** Merges the details that the owners report. Null if none has readable details. */
-export function detailsOf({ owners }: Pick<Instances, 'owners'>): InstanceDetails | null {
-  const all = owners.flatMap(({ details }) => (details === null ? [] : [details]));
-  return all.length === 0 ? null : mergeDetails(all);
 }
 
 function failedQueries({

@@ -1,7 +1,6 @@
 import type { Order } from '@strandline/core';
-import { errorText, type ReplayHoldView, type StoreFacts } from '@strandline/pipeline';
+import { errorText, type Instances, type ReplayHoldView, type StoreFacts } from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
-import type { Instances } from './instances.js';
 import type { FailedQuery } from './query.js';
 
 /** The fields of a status report from which problems are derived. */

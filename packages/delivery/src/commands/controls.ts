@@ -139,7 +139,7 @@ export class ControlOperations implements ControlClient {
       return was && { paused: read.paused, held: read.held.filter((entry) => !entries.has(entry)) };
     };
     const result = await this.#change(edit);
-    const [, replay] = /^replay:([^:]+)/.exec(key) ?? [];
+    const [, replay] = /^replay:([^:]+)/.exec((was as HeldKey | null)?.key ?? key) ?? [];
     if (replay === undefined) return { ...result, was };
     const { name, offsets } = this.#context;
     if (!result.changed) await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);

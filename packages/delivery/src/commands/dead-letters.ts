@@ -1,5 +1,4 @@
 import {
-  joinCauses,
   PAGE_BYTES,
   pagesOf,
   requireDuration,
@@ -10,24 +9,29 @@ import {
   type Duration,
   type Finding,
   type DeadLetterCounts,
-  type DeadLetterFailure,
   type DeadLetterFilter,
   type DeadLetterLimits,
   type DeadLetterOutcome,
   type DeadLetterOverview,
   type MigrationReport,
+  type OutboxEvent,
   type WaitingKey,
 } from '@strandline/core';
+import type { GroupsConfig } from '../config/groups.js';
 import { LISTED_KEYS } from '../status/notable-keys.js';
 import { PipelineError } from '../support/errors.js';
 import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
 import { pages } from '../support/pages.js';
 import type { OperationsContext } from './context.js';
+import { GroupLetters } from './group-letters.js';
+import { listedKeys, listedOutcomes, overviewOf } from './listed-overview.js';
 
 /** A `DeadLetterFilter` whose `olderThan` may have a unit. */
 export interface DeadLetterQuery extends Omit<DeadLetterFilter, 'olderThan'> {
   readonly olderThan?: Duration;
+  /** The name that `groups.by` gives the event. No index has it, so all dead letters that match otherwise are read. */
+  readonly group?: string;
 }
 
 const PAGE = 100;
@@ -62,7 +66,8 @@ export interface DeadLetterClient {
   waitingKeys?(keys?: readonly string[]): Promise<readonly WaitingKey[]>;
   /**
    * Releases the keys of the matching dead letters, or all keys without a filter, and returns the keys.
-   * Skipped dead letters wait again, after the other dead letters of their key.
+   * Skipped dead letters wait again, after the other dead letters of their key. With `group`, a key is released only if its
+   * first waiting dead letter matches.
    */
   retry(filter?: DeadLetterQuery): Promise<readonly string[]>;
   /**
@@ -72,6 +77,13 @@ export interface DeadLetterClient {
   skip(key: string, letter?: string): Promise<DeadLetter | null>;
   /** Discards all waiting and skipped dead letters of a key, releases the key, and returns their number. */
   discard(key: string): Promise<number>;
+  /**
+   * Present with the option `groups`. Discards the waiting and skipped dead letters of a group, in all keys or in one, and
+   * returns their number. Those of other groups stay, and a key that is parked at one of them stays parked.
+   */
+  readonly discardGroup?: ((group: string, key?: string) => Promise<number>) | undefined;
+  /** Present with the option `groups`. Empty for an event that names no group. */
+  readonly groupOf?: ((event: OutboxEvent) => string) | undefined;
   /** Yields dead letters grouped by key, in order. It reads the table twice, and keeps only ids in memory. */
   export(filter?: DeadLetterQuery): AsyncIterable<DeadLetter>;
   /** Checks that the table accepts dead letters, and whether any need attention. Changes nothing. */
@@ -82,13 +94,24 @@ export interface DeadLetterClient {
 
 /** The dead letters of all of a pipeline's logs. Ids are unique across partitions, and a key belongs to one partition. */
 export class DeadLetterOperations implements DeadLetterClient {
+  readonly groupOf: DeadLetterClient['groupOf'];
+  readonly discardGroup: DeadLetterClient['discardGroup'];
+  readonly #groups: GroupsConfig | undefined;
   readonly #context: OperationsContext;
   readonly #store: DeadLetterStore;
   readonly #limits: DeadLetterLimits;
   #client: DeadLetterStoreClient | null = null;
   #closed = false;
 
-  constructor(context: OperationsContext, store: DeadLetterStore, limits: DeadLetterLimits) {
+  constructor(
+    context: OperationsContext,
+    store: DeadLetterStore,
+    limits: DeadLetterLimits,
+    groups?: GroupsConfig,
+  ) {
+    this.groupOf = groups?.nameOf;
+    this.discardGroup = groups && this.#discardGroup.bind(this);
+    this.#groups = groups;
     this.#context = context;
     this.#store = store;
     this.#limits = limits;
@@ -101,7 +124,13 @@ export class DeadLetterOperations implements DeadLetterClient {
     const readers = await this.#each(
       (client, name): ReadPage =>
         (page) =>
-          client.list(name, filterOf(filter), page),
+          filter.group === undefined
+            ? client.list(name, filterOf(filter), page)
+            : new GroupLetters(client, name, this.#groups, filter.group).list(
+                filterOf(filter),
+                page.after,
+                page.limit,
+              ),
     );
     const [first] = readers;
     return first && readers.length === 1 ? first({ after, limit }) : mergePages(readers, after, limit);
@@ -144,7 +173,14 @@ export class DeadLetterOperations implements DeadLetterClient {
   }
 
   async retry(filter: DeadLetterQuery = {}): Promise<readonly string[]> {
-    return (await this.#change((client, name) => client.retry(name, filterOf(filter)))).flat();
+    const { group } = filter;
+    const released = await this.#change(async (client, name) =>
+      group === undefined
+        ? client.retry(name, filterOf(filter))
+        : (await new GroupLetters(client, name, this.#groups, group).resolve(filterOf(filter), 'retry'))
+            .released,
+    );
+    return released.flat();
   }
 
   async skip(key: string, letter?: string): Promise<DeadLetter | null> {
@@ -177,6 +213,14 @@ export class DeadLetterOperations implements DeadLetterClient {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#client?.close();
+  }
+
+  async #discardGroup(group: string, key?: string): Promise<number> {
+    const filter = key === undefined ? {} : { key };
+    const results = await this.#change((client, name) =>
+      new GroupLetters(client, name, this.#groups, group).resolve(filter, 'discard'),
+    );
+    return sum(results.map(({ letters }) => letters));
   }
 
   async #change<T>(change: (client: DeadLetterStoreClient, name: string) => Promise<T>): Promise<T[]> {
@@ -231,7 +275,7 @@ async function idsByKey(
   filter: DeadLetterQuery,
 ): Promise<Map<string, { id: string; place: number }[]>> {
   const keys = new Map<string, { id: string; place: number }[]>();
-  for await (const page of pages((after) => client.list(filter, { after }))) {
+  for await (const page of pages((after) => client.list(filter, { after, limit: 10 * PAGE }))) {
     for (const { id, place, event } of page) {
       const known = keys.get(event.key);
       if (known === undefined) keys.set(event.key, [{ id, place }]);
@@ -241,77 +285,6 @@ async function idsByKey(
   return keys;
 }
 
-function filterOf({ olderThan, ...rest }: DeadLetterQuery): DeadLetterFilter {
+function filterOf({ olderThan, group: _group, ...rest }: DeadLetterQuery): DeadLetterFilter {
   return olderThan === undefined ? rest : { ...rest, olderThan: requireDuration(olderThan, 'olderThan') };
-}
-
-/** The store's own queries or, for a store without them, the same answers from its listing. */
-function overviewOf(client: DeadLetterStoreClient): DeadLetterOverview {
-  return (
-    client.overview ?? {
-      parkedKeys: async (pipeline) => (await client.counts(pipeline)).keys,
-      async failures(pipeline, first) {
-        for await (const page of pages(listing(client, pipeline, { state: 'waiting' }), first)) {
-          const failures = page.flatMap(failureOf);
-          if (failures.length > 0) return failures;
-        }
-        return [];
-      },
-      async findKey(pipeline, _prefix, matches) {
-        for await (const page of pages(listing(client, pipeline, {}))) {
-          const found = page.find(({ event }) => matches(event.key));
-          if (found !== undefined) return found.event.key;
-        }
-        return null;
-      },
-    }
-  );
-}
-
-async function listedOutcomes(
-  client: DeadLetterStoreClient,
-  pipeline: string,
-  events: readonly EventName[],
-): Promise<DeadLetterOutcome[]> {
-  const found: DeadLetterOutcome[] = [];
-  for (const key of new Set(events.map((event) => event.key))) {
-    for await (const page of pages(listing(client, pipeline, { key }))) {
-      for (const { event, state, reason } of page) {
-        const waiting = reason === 'overflow' ? 'released' : 'parked';
-        if (state !== 'handled')
-          found.push({ key, id: event.id, outcome: state === 'waiting' ? waiting : 'skipped' });
-      }
-    }
-  }
-  return found;
-}
-
-async function listedKeys(
-  client: DeadLetterStoreClient,
-  pipeline: string,
-  keys: readonly string[] | undefined,
-): Promise<WaitingKey[]> {
-  const first = new Map<string, DeadLetter>();
-  for (const filter of keys?.map((key) => ({ key })) ?? [{}])
-    for (const letter of await listing(client, pipeline, { ...filter, state: 'waiting' })(null))
-      if (letter.place < (first.get(letter.event.key)?.place ?? Infinity))
-        first.set(letter.event.key, letter);
-  return [...first].slice(0, keys?.length ?? LISTED_KEYS).map(([key, { reason, failure, parkedAt }]) => ({
-    key,
-    reason,
-    error: failure && { ...failure.error, message: joinCauses(failure.error) },
-    releaseAt: reason === 'overflow' ? parkedAt : null,
-  }));
-}
-
-function listing(
-  client: DeadLetterStoreClient,
-  pipeline: string,
-  filter: DeadLetterFilter,
-): (after: string | null) => Promise<readonly DeadLetter[]> {
-  return (after) => client.list(pipeline, filter, { after, limit: PAGE });
-}
-
-function failureOf({ id, event, failure }: DeadLetter): DeadLetterFailure[] {
-  return failure === null ? [] : [{ id, key: event.key, eventId: event.id, error: failure.error }];
 }

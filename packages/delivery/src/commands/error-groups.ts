@@ -1,8 +1,10 @@
 import {
   readThrown,
   shortError,
+  timedBy,
   withCauses,
   type DeadLetterOverview,
+  type FailureHistory,
   type ShortError,
 } from '@strandline/core';
 import type { SessionView } from '../session/view.js';
@@ -29,6 +31,9 @@ export interface ErrorGroup {
   readonly parked: number;
   /** Sample keys. Long ones are abbreviated. */
   readonly keys: readonly string[];
+  /** When the events that fail with it now first and last did so, ISO 8601 UTC. */
+  readonly firstSeenAt?: string;
+  readonly lastSeenAt?: string;
 }
 
 export interface ErrorGroups {
@@ -39,7 +44,12 @@ export interface ErrorGroups {
 }
 
 type KeyState = 'retrying' | 'halted' | 'parked';
-type Group = Record<KeyState, number> & { readonly error: ShortError; readonly keys: string[] };
+type Group = Record<KeyState, number> & {
+  readonly error: ShortError;
+  readonly keys: string[];
+  firstSeenAt?: string;
+  lastSeenAt?: string;
+};
 
 /** The errors of this process's failing keys, and of the parked keys of all processes. */
 export async function errorGroups(
@@ -58,7 +68,10 @@ export async function errorGroups(
       const { key, id } = strand.head.event;
       const { name, code } = shortError(strand.lastError);
       const message = withCauses(readThrown(strand.lastError).message, strand.lastError);
-      tally.add(strand.state === 'halted' ? 'halted' : 'retrying', key, id, { name, code, message });
+      const history = timedBy(strand.failureHistory, (at) =>
+        new Date(Date.now() - performance.now() + at).toISOString(),
+      );
+      tally.add(strand.state === 'halted' ? 'halted' : 'retrying', key, id, { name, code, message }, history);
     }
   }
   try {
@@ -81,9 +94,9 @@ async function addParked(
   for (let after: string | null = null; seen.size < MAX_PARKED;) {
     const page = await overview.failures(pipeline, after);
     if (page.length === 0) return;
-    for (const { id, key, eventId, error } of page) {
+    for (const { id, key, eventId, error, history = [] } of page) {
       const state = seen.has(shortKey(key)) ? null : storedState(key, sessions);
-      if (state !== null) tally.add(state, key, eventId, error);
+      if (state !== null) tally.add(state, key, eventId, error, history);
       seen.add(shortKey(key));
       after = id;
     }
@@ -100,20 +113,46 @@ function storedState(key: string, sessions: readonly SessionView[]): KeyState | 
   return 'parked';
 }
 
+/** An event may have failed with other errors before. */
+function timesOfLastError(history: FailureHistory): string[] {
+  const patterns = history.map(
+    ({ error }) => `${error.name} ${history.length > 1 ? errorPattern(error.message, []) : ''}`,
+  );
+  return history
+    .filter((_, index) => patterns[index] === patterns.at(-1))
+    .flatMap(({ firstFailedAt, lastFailedAt }) => [firstFailedAt, lastFailedAt]);
+}
+
 class Tally {
   partial = false;
   readonly #groups = new Map<string, Group>();
 
-  add(state: KeyState, key: string, eventId: string, { name, code, message }: ShortError): void {
+  add(
+    state: KeyState,
+    key: string,
+    eventId: string,
+    { name, code, message }: ShortError,
+    history: FailureHistory,
+  ): void {
     const error = { name, code, message: errorPattern(message, [key, eventId]) };
     const signature = JSON.stringify(error);
-    const group = this.#groups.get(signature) ?? { error, retrying: 0, halted: 0, parked: 0, keys: [] };
+    const group: Group = this.#groups.get(signature) ?? {
+      error,
+      retrying: 0,
+      halted: 0,
+      parked: 0,
+      keys: [],
+    };
     if (!this.#groups.has(signature) && this.#groups.size === MAX_GROUPS) {
       this.partial = true;
       return;
     }
     this.#groups.set(signature, group);
     group[state] += 1;
+    for (const time of timesOfLastError(history)) {
+      if (time <= (group.firstSeenAt ?? time)) group.firstSeenAt = time;
+      if (time >= (group.lastSeenAt ?? time)) group.lastSeenAt = time;
+    }
     if (group.keys.length < SAMPLE_KEYS) group.keys.push(shortKey(key));
   }
 

@@ -1,4 +1,4 @@
-import { shortError } from '@strandline/core';
+import { shortError, type OutboxEvent } from '@strandline/core';
 import { summariesOf } from '../support/pages.js';
 import { unknownEvent } from '../session/interventions.js';
 import {
@@ -24,6 +24,15 @@ export interface PayloadView {
   /** The length of the full text, in characters. */
   readonly length: number;
   readonly cut: boolean;
+}
+
+export function payloadViewOf(
+  { payloadText: text }: OutboxEvent,
+  limit = DEFAULT_PAYLOAD_LENGTH,
+): PayloadView {
+  if (text === null) return { text, length: 0, cut: false };
+  const shown = text.slice(0, Math.max(0, Math.min(limit, MAX_PAYLOAD_LENGTH)));
+  return { text: shown, length: text.length, cut: shown.length < text.length };
 }
 
 /** Inspects a pipeline's keys. Only the owner has their live events. */
@@ -64,21 +73,20 @@ export class KeyOperations {
     };
   }
 
-  async payload(key: string, position: string, limit = DEFAULT_PAYLOAD_LENGTH): Promise<PayloadView> {
+  async payload(key: string, position: string, limit?: number): Promise<PayloadView> {
     const session = await requireSession(this.#context, key);
     const event = eventOf(session, key, position);
     if (event === null) throw unknownEvent(key, position);
-    const text = event.payloadText;
-    if (text === null) return { text, length: 0, cut: false };
-    const shown = text.slice(0, Math.max(0, Math.min(limit, MAX_PAYLOAD_LENGTH)));
-    return { text: shown, length: text.length, cut: shown.length < text.length };
+    return payloadViewOf(event, limit);
   }
 
   async #deadLettersOf(key: string): Promise<Pick<KeyView, 'letters' | 'lettersError'>> {
     if (this.#deadLetters === null) return { letters: null, lettersError: null };
     try {
       const list = this.#deadLetters.list.bind(this.#deadLetters, { key });
-      const letters = await summariesOf(list, { limit: LISTED_DEAD_LETTERS }, deadLetterViewOf);
+      const letters = await summariesOf(list, { limit: LISTED_DEAD_LETTERS }, (letter) =>
+        deadLetterViewOf(letter, this.#deadLetters?.groupOf?.(letter.event)),
+      );
       return { letters, lettersError: null };
     } catch (error) {
       return { letters: null, lettersError: shortError(error) };

@@ -1,5 +1,5 @@
 import { PipelineError } from '../support/errors.js';
-import { abbreviatedPrefix, isSameKey } from '../support/short-key.js';
+import { abbreviatedPrefix, isSameKey, printablePrefix } from '../support/short-key.js';
 import type { OperationsContext } from './context.js';
 import type { DeadLetterOperations } from './dead-letters.js';
 
@@ -9,7 +9,7 @@ export async function resolveKey(
   deadLetters: DeadLetterOperations | null,
   text: string,
 ): Promise<string> {
-  const prefix = abbreviatedPrefix(text);
+  const prefix = printablePrefix(text);
   if (prefix === null) return text;
   const matches = (key: string): boolean => key.startsWith(prefix) && isSameKey(key, text);
   for (const key of keysInMemory(context)) if (matches(key)) return key;
@@ -20,6 +20,8 @@ export async function resolveKey(
   const { held } = await context.offsets.controls.load(context.name);
   const heldKey = held.find(({ key }) => matches(key))?.key;
   if (heldKey !== undefined) return heldKey;
+  // A short key may have that form by chance.
+  if (abbreviatedPrefix(text) === null) return text;
   throw new PipelineError(
     'PIPELINE_KEY_UNKNOWN',
     `No key with the abbreviation ${JSON.stringify(text)} has events in this process or in the dead-letter table.`,

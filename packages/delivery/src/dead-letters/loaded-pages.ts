@@ -135,10 +135,17 @@ export class LoadedPages {
       this.#context.executor.groups?.setTrouble(group, 'hanging');
   }
 
-  /** Both commands remove the key's first waiting dead letter, which is the page's head or one that is not marked yet. */
+  /**
+   * A command removes the key's first waiting dead letter, which is the page's head or one that is not marked yet. The discard of a
+   * group can also take later ones, so the page ends here before the next event of another group, which is read again in its turn.
+   */
   async #check(page: Page): Promise<void> {
     const { strand, letters } = page;
     page.checkedAt = Infinity;
+    const { groups } = this.#context.executor;
+    const names = groups === null ? [] : strand.events().map(groups.nameOf);
+    const other = names.findIndex((name) => name !== names[0]);
+    if (other > 0) strand.cut(Math.max(other, strand.inFlight));
     const found = await this.#parts.table.call((store, fence) => store.read(fence, strand.key, 1));
     if (found === null || !this.#pages.has(strand)) return;
     const isCurrent = letters.slice(0, page.marked + 1).some(({ id }) => id === found[0]?.id);

@@ -21,6 +21,8 @@ export interface WaitingEvent {
   readonly type: string | null;
   readonly position: string;
   readonly committedAt: string;
+  /** Present with the option `groups`. */
+  readonly group?: string;
   /** Whether the running handler call has this event. */
   readonly inFlight: boolean;
 }
@@ -32,6 +34,10 @@ export interface DeadLetterView {
   readonly reason: DeadLetter['reason'];
   readonly parkedAt: string;
   readonly event: { readonly id: string; readonly type: string | null; readonly position: string };
+  /** Its sequence number within the key, its event's commit time and, with the option `groups`, its group. */
+  readonly place?: number;
+  readonly committedAt?: string;
+  readonly group?: string;
   readonly attempts: number;
   readonly lastFailedAt: string | null;
   readonly error: ShortError | null;
@@ -90,11 +96,12 @@ export function liveViewOf(
   const events = strand === undefined ? [] : strand.events(Math.min(strand.length, LISTED_EVENTS));
   return {
     strand: strand === undefined ? null : viewOf(strand, snapshotOf(session, [strand])),
-    waiting: events.map(({ id, type, position, transaction }, n) => ({
-      id,
-      type,
-      position,
-      committedAt: transaction.commitTime,
+    waiting: events.map((event, n) => ({
+      id: event.id,
+      type: event.type,
+      position: event.position,
+      committedAt: event.transaction.commitTime,
+      ...(executor.groups && { group: executor.groups.nameOf(event) }),
       inFlight: n < inFlight,
     })),
     parked:
@@ -118,14 +125,17 @@ export function eventOf({ executor }: SessionView, key: string, position: string
   return entries.find(({ event }) => event.position === position)?.event ?? null;
 }
 
-export function deadLetterViewOf(letter: DeadLetter): DeadLetterView {
-  const { id, state, reason, parkedAt, event, failure } = letter;
+export function deadLetterViewOf(letter: DeadLetter, group?: string): DeadLetterView {
+  const { id, place, state, reason, parkedAt, event, failure } = letter;
   return {
     id,
     state,
     reason,
     parkedAt,
     event: { id: event.id, type: event.type, position: event.position },
+    place,
+    committedAt: event.transaction.commitTime,
+    ...(group !== undefined && { group }),
     attempts: failure?.attempts ?? 0,
     lastFailedAt: failure?.lastFailedAt ?? null,
     error:

@@ -101,7 +101,7 @@ export const PROBLEMS = {
   ],
   NO_OWNER: [
     'critical',
-    'No process holds the pipeline or reports that it does. Only in `status`.',
+    'No process holds the pipeline or reports that it does. Only in `status` and the console.',
     'Start it with strandline run',
   ],
   OWNER_NOT_REPORTING: [
@@ -114,10 +114,14 @@ export const PROBLEMS = {
     'Some partitions have no owner. Only in `status`.',
     'If this outlasts a rebalance, check the logs of the processes',
   ],
-  QUERY_FAILED: ['warning', 'The command cannot query a store or the source. Only in `status`.', DOCTOR],
+  QUERY_FAILED: [
+    'warning',
+    'The command cannot query a store or the source. Only in `status` and the console.',
+    DOCTOR,
+  ],
   REPORT_UNREADABLE: [
     'warning',
-    "The owner's report has an unknown format. Only in `status`.",
+    "The owner's report has an unknown format. Only in `status` and the console.",
     'Run the command from the same release as the owner',
   ],
   SOURCE_UNSAFE: [
@@ -133,7 +137,7 @@ export const PROBLEMS = {
   GROUPS_FAILING: [
     'warning',
     'An outage of some groups: the circuit breaker of each is open, or its calls time out. The other groups continue. A tenant that has left can be [removed](../guides/groups.md#remove-a-tenant).',
-    `${NO_ACTION_HERE}: each group resumes by itself once its cause is fixed`,
+    `${NO_ACTION_HERE}: each group resumes by itself once its cause is fixed. If one has left for good, discard its dead letters by group`,
   ],
   GROUPS_STARVING: [
     'warning',

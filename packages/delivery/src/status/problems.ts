@@ -1,4 +1,5 @@
 import { byReplay, entryKey } from '../state/replay-holds.js';
+import { keyArgument } from '../support/shell-word.js';
 import { groupProblems } from './group-problems.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import type { KeyFacts } from './key-wait.js';
@@ -47,6 +48,7 @@ export interface StoreFacts {
 const PLACES = {
   offsets: ['the offset store', ['OFFSETS_UNREACHABLE']],
   source: ['the source', ['SOURCE_UNREACHABLE', 'REOPENING']],
+  reports: ["the owner's report", []],
   deadLetters: ['the dead-letter table', SQL_STORE],
 } as const;
 
@@ -312,7 +314,7 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
     const keys =
       others.length > 0 ? count(others.length + 1, 'key') : key === null ? 'all keys' : `key ${key}`;
     const message = `the replay ${replay} has held ${keys} since ${at}: live events wait until it has finished`;
-    const action = `If it has stopped, start it again, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : entry}`;
+    const action = `If it has stopped, start it again, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : keyArgument(entry)}`;
     yield problem('REPLAY_HOLD', message, { action });
   }
   if (stores === undefined && details?.paused === 'replay')

@@ -77,7 +77,9 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     const { name, log, signal, identity } = context;
     this.#config = config;
     this.#context = context;
-    this.history = config.history ? new HistoryOperations(context, config.history, this.deadLetters) : null;
+    this.history = config.history
+      ? new HistoryOperations(context, config, config.history, this.deadLetters)
+      : null;
     const states =
       config.history &&
       this.deadLetters &&

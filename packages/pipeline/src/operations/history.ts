@@ -1,15 +1,20 @@
-import type { HistoryEntry, DeadLetterState, Position } from '@strandline/core';
+import type { HistoryEntry, DeadLetter, DeadLetterState, OutboxEvent, Position } from '@strandline/core';
 import {
   discardedAmong,
   mayBeOf,
   pages,
+  payloadViewOf,
+  PipelineError,
   validated,
   type DeadLetterClient,
   type HistoryConfig,
   type OperationsContext,
+  type PayloadView,
+  type PipelineConfig,
 } from '@strandline/delivery';
 import { isLogSpan } from '@strandline/recovery';
 import { z } from 'zod';
+import { RecordedContent, type MissingContent } from './recorded-content.js';
 
 export interface RecordedEvent {
   readonly id: string;
@@ -22,6 +27,17 @@ export interface RecordedEvent {
    * or discarded. `filtered`: the pipeline's `filter` dropped it.
    */
   readonly state: 'delivered' | 'pending' | 'parked' | 'skipped' | 'filtered';
+  /** With `describe`: its type and, with the option `groups`, its group. If they are unknown, `row` says why. */
+  readonly type?: string | null;
+  readonly group?: string;
+  readonly row?: MissingContent;
+}
+
+interface KeyQuery {
+  /** 1 to 1,000,000, by default 100. */
+  readonly limit?: number | undefined;
+  /** Adds each event's type and group, from its dead letter, the history's payloads or its outbox row. */
+  readonly describe?: boolean;
 }
 
 export interface KeyEvents {
@@ -46,12 +62,30 @@ export interface HistoryCoverage {
 
 /** The recorded events of a pipeline, from any process that has its definition. Errors are those of the SQL store. */
 export interface HistoryClient {
-  /** Looks a key up by an index. `limit` is 1 to 1,000,000, by default 100. Throws `PIPELINE_CONTROL` for a wrong one. */
-  ofKey(key: string, options?: { readonly limit?: number | undefined }): Promise<KeyEvents>;
+  /** Looks a key up by an index. Throws `PIPELINE_CONTROL` for a wrong option. */
+  ofKey(key: string, options?: KeyQuery): Promise<KeyEvents>;
+  /**
+   * The payload of one of a key's newest 1,000 events, up to 16,384 characters. Throws `PIPELINE_KEY_UNKNOWN` if it is not recorded,
+   * or its row is gone or has changed. Absent from older releases, which a config may import, and which lack `describe` too.
+   */
+  payload?(key: string, event: Pick<RecordedEvent, 'id' | 'position'>): Promise<PayloadView>;
   coverage(): Promise<HistoryCoverage>;
 }
 
-const querySchema = z.strictObject({ key: z.string(), limit: z.int().min(1).max(1_000_000).default(100) });
+const querySchema = z.strictObject({
+  key: z.string(),
+  limit: z.int().min(1).max(1_000_000).default(100),
+  describe: z.boolean().default(false),
+});
+
+const SEARCHED_FOR_PAYLOAD = 1_000;
+
+const KEEP_PAYLOADS = 'To keep the payloads of later events, set history: { payloads: true }.';
+const MISSING: Readonly<Record<MissingContent, readonly [problem: string, remedy: string]>> = {
+  deleted: ['The outbox no longer has the row of that event.', KEEP_PAYLOADS],
+  changed: ['The row of that event has changed since it was read.', KEEP_PAYLOADS],
+  unreadable: ['The row of that event cannot be read.', 'Run strandline doctor.'],
+};
 
 const STATES: Readonly<Record<DeadLetterState, RecordedEvent['state']>> = {
   waiting: 'parked',
@@ -64,15 +98,22 @@ export class HistoryOperations implements HistoryClient {
   readonly #context: OperationsContext;
   readonly #config: HistoryConfig;
   readonly #deadLetters: DeadLetterClient | null;
+  readonly #content: RecordedContent;
 
-  constructor(context: OperationsContext, config: HistoryConfig, deadLetters: DeadLetterClient | null) {
+  constructor(
+    context: OperationsContext,
+    pipeline: PipelineConfig,
+    config: HistoryConfig,
+    deadLetters: DeadLetterClient | null,
+  ) {
+    this.#content = new RecordedContent(context, pipeline, config.store);
     this.#context = context;
     this.#config = config;
     this.#deadLetters = deadLetters;
   }
 
-  async ofKey(key: string, options: { readonly limit?: number | undefined } = {}): Promise<KeyEvents> {
-    const { limit } = validated(
+  async ofKey(key: string, options: KeyQuery = {}): Promise<KeyEvents> {
+    const { limit, describe } = validated(
       querySchema,
       { key, ...options },
       'history',
@@ -86,8 +127,16 @@ export class HistoryOperations implements HistoryClient {
       if (entries.length === 0) continue;
       // Read in the order in which an event moves: from pending to the dead-letter table, and from there to a mark.
       const pending = new Set(await store.pendingIds(name));
-      const stored = await this.#deadLetterStates(key, entries);
+      const stored = new Map<HistoryEntry, RecordedEvent['state']>();
+      const described = new Map<HistoryEntry, Partial<RecordedEvent>>();
+      for await (const [entry, { state, event }] of this.#deadLettersOf(key, entries)) {
+        stored.set(entry, STATES[state]);
+        if (describe) described.set(entry, this.#describe(event));
+      }
       const discarded = new Set(await discardedAmong(store, name, entries));
+      const unknown = describe ? entries.filter((entry) => !described.has(entry)) : [];
+      for await (const [entry, event] of this.#content.of(name, unknown))
+        described.set(entry, this.#describe(event));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';
@@ -100,11 +149,30 @@ export class HistoryOperations implements HistoryClient {
           committedAt: entry.transaction.commitTime,
           transaction: entry.transaction.id,
           state: stateOf(entry),
+          ...described.get(entry),
         })),
       );
     }
     const events = found.slice(0, limit).reverse();
     return { key, events, more: found.length > limit };
+  }
+
+  async payload(key: string, { id, position }: Pick<RecordedEvent, 'id' | 'position'>): Promise<PayloadView> {
+    for (const name of await this.#context.runner.storedNames()) {
+      const newest = await this.#config.store.newest(name, key, SEARCHED_FOR_PAYLOAD);
+      const entry = newest.find((one) => one.id === id && one.position === position);
+      if (entry === undefined) continue;
+      for await (const [, { event }] of this.#deadLettersOf(key, [entry])) return payloadViewOf(event);
+      for await (const [, event] of this.#content.of(name, [entry])) {
+        if (typeof event === 'string') throw new PipelineError('PIPELINE_KEY_UNKNOWN', ...MISSING[event]);
+        return payloadViewOf(event);
+      }
+    }
+    throw new PipelineError(
+      'PIPELINE_KEY_UNKNOWN',
+      "That event is not among the key's newest recorded events.",
+      'List the events of the key again.',
+    );
   }
 
   async coverage(): Promise<HistoryCoverage> {
@@ -118,17 +186,20 @@ export class HistoryOperations implements HistoryClient {
     return { retention, payloads, ranges };
   }
 
-  async #deadLetterStates(
+  #describe(event: OutboxEvent | MissingContent): Partial<RecordedEvent> {
+    if (typeof event === 'string') return { row: event };
+    const group = this.#deadLetters?.groupOf?.(event);
+    return { type: event.type, ...(group !== undefined && { group }) };
+  }
+
+  async *#deadLettersOf(
     key: string,
     entries: readonly HistoryEntry[],
-  ): Promise<ReadonlyMap<HistoryEntry, RecordedEvent['state']>> {
+  ): AsyncGenerator<readonly [HistoryEntry, DeadLetter]> {
     const byId = new Map<string, HistoryEntry[]>();
     for (const entry of entries) byId.set(entry.id, [...(byId.get(entry.id) ?? []), entry]);
-    const states = new Map<HistoryEntry, RecordedEvent['state']>();
     for await (const page of pages((after) => this.#deadLetters?.list({ key }, { after, limit: 1_000 })))
       for (const letter of page)
-        for (const entry of byId.get(letter.event.id)?.filter(mayBeOf(letter)) ?? [])
-          states.set(entry, STATES[letter.state]);
-    return states;
+        for (const entry of byId.get(letter.event.id)?.filter(mayBeOf(letter)) ?? []) yield [entry, letter];
   }
 }

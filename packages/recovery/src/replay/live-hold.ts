@@ -300,9 +300,7 @@ export class LiveHold {
 
   /** The command that gives up an unfinished replay. */
   get #abandonAdvice(): string {
-    const { request } = this.#options;
-    const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
-    const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);
+    const shown = entryKey(this.#options.request.name, undefined);
     return `Run it again, or abandon it with: strandline keys release ${shown}`;
   }
 

@@ -103,7 +103,7 @@ async function notHeldError(
 }
 
 export async function list(
-  { pipeline, client, streams }: ControlContext,
+  { pipeline, client, streams, flagsFor }: ControlContext,
   options: PipelineOptions,
 ): Promise<void> {
   const controls = await client.controls();
@@ -112,7 +112,7 @@ export async function list(
   const { operators, replays } = splitHolds(whole);
   const explainer = new KeyExplainer(
     { controls, details: null, stored: null, isStopped: false, now: Date.now() },
-    commandsFor,
+    commandsFor(flagsFor(pipeline)),
   );
   const explained = (key: string | null): string => {
     const wait = explainer.of(key ?? '');

@@ -8,13 +8,14 @@ import {
   type PipelineOptions,
 } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
+import { CliError } from '../../errors.js';
 import { explainKeys } from '../../inspect/explain-keys.js';
 import { exportLetters, type ExportOptions } from './export.js';
 import { list, type ListOptions } from './list.js';
 import { withFilter, withState, type DeadLetterContext } from './options.js';
 import { isEverything, retry, type RetryOptions } from './retry.js';
 import { show } from './show.js';
-import { discard, skip, type KeyOptions } from './skip-discard.js';
+import { discard, skip, type DiscardOptions, type KeyOptions } from './skip-discard.js';
 
 const HELP = `
 These commands need only access to the dead-letter table; the pipeline may be running or stopped. A running pipeline
@@ -32,13 +33,25 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .command('dead-letters')
     .description('inspect, retry, skip or discard dead letters')
     .addHelpText('after', HELP);
-  const run = <Options extends PipelineOptions & { readonly key?: string }>(
+  const run = <Options extends PipelineOptions & { readonly key?: string; readonly group?: string }>(
     options: Options,
     command: (context: DeadLetterContext, options: Options) => Promise<void>,
     confirms?: string,
   ): Promise<void> =>
-    runner.run(options, { needs: 'deadLetters', keepLogLevel: true, confirms }, async (context, [pipeline]) =>
-      command({ ...context, explain: explainKeys(pipeline) }, await withFullKey(pipeline, options)),
+    runner.run(
+      options,
+      { needs: 'deadLetters', keepLogLevel: true, confirms },
+      async (context, [pipeline]) => {
+        // An older release would ignore the group, and act on every dead letter.
+        if (options.group !== undefined && context.client.groupOf === undefined)
+          throw new CliError(
+            'CLI_PIPELINE',
+            `Pipeline ${pipeline.name} has no groups, or its config imports an older release. Nothing was changed.`,
+            'Select the dead letters with --key.',
+          );
+        const explain = explainKeys(pipeline, context.flagsFor(pipeline.name));
+        await command({ ...context, explain }, await withFullKey(pipeline, options));
+      },
     );
 
   withState(withFilter(withJson(withPipeline(group.command('list')))))
@@ -69,9 +82,14 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .action((options: KeyOptions) => run(options, skip, 'Skipping a dead letter'));
 
   withYes(withJson(withPipeline(group.command('discard'))))
-    .description('discard all waiting and skipped dead letters of a key')
-    .requiredOption('-k, --key <key>', 'the event key')
-    .action((options: KeyOptions) => run(options, discard, 'Discarding dead letters'));
+    .description('discard all waiting and skipped dead letters of a key or a group')
+    .option('-k, --key <key>', 'the event key')
+    .option('--group <name>', 'only events of this group, in all keys or in that of --key')
+    .action((options: DiscardOptions, command: Command) => {
+      if ((options.key ?? options.group) === undefined)
+        command.error("error: required option '-k, --key <key>' not specified, nor '--group <name>'");
+      return run(options, discard, 'Discarding dead letters');
+    });
 
   withState(withFilter(withPipeline(group.command('export'))))
     .description('print full dead letters as JSON lines, in order within each key')

@@ -1,7 +1,8 @@
+import { letterRecord } from '@strandline/pipeline';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { writtenToReader } from '../../output/streams.js';
 import { amount, json } from '../../output/text.js';
-import { letterRecord, countsLine } from './letter-record.js';
+import { countsLine } from './letter-record.js';
 import {
   filterOf,
   UNRESOLVED,

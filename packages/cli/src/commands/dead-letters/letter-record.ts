@@ -1,53 +1,21 @@
-import {
-  recordOf,
-  redactedFailure,
-  withoutCredentials,
-  type DeadLetterCounts,
-  type DeadLetter,
-  type EventRecord,
-  type Failure,
-} from '@strandline/core';
+import { withoutCredentials, type DeadLetterCounts, type DeadLetter, type Failure } from '@strandline/core';
 import { shortKey } from '@strandline/pipeline';
 import { amount } from '../../output/text.js';
 
-/** The JSON form of a dead letter, including its payload, as `show` and `export` print it. */
-export interface LetterRecord extends Pick<DeadLetter, 'id' | 'place' | 'state' | 'reason' | 'parkedAt'> {
-  readonly failure: Failure | null;
-  readonly event: EventRecord;
-}
-
-export function letterRecord({
-  id,
-  place,
-  state,
-  reason,
-  parkedAt,
-  failure,
-  event,
-}: DeadLetter): LetterRecord {
-  return {
-    id,
-    place,
-    state,
-    reason,
-    parkedAt,
-    failure: failure && redactedFailure(failure),
-    event: recordOf(event),
-  };
-}
-
-/** A dead letter as `list` prints it. Of the application's data it includes only the key, id and type. */
+/** A dead letter as `list` prints it. Of the application's data it includes only the key, id, type and group. */
 export interface LetterSummary extends Pick<DeadLetter, 'id' | 'place' | 'state' | 'reason' | 'parkedAt'> {
   readonly key: string;
   readonly event: string;
   readonly type: string | null;
+  /** Present with the option `groups`. */
+  readonly group?: string;
   readonly position: string;
   readonly attempts: number;
   readonly lastFailedAt: string | null;
   readonly error: Omit<Failure['error'], 'stack'> | null;
 }
 
-export function letterSummary(letter: DeadLetter): LetterSummary {
+export function letterSummary(letter: DeadLetter, group?: string): LetterSummary {
   const { id, place, state, reason, parkedAt, event, failure } = letter;
   const { name, code, message, causes } = failure?.error ?? {};
   return {
@@ -59,6 +27,7 @@ export function letterSummary(letter: DeadLetter): LetterSummary {
     key: shortKey(event.key),
     event: event.id,
     type: event.type,
+    ...(group !== undefined && { group: shortKey(group) }),
     position: event.position,
     attempts: failure?.attempts ?? 0,
     lastFailedAt: failure?.lastFailedAt ?? null,

@@ -1,5 +1,5 @@
-import { cutChain, joinCauses, type DeadLetterFilter } from '@strandline/core';
-import { summariesOf, type DeadLetterClient } from '@strandline/pipeline';
+import { cutChain, joinCauses } from '@strandline/core';
+import { summariesOf, type DeadLetterClient, type DeadLetterQuery } from '@strandline/pipeline';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable, table } from '../../output/text.js';
@@ -21,7 +21,7 @@ export interface ListOptions extends PipelineOptions, FilterOptions {
 const MAX_ERROR_LENGTH = 100;
 const MAX_EXPLAINED = 10;
 
-const HEAD = ['NUMBER', 'KEY', 'EVENT', 'TYPE', 'STATE', 'REASON', 'ATTEMPTS', 'PARKED AT', 'ERROR'];
+const HEAD = ['NUMBER', 'KEY', 'EVENT', 'TYPE', 'STATE', 'REASON', 'ATTEMPTS', 'PARKED AT'];
 
 /** Prints the matching dead letters, oldest first, without payloads. */
 export async function list(
@@ -36,7 +36,10 @@ export async function list(
     await written(streams.stdout, json({ pipeline, counts, letters, next }));
     return;
   }
-  const rows = letters.length === 0 ? '' : table([HEAD, ...letters.map(row)]);
+  const rows =
+    letters.length === 0
+      ? ''
+      : table([[...HEAD, ...(client.groupOf ? ['GROUP'] : []), 'ERROR'], ...letters.map(row)]);
   const more = next === null ? '' : `; next page: --after ${next}`;
   const shown = `${amount(letters.length, 'dead letter')} shown${more}\n`;
   const waiting = [...new Set(letters.filter(({ state }) => state === 'waiting').map(({ key }) => key))];
@@ -49,8 +52,12 @@ export async function list(
 async function matching(client: DeadLetterClient, options: ListOptions): Promise<LetterSummary[]> {
   const filter = filterOf(options);
   const { state } = options;
-  const read = (query: DeadLetterFilter): Promise<LetterSummary[]> =>
-    summariesOf((page) => client.list(query, page), options, letterSummary);
+  const read = (query: DeadLetterQuery): Promise<LetterSummary[]> =>
+    summariesOf(
+      (page) => client.list(query, page),
+      options,
+      (letter) => letterSummary(letter, client.groupOf?.(letter.event)),
+    );
   if (state !== 'unresolved') return read(state === 'all' ? filter : { ...filter, state });
   const found: LetterSummary[] = [];
   for (const one of UNRESOLVED) found.push(...(await read({ ...filter, state: one })));
@@ -64,8 +71,10 @@ function compareNumbers(a: string, b: string): number {
 }
 
 function row(letter: LetterSummary): string[] {
-  const { id, key, event, type, state, reason, attempts, parkedAt, error } = letter;
-  return [id, key, event, type ?? '', state, reason, String(attempts), parkedAt, line(error)].map(printable);
+  const { id, key, event, type, state, reason, attempts, parkedAt, group = [], error } = letter;
+  return [id, key, event, type ?? '', state, reason, String(attempts), parkedAt, group, line(error)]
+    .flat()
+    .map(printable);
 }
 
 function line(error: LetterSummary['error']): string {

@@ -1,5 +1,5 @@
-import type { DeadLetterFilter, DeadLetterState } from '@strandline/core';
-import type { DeadLetterClient } from '@strandline/pipeline';
+import type { DeadLetterState } from '@strandline/core';
+import type { DeadLetterClient, DeadLetterQuery } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import { parseDuration } from '../../command-kit/options.js';
 import type { CommandContext } from '../../command-kit/runner.js';
@@ -9,6 +9,7 @@ export type DeadLetterContext = CommandContext<DeadLetterClient> & { readonly ex
 
 export interface FilterOptions {
   readonly key?: string;
+  readonly group?: string;
   readonly type?: string;
   readonly error?: string;
   /** Milliseconds. */
@@ -23,6 +24,7 @@ export const UNRESOLVED: readonly DeadLetterState[] = ['waiting', 'skipped'];
 export function withFilter(command: Command): Command {
   return command
     .option('-k, --key <key>', 'only this key')
+    .option('--group <name>', 'only events of this group')
     .option('--type <type>', 'only this event type')
     .option('--error <text>', 'only errors whose name, code, message or causes contain this text')
     .addOption(
@@ -47,9 +49,10 @@ export function withState(command: Command): Command {
 }
 
 /** Builds a filter from the given options, omitting the others. */
-export function filterOf({ key, type, error, olderThan }: FilterOptions): DeadLetterFilter {
+export function filterOf({ key, group, type, error, olderThan }: FilterOptions): DeadLetterQuery {
   return {
     ...(key === undefined ? {} : { key }),
+    ...(group === undefined ? {} : { group }),
     ...(type === undefined ? {} : { type }),
     ...(error === undefined ? {} : { error }),
     ...(olderThan === undefined ? {} : { olderThan }),

@@ -1,10 +1,10 @@
 import type { FailureHistory } from '@strandline/core';
-import { errorText, shortKey } from '@strandline/pipeline';
+import { errorText, letterRecord, shortKey, type LetterRecord } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { json, printable, printableLines, table } from '../../output/text.js';
-import { letterRecord, countsLine, type LetterRecord } from './letter-record.js';
+import { countsLine } from './letter-record.js';
 import type { DeadLetterContext } from './options.js';
 
 export async function show(

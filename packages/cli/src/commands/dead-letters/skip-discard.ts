@@ -12,6 +12,11 @@ export interface KeyOptions extends PipelineOptions {
   readonly yes?: true;
 }
 
+/** It has a key, a group or both. */
+export interface DiscardOptions extends Partial<KeyOptions> {
+  readonly group?: string;
+}
+
 export async function skip(
   { pipeline, client, streams }: DeadLetterContext,
   options: KeyOptions,
@@ -23,7 +28,7 @@ export async function skip(
     streams,
   );
   const skipped = await client.skip(key);
-  if (skipped === null) throw noDeadLetter(key);
+  if (skipped === null) throw noDeadLetter(`key ${printable(shortKey(key))}`);
   const counts = await client.counts();
   await written(
     streams.stdout,
@@ -34,31 +39,35 @@ export async function skip(
   );
 }
 
-function noDeadLetter(key: string): CliError {
+function noDeadLetter(subject: string): CliError {
   return new CliError(
     'CLI_NOTHING_FOUND',
-    `Key ${printable(shortKey(key))} has no matching dead letter. Nothing was changed.`,
+    `${subject.charAt(0).toUpperCase()}${subject.slice(1)} has no matching dead letter. Nothing was changed.`,
     'List the keys with strandline dead-letters list.',
   );
 }
 
 export async function discard(
   { pipeline, client, streams }: DeadLetterContext,
-  options: KeyOptions,
+  options: DiscardOptions,
 ): Promise<void> {
-  const { key, yes } = options;
+  const { key, group, yes } = options;
+  const subject = Object.entries({ group, key })
+    .flatMap(([kind, name]) => (name === undefined ? [] : `${kind} ${printable(shortKey(name))}`))
+    .join(' in ');
   await confirm(
-    `Discard all waiting and skipped dead letters of key ${printable(shortKey(key))}? This cannot be undone.`,
+    `Discard all waiting and skipped dead letters of ${subject}? This cannot be undone.`,
     yes,
     streams,
   );
-  const discarded = await client.discard(key);
-  if (discarded === 0) throw noDeadLetter(key);
+  const discarded =
+    (await (group === undefined ? client.discard(key ?? '') : client.discardGroup?.(group, key))) ?? 0;
+  if (discarded === 0) throw noDeadLetter(subject);
   const counts = await client.counts();
   await written(
     streams.stdout,
     options.json === true
       ? json({ pipeline, counts, discarded })
-      : `Discarded ${amount(discarded, 'dead letter')} of key ${printable(shortKey(key))}.\n${countsLine(pipeline, counts)}`,
+      : `Discarded ${amount(discarded, 'dead letter')} of ${subject}.\n${countsLine(pipeline, counts)}`,
   );
 }

@@ -115,7 +115,7 @@ function run<Options extends RebuildCommandOptions>(
   exitOnCrash();
   const confirms = options.dryRun === true ? undefined : `A ${name}`;
   return runner.run(options, { needs: name, confirms }, async ({ streams }, [pipeline]) => {
-    const outcome = await action(pipeline, options, streams, untilStopped());
+    const outcome = await action(pipeline, { ...options, dotenv: runner.dotenv }, streams, untilStopped());
     return outcome === 'completed' ? exitCodes.stopped : exitCodes[outcome];
   });
 }

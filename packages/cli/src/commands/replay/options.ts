@@ -1,6 +1,6 @@
 import { readThrown } from '@strandline/core';
 import { readTextFile, refuseInvalidText } from '@strandline/core/files';
-import type { LogTarget, Pipeline, RebuildOptions } from '@strandline/pipeline';
+import { shellWord, type LogTarget, type Pipeline, type RebuildOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
 import { withFullKey, type PipelineOptions } from '../../command-kit/options.js';
 import { parseLogTarget, resolveLogTarget } from '../../command-kit/log-target.js';
@@ -101,6 +101,7 @@ export function commandOf(options: AnyCommandOptions): string {
   const { config, pipeline, from, to, key, type, handler, as, json, yes } = options;
   const values: readonly (readonly [string, string | undefined])[] = [
     ['--config', config],
+    ['--dotenv', options.dotenv],
     ['--pipeline', pipeline],
     ['--from', from?.text],
     ['--to', to?.text],
@@ -124,7 +125,15 @@ export function commandOf(options: AnyCommandOptions): string {
   ].join(' ');
 }
 
-/** Quotes for a POSIX shell. A key can contain any character. */
+/**
+ * A key can contain any character, and a replay takes no abbreviation of one. So `printf` supplies the control characters, which a
+ * terminal would act on. A line feed stays as it is, because a command substitution drops it.
+ */
 function quoted(text: string): string {
-  return /^[\w./:@,+-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+  const octal = (char: string): string =>
+    [...Buffer.from(char)].map((byte) => `\\${byte.toString(8)}`).join('');
+  return shellWord(text).replaceAll(
+    /(?!\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+    (char) => `'"$(printf '${octal(char)}')"'`,
+  );
 }

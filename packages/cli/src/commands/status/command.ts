@@ -2,9 +2,9 @@ import type { Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
-import type { CommandRunner } from '../../command-kit/runner.js';
+import type { CommandContext, CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
-import { colorsFor, written, type Streams } from '../../output/streams.js';
+import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
 import { collectState } from '../../inspect/collect.js';
 import { reportOf, type StatusReport } from '../../inspect/report.js';
@@ -31,8 +31,8 @@ export function addStatus(program: Command, runner: CommandRunner): void {
     .option('-w, --watch', 'refresh every second until Ctrl-C')
     .addHelpText('after', HELP)
     .action((options: StatusOptions) =>
-      runner.run(options, { allPipelines: true, keepLogLevel: true }, ({ streams }, pipelines) =>
-        status(pipelines, options, streams),
+      runner.run(options, { allPipelines: true, keepLogLevel: true }, (context, pipelines) =>
+        status(pipelines, options, context),
       ),
     );
 }
@@ -40,16 +40,18 @@ export function addStatus(program: Command, runner: CommandRunner): void {
 async function status(
   pipelines: readonly Pipeline[],
   options: StatusOptions,
-  { stdout }: Streams,
+  { streams: { stdout }, flagsFor }: CommandContext<unknown>,
 ): Promise<ExitCode> {
   const isTerminal = stdout.isTTY === true;
   const colors = colorsFor(stdout);
   const refresh = (): Promise<StatusReport[]> =>
-    Promise.all(pipelines.map(async (pipeline) => reportOf(await collectState(pipeline))));
+    Promise.all(
+      pipelines.map(async (pipeline) => reportOf(await collectState(pipeline), flagsFor(pipeline.name))),
+    );
   const text = (reports: readonly StatusReport[]): string =>
     options.json === true
       ? json({ pipelines: reports })
-      : reports.map((report) => statusText(report, colors)).join('\n');
+      : reports.map((report) => statusText(report, colors, flagsFor(report.pipeline))).join('\n');
 
   let reports: StatusReport[];
   if (options.watch === true) {

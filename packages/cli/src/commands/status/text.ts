@@ -1,16 +1,17 @@
 import { bytesText, durationText } from '@strandline/core';
 import {
+  detailsOf,
   LEFT_OUT,
   parkedKeysOf,
   rootCausesOf,
+  type Instance,
   type InstanceDetails,
   type RootCause,
 } from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
 import { waitText } from '../../output/key-wait.js';
 import { amount, printable, table, visible } from '../../output/text.js';
-import type { Instance } from '../../inspect/instances.js';
-import { detailsOf, type StatusReport } from '../../inspect/report.js';
+import type { StatusReport } from '../../inspect/report.js';
 import { partitionsText } from '../../inspect/store-facts.js';
 
 const UNKNOWN = 'unknown';
@@ -32,7 +33,7 @@ const PRUNING: Readonly<Record<string, string>> = {
   failed: 'will retry in the next round',
 };
 
-export function statusText(report: StatusReport, colors: Ansis): string {
+export function statusText(report: StatusReport, colors: Ansis, flags = ''): string {
   const { pipeline, owners, standbys, others, offset, bookmarks, stuckKeys, problemDetails } = report;
   const details = detailsOf(report);
   const facts: (readonly [string, string])[] = [
@@ -61,7 +62,7 @@ export function statusText(report: StatusReport, colors: Ansis): string {
     ...(details === null ? [] : busyKeys(details)),
     ...section('held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
     ...stuckKeys.map((one) => waitText(one, '  ')),
-    ...moreKeys(report),
+    ...moreKeys(report, flags),
     ...rootCausesOf(problemDetails, details).flatMap((problem) => problemLines(problem, colors)),
   ].join('');
 }
@@ -259,11 +260,11 @@ function busyKeys({ turns, hot, partial, outageError }: InstanceDetails): string
 }
 
 /** Each list of the report ends at ten keys. The problems have the true numbers. */
-function moreKeys({ stuckKeys, heldKeys, parkedKeys }: StatusReport): string[] {
+function moreKeys({ stuckKeys, heldKeys, parkedKeys }: StatusReport, flags: string): string[] {
   const more = (count: number, state: string, command: string): string[] => {
     const rest = count - stuckKeys.filter((one) => one.state === state).length;
     return count > LISTED_KEYS && rest > 0
-      ? [`  (and ${amount(rest, `more ${state} key`)}: ${command})\n`]
+      ? [`  (and ${amount(rest, `more ${state} key`)}: ${command}${flags})\n`]
       : [];
   };
   return [

@@ -1,5 +1,6 @@
 import type { InstanceReport } from '@strandline/core';
-import { readInstanceDetails, type InstanceDetails } from '@strandline/pipeline';
+import { mergeDetails } from './aggregate.js';
+import { readInstanceDetails, type InstanceDetails } from './instance-details.js';
 
 /** A process that runs the pipeline, as the status report shows it. */
 export interface Instance extends Omit<InstanceReport, 'details' | 'reportedAt'> {
@@ -40,4 +41,10 @@ function shares({ state, details }: Instance): boolean {
 
 function instanceOf({ id, host, pid, state, epoch, startedAt, details }: InstanceReport): Instance {
   return { id, host, pid, state, epoch, startedAt, details: readInstanceDetails(details) };
+}
+
+/** Merges the details that the owners report. Null if none has readable details. */
+export function detailsOf({ owners }: Pick<Instances, 'owners'>): InstanceDetails | null {
+  const all = owners.flatMap(({ details }) => (details === null ? [] : [details]));
+  return all.length === 0 ? null : mergeDetails(all);
 }
