@@ -9,6 +9,7 @@ import path from 'node:path';
 import { HANDLER_TIMEOUT, HandlerFaults } from '../../examples/demo/dist/handler-faults.js';
 
 const ORDERS = 400;
+const SHOPS = ['acme', 'globex', 'initech', 'umbrella'];
 const TYPES = ['OrderPlaced', 'OrderPaid', 'OrderPacked', 'OrderShipped'];
 /** Milliseconds between two transactions, and rows of one. */
 const EVERY = 100;
@@ -75,6 +76,8 @@ function pipelineOn(url, directory, mailer) {
     }),
     offsets: fileOffsets({ directory }),
     deadLetters: deadLetters({ postgres: { url } }),
+    history: {},
+    groups: { by: ({ key }) => SHOPS[Number(key) % SHOPS.length] },
     handlerTimeout: HANDLER_TIMEOUT,
     retry: { attempts: Infinity, maxDelay: 30_000 },
     log: SILENT,

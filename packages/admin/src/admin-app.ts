@@ -6,6 +6,7 @@ import type { Finding, Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { createApi, routeNotFound, errorHandler } from './api/api.js';
 import type { ApiDependencies } from './api/route-helpers.js';
+import { ownerOnly } from './api/owner-only.js';
 import { pipelineView } from './api/pipelines.js';
 import { AuditLog } from './audit/audit-log.js';
 import { AdminError } from './errors.js';
@@ -14,6 +15,7 @@ import { guard } from './guard/guard.js';
 import { healthRoutes } from './health/routes.js';
 import { HealthWatch } from './health/watch.js';
 import { History } from './live/history.js';
+import { Reports } from './live/reports.js';
 import { LiveStream } from './live/stream.js';
 import { type Page, pageRoutes } from './page/page.js';
 
@@ -66,7 +68,15 @@ export class AdminApp {
     const health: ApiDependencies['health'] = (pipeline) => this.#watch.health(pipeline);
     this.#history = new History(pipelines, log);
     const history = this.#history;
-    const deps: ApiDependencies = { pipelines, health, history, audit: new AuditLog(), log, examine };
+    const deps: ApiDependencies = {
+      pipelines,
+      health,
+      history,
+      reports: new Reports(),
+      audit: new AuditLog(),
+      log,
+      examine,
+    };
     this.#live = new LiveStream(
       () => ({
         at: new Date().toISOString(),
@@ -106,7 +116,7 @@ export class AdminApp {
       '/',
       healthRoutes(() => deps.pipelines.map(deps.health)),
     );
-    // Metrics contain no keys or payloads, so scraping needs no token.
+    // Metrics contain no keys or payloads, and name groups as the log does, so scraping needs no token.
     if (metrics !== undefined) {
       app.get('/metrics', async (context) => {
         const { contentType, body } = await metrics.render();
@@ -126,7 +136,11 @@ export class AdminApp {
         },
       }),
     );
-    app.get('/api/v1/live', (context) => this.#live.respond(context));
+    app.use('/api/*', ownerOnly(deps.pipelines));
+    app.get('/api/v1/live', async (context) => {
+      await Promise.all(deps.pipelines.map((pipeline) => deps.reports.refresh(pipeline)));
+      return this.#live.respond(context);
+    });
     app.route('/api/v1', createApi(deps, readOnly));
     return app;
   }

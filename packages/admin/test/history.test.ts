@@ -20,7 +20,7 @@ function sampled(name: string) {
     name,
     totals: () => figures,
     details: () => ({ ...figures, source: { lagBytes: 7 }, oldest: { age: 1.5 } }),
-    status: () => ({ window: { events: 100, bytes: 1_000 } }),
+    status: () => ({ owned: true, window: { events: 100, bytes: 1_000 } }),
   } as unknown as Sampled;
   return { figures, pipeline };
 }

@@ -23,7 +23,7 @@ afterAll(async () => {
 
 test('by keyboard alone: from opening to retrying a stuck key', async () => {
   const alone = await stage.serve();
-  await stage.breakDown('by-keys', 'by-tabs');
+  await stage.breakDown('by-tabs');
   stage.broken.clear();
   await using opened = await openConsole(browser, alone.url);
   const { page } = opened;
@@ -34,6 +34,8 @@ test('by keyboard alone: from opening to retrying a stuck key', async () => {
   await page.getByText('Retrying by-tabs now.').waitFor();
   await expect.poll(() => stage.timesHandled('by-tabs'), SOON).toBe(1);
 
+  await stage.breakDown('by-keys');
+  stage.broken.clear();
   await keyboard.press('g');
   await keyboard.press('k');
   await heading(page, 'Keys').waitFor();
@@ -137,7 +139,7 @@ test('where nothing may be changed nothing can be pressed, and what is forced is
   await using opened = await openConsole(browser, shown.url, '#/orders/key?key=only-seen');
   const { page, faults } = opened;
   const main = page.getByRole('main');
-  const unchanging = /^(Payload|Show the payload|Open|Show more|Check again)/;
+  const unchanging = /^(Payload|Show the payload|Open|Export|Show more|Check again)/;
   await page.getByText('read-only').waitFor();
   await main.getByRole('button', { name: 'Retry now: only-seen' }).waitFor();
   for (const at of ['key?key=only-seen', 'overview', 'keys', 'letters', 'replays', 'health']) {
@@ -186,8 +188,9 @@ test('a standby says who has the pipeline', async () => {
   const { url: other } = await stage.serve({ pipelines: [standby] });
   await using opened = await openConsole(browser, other);
   const { page } = opened;
-  await page.getByText('Standby: another process owns the pipeline').waitFor(SOON);
-  await page.getByText(`process ${String(process.pid)}`).waitFor(SOON);
+  await panel(page, 'Rate and lag')
+    .getByText(`(pid ${String(process.pid)})`)
+    .waitFor(SOON);
   await page.getByRole('link', { name: 'Health and owners' }).click();
   const rows = panel(page, 'Processes').getByRole('row');
   await rows.filter({ hasText: 'running' }).waitFor();
@@ -262,10 +265,13 @@ const VIEWS: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
     await button(page, 'Pause the pipeline').click();
     await button(dialog(page), 'Cancel').click();
     await page
-      .getByRole('button', { name: /^Retry now: customer/ })
+      .getByRole('button', { name: /^Retry now: / })
       .first()
       .click();
-    await page.getByRole('status').getByText('Retrying customer').waitFor();
+    await page
+      .getByRole('status')
+      .getByText(/Retrying|being retried/)
+      .waitFor();
   },
   '#/orders/keys?list=failing': async (page) => {
     await page.getByRole('row').nth(1).waitFor();

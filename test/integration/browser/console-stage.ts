@@ -2,6 +2,7 @@ import { startAdmin, type Admin, type AdminSettings } from 'strandline/admin';
 import { deadLetters, definePipeline, mysql, PermanentError, postgres, redisOffsets } from 'strandline';
 import type { HandlerContext, OutboxEvent, Pipeline, PipelineOptions, Source } from 'strandline';
 import {
+  runSql,
   TestLog,
   testOutbox,
   testRedis,
@@ -54,6 +55,7 @@ export class ConsoleStage implements AsyncDisposable {
 
   static async open(kind: DatabaseKind, retry: Retry = FAST_RETRY): Promise<ConsoleStage> {
     const [outbox, redis] = await Promise.all([testOutbox(kind), testRedis()]);
+    if (kind === 'postgres') await runSql(outbox.url, 'alter table outbox add column type text');
     return new ConsoleStage(kind, outbox, redis, retry);
   }
 
@@ -152,6 +154,11 @@ export class ConsoleStage implements AsyncDisposable {
     if ('mysql' in choice) return mysql(choice.mysql);
     const { postgres: options } = choice;
     const own = name === 'orders' ? {} : { slot: `${options.slot ?? ''}_${name}` };
-    return postgres({ ...options, ...own, retention: { age: LATER } });
+    return postgres({
+      ...options,
+      ...own,
+      outbox: { table: 'outbox', id: 'id', key: 'key', type: 'type', payload: 'payload' },
+      retention: { age: LATER },
+    });
   }
 }

@@ -46,16 +46,17 @@ describe('the console', () => {
 
     await concern.getByRole('link', { name: 'order-42', exact: true }).click();
     await heading(page, 'Key order-42').waitFor();
-    const history = panel(page, 'History');
+    const history = panel(page, 'Failures and operator actions');
     await history.getByText('attempt 3').waitFor();
     expect((await history.locator('ins').allTextContents()).join(' ')).toContain('503');
     expect((await history.locator('del').allTextContents()).join(' ')).toContain('502');
-    await panel(page, 'Queued events (3)').waitFor();
+    const states = panel(page, 'Timeline').locator('.badge');
+    await expect.poll(() => states.allTextContents(), SOON).toEqual(['failing', 'queued', 'queued']);
 
     stage.broken.delete('order-42');
     await button(page, 'Retry now: order-42').click();
     await page.getByText('Retrying order-42 now.').waitFor();
-    await panel(page, 'Queued events (0)').waitFor();
+    await panel(page, 'Current state').getByText('idle').waitFor();
     expect(stage.timesHandled('order-42')).toBe(3);
     await history.getByText('retried').waitFor();
     await page.goto('/#/orders');
@@ -107,7 +108,7 @@ describe('the console', () => {
     await stage.outbox.insert([{ key: 'kept' }, { key: 'other' }]);
     await waitUntil('the other one is handled', () => stage.timesHandled('other') === 1);
     await page.getByText(/^ada, .*: asked the customer$/).waitFor();
-    await panel(page, 'Queued events (1)').waitFor();
+    await panel(page, 'Timeline').getByText('queued', { exact: true }).waitFor();
     expect(stage.timesHandled('kept')).toBe(0);
     await button(page, 'Undo').click();
     await waitUntil('the key is released', () => stage.timesHandled('kept') === 1);
@@ -274,7 +275,7 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     expect(replayed.toSorted()).toEqual(['again-1', 'again-1', 'again-2']);
 
     await page.goto('/#/orders/key?key=again-1');
-    const recorded = panel(page, 'Recorded events');
+    const recorded = panel(page, 'Timeline');
     await recorded.getByText('delivered').nth(1).waitFor(SOON);
     await button(recorded, 'Replay these events').click();
     await button(dialog(page), 'Replay').click();
@@ -314,6 +315,7 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
       .getByRole('link', { name: seen[2] ?? '' })
       .first()
       .click();
+    await panel(page, 'Timeline').waitFor();
     stage.broken.delete(odd);
     await page.getByRole('button', { name: /^Retry now: / }).click();
     await waitUntil('it is handled', () => stage.timesHandled(odd) === 1);

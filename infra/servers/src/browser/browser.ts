@@ -1,4 +1,4 @@
-import { mkdir, readFile } from 'node:fs/promises';
+import { chmod, mkdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ServerError } from '../errors.js';
@@ -49,6 +49,8 @@ async function launch(browser: Chromium, directory: string): Promise<RunningBrow
   const identity = await unprivilegedIdentity(home, { file: browser.file, args: ['--version'] });
   const artifacts = path.join(directory, 'artifacts');
   await mkdir(artifacts);
+  // The browser, which may run as another user, saves downloads there.
+  await chmod(artifacts, 0o777);
   const profile = path.join(home, 'profile');
   const program = { file: browser.file, args: switches(browser.file, profile) };
   const env = await environment(browser, directory, home, identity);

@@ -1,4 +1,4 @@
-import { pipelinePath, post } from '../api/client.ts';
+import { download, pipelinePath, post } from '../api/client.ts';
 import { delayAction } from '../state/delayed-action.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
 import { amount } from '../text/numbers.ts';
@@ -8,6 +8,7 @@ import { runAction, runActionOnEach, operatorField } from './run-action.ts';
 /** A dead-letter filter in the API's format. */
 export interface DeadLetterQuery {
   readonly key?: string;
+  readonly group?: string;
   readonly type?: string;
   readonly error?: string;
   readonly state?: string;
@@ -32,11 +33,15 @@ export async function retryDeadLetters(
   );
 }
 
-export async function retryKeys(pipeline: string, keys: readonly string[]): Promise<void> {
+export async function retryKeys(
+  pipeline: string,
+  keys: readonly string[],
+  only: DeadLetterQuery,
+): Promise<void> {
   await runActionOnEach(
     'Retry',
     keys,
-    (key) => post(pipelinePath(pipeline, '/letters/retry'), { key, ...operatorField() }),
+    (key) => post(pipelinePath(pipeline, '/letters/retry'), { ...only, key, ...operatorField() }),
     'will run again, in order',
   );
 }
@@ -76,16 +81,18 @@ export async function skipDeadLetters(
   });
 }
 
-/** Discards all dead letters of each key. The request is delayed, as in `skipLetters`. */
+/** Discards all dead letters of each key, or those of one group. The request is delayed, as in `skipDeadLetters`. */
 export async function discardDeadLetters(
   pipeline: string,
   keys: readonly string[],
+  group: string | undefined,
   done: () => void,
 ): Promise<void> {
+  const what = `all dead letters of ${group === undefined ? '' : `group ${visible(group, 80)} in `}${keysText(keys)}`;
   const note = await requestConfirmation({
-    title: `Discard all dead letters of ${keysText(keys)}`,
+    title: `Discard ${what}`,
     text: [
-      'These events will not be handled. Each key continues with its next new event.',
+      'These events will not be handled. Each key continues with its next event.',
       'You can undo this for ten seconds. After that, the events stay in the table, marked as discarded.',
     ],
     confirm: 'Discard',
@@ -93,14 +100,57 @@ export async function discardDeadLetters(
     note: false,
   });
   if (note === null) return;
-  delayAction(`Discarding all dead letters of ${keysText(keys)}.`, () => {
+  delayAction(`Discarding ${what}.`, () => {
     void runActionOnEach(
       'Discard',
       keys,
-      (key) => post(pipelinePath(pipeline, '/letters/discard'), { key, ...operatorField() }),
-      'resumed after the discard',
+      (key) => post(pipelinePath(pipeline, '/letters/discard'), { key, group, ...operatorField() }),
+      group === undefined ? 'resumed after the discard' : 'cleared of that group',
     ).then(done);
   });
+}
+
+export async function discardGroup(pipeline: string, group: string, done: () => void): Promise<void> {
+  const what = `all dead letters of group ${visible(group, 80)}`;
+  const note = await requestConfirmation({
+    title: `Discard ${what}`,
+    text: [
+      'Its waiting and skipped events, in all keys, will not be handled. Events of other groups stay, also in the same keys.',
+      'You can undo this for ten seconds.',
+    ],
+    confirm: 'Discard',
+    danger: true,
+    note: false,
+  });
+  if (note === null) return;
+  delayAction(`Discarding ${what}.`, () => {
+    void runAction(
+      'Discard',
+      () =>
+        post<{ discarded: number }>(pipelinePath(pipeline, '/letters/discard'), {
+          group,
+          ...operatorField(),
+        }),
+      ({ discarded }) => `Discarded ${amount(discarded, 'dead letter')}.`,
+    ).then(done);
+  });
+}
+
+export async function exportDeadLetters(
+  pipeline: string,
+  { state, ...query }: Omit<DeadLetterQuery, 'all'>,
+): Promise<void> {
+  const name = `${pipeline}-dead-letters.jsonl`;
+  await runAction(
+    'Export',
+    () =>
+      download(
+        pipelinePath(pipeline, '/letters/export'),
+        { ...query, state: state === 'unresolved' ? undefined : state },
+        name,
+      ),
+    () => `Exported ${name}, with payloads.`,
+  );
 }
 
 function keysText(keys: readonly string[]): string {

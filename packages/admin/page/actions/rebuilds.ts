@@ -1,5 +1,6 @@
 import type { ReplayResponse } from '@strandline/admin';
 import { get, pipelinePath, post } from '../api/client.ts';
+import { Problem } from '../api/problem.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
 import { amount, count } from '../text/numbers.ts';
 import { operatorField, runAction } from './run-action.ts';
@@ -16,6 +17,12 @@ type Plan = ReplayResponse & { readonly continues: boolean };
 
 /** Milliseconds. */
 const POLL_INTERVAL = 250;
+const MAX_MISSES = 40;
+const LOST_PLAN = {
+  code: 'CONSOLE_OUT_OF_REACH',
+  problem: 'The process that was planning the rebuild no longer answers here, or has begun another plan.',
+  remedy: 'Press “Show the plan” again.',
+};
 
 /** Shows the plan, which is the result of a dry run, and starts the rebuild if the operator confirms it. */
 export async function startRebuild(pipeline: string, request: RebuildRequest): Promise<void> {
@@ -39,13 +46,16 @@ export async function startRebuild(pipeline: string, request: RebuildRequest): P
   );
 }
 
+/** Only the process that runs the dry run lists it. Another may list an earlier one under the same name, for other keys. */
 async function ended(pipeline: string, started: Plan): Promise<Plan> {
   let plan = started;
-  while (plan.state === 'running') {
+  for (let misses = 0; plan.state === 'running';) {
     await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL));
     const { replays } = await get<{ replays: readonly ReplayResponse[] }>(pipelinePath(pipeline, '/replays'));
-    const found = replays.find(({ name, dryRun }) => name === started.name && dryRun);
-    plan = { ...plan, ...(found ?? { state: 'interrupted' }) };
+    const found = replays.find(({ id }) => id === started.id);
+    misses = found === undefined ? misses + 1 : 0;
+    if (misses === MAX_MISSES) throw new Problem(LOST_PLAN, 0);
+    plan = { ...plan, ...found };
   }
   return plan;
 }

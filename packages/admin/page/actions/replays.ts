@@ -73,10 +73,10 @@ export async function startReplay(pipeline: string, request: ReplayRequest): Pro
   );
 }
 
-export async function stopReplay(pipeline: string, name: string): Promise<void> {
+export async function stopReplay(pipeline: string, { name, id }: ReplayResponse): Promise<void> {
   await runAction(
     `Stop replay ${name}`,
-    () => post<ReplayResponse>(pipelinePath(pipeline, '/replays/stop'), { name, ...operatorField() }),
+    () => post<ReplayResponse>(pipelinePath(pipeline, '/replays/stop'), { name, id, ...operatorField() }),
     () => `Stopped replay ${name}. Start it again with the same name to resume it.`,
   );
 }

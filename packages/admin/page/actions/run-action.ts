@@ -25,7 +25,7 @@ export async function runAction<T>(
     return true;
   } catch (error) {
     const problem = problemFrom(error);
-    if (problem.status === 401) tokenRequired.value = true;
+    if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
     notifyProblem(`${what} failed.`, problem);
     return false;
   }

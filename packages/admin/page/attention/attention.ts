@@ -25,6 +25,7 @@ const VIEWS: Readonly<Record<string, Concern['leadsTo']>> = {
   STALLED: 'oldest',
   BACKLOG_GROWING: 'oldest',
   HANDLERS_HUNG: 'oldest',
+  GROUPS_STARVING: 'oldest',
   READING_PAUSED: 'oldest',
   KEYS_HELD: 'held',
   KEYS_PARKED: 'letters',
@@ -82,8 +83,6 @@ export function verdictOf(pipeline: PipelineResponse): {
     };
   if (worst !== undefined)
     return { tone: 'warn', text: `${amount(problems.length, 'problem needs', 'problems need')} attention` };
-  if (pipeline.state === 'standby')
-    return { tone: 'calm', text: 'Standby: another process owns the pipeline' };
   const { unsettled, oldest } = pipeline.look;
   if (unsettled === 0) return { tone: 'good', text: 'All events read so far are settled' };
   return {

@@ -1,13 +1,11 @@
 import type { JSX } from 'preact';
-import type { PipelineResponse, StuckKeysResponse } from '@strandline/admin';
+import type { PipelineResponse } from '@strandline/admin';
 import { retryAll } from '../actions/pipelines.ts';
-import { blockedText, concernsOf, type Concern } from '../attention/attention.ts';
+import { concernsOf, type Concern } from '../attention/attention.ts';
 import { DEFAULT_FILTER, href, type Route } from '../routing/route.ts';
 import { StateBadge, toneOf } from './badge.tsx';
 import { ChangeButton } from './button.tsx';
-import { AdvisedButton } from './key-actions.tsx';
-import { KeyAnswers } from './key-answers.tsx';
-import { UntrustedText, KeyText } from './text.tsx';
+import { UntrustedText } from './text.tsx';
 
 /** A pipeline's problems without their consequences. `codes` adds what an alert may have matched. */
 export function ConcernList({
@@ -27,7 +25,7 @@ export function ConcernList({
               <StateBadge state={severity} /> <UntrustedText text={what} />
             </p>
             {why !== null && (
-              <p class="why">
+              <p class="why cause" title={why}>
                 <UntrustedText text={`Cause: ${why}`} />
               </p>
             )}
@@ -46,44 +44,6 @@ export function ConcernList({
           </span>
         </li>
       ))}
-    </ul>
-  );
-}
-
-export function StuckKeyList({
-  pipeline,
-  stuck: { keys, more },
-}: {
-  readonly pipeline: string;
-  readonly stuck: StuckKeysResponse;
-}): JSX.Element {
-  return (
-    <ul class="concerns">
-      {keys.map(({ key, strand, ...wait }) => {
-        const blocked = strand && blockedText(strand);
-        return (
-          <li key={key} class={wait.resumesByItself ? 'calm' : 'warn'}>
-            <div class="concern-text">
-              <p>
-                <StateBadge state={wait.state} />{' '}
-                <a href={href({ view: 'key', pipeline, key })}>
-                  <KeyText text={key} />
-                </a>
-                {blocked !== null && <span class="dim"> blocks {blocked}</span>}
-              </p>
-              <KeyAnswers wait={wait} />
-            </div>
-            <span class="tools">
-              <AdvisedButton pipeline={pipeline} name={key} strand={strand} wait={wait} />
-            </span>
-          </li>
-        );
-      })}
-      {more && (
-        <li class="dim">
-          The others are under “Keys” and “Dead letters”, and all holds under “Health and owners”.
-        </li>
-      )}
     </ul>
   );
 }

@@ -46,3 +46,7 @@ export function KeyText({
     </code>
   );
 }
+
+export function GroupText({ name }: { readonly name: string }): JSX.Element {
+  return name === '' ? <>(no group)</> : <KeyText text={name} />;
+}

@@ -14,6 +14,7 @@ export const LETTER_STATES = ['waiting', 'skipped', 'unresolved', 'discarded', '
 
 export interface DeadLetterFilterForm {
   readonly key: string;
+  readonly group: string;
   readonly type: string;
   readonly error: string;
   readonly state: (typeof LETTER_STATES)[number];
@@ -23,6 +24,7 @@ export interface DeadLetterFilterForm {
 
 export const DEFAULT_FILTER: DeadLetterFilterForm = {
   key: '',
+  group: '',
   type: '',
   error: '',
   state: 'waiting',
@@ -79,6 +81,7 @@ export function href(route: Route): string {
 function letterFilterOf(params: URLSearchParams): DeadLetterFilterForm {
   return {
     key: params.get('key') ?? '',
+    group: params.get('group') ?? '',
     type: params.get('type') ?? '',
     error: params.get('error') ?? '',
     state: oneOf(LETTER_STATES, params.get('state')),

@@ -20,8 +20,11 @@ export function addSamples(pipeline: string, samples: readonly Sample[]): void {
   histories.value = new Map(histories.value).set(pipeline, kept);
 }
 
-/** Loads the samples from before the page was opened. */
-export async function loadHistory(pipeline: string): Promise<void> {
-  const { samples } = await get<{ samples: readonly Sample[] }>(pipelinePath(pipeline, '/history'));
+/** Loads the samples from before the page was opened. False if the process that has answered is not the owner. */
+export async function loadHistory(pipeline: string): Promise<boolean> {
+  const { samples, owned } = await get<{ samples: readonly Sample[]; owned: boolean }>(
+    pipelinePath(pipeline, '/history'),
+  );
   addSamples(pipeline, samples);
+  return owned;
 }

@@ -34,7 +34,7 @@ export async function follow(): Promise<never> {
     } catch (error) {
       const problem = problemFrom(error);
       connectionError.value = problem;
-      if (problem.status === 401) tokenRequired.value = true;
+      if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
     }
     connection.value = 'lost';
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY));

@@ -63,7 +63,7 @@ export function usePolled<T>(
         } catch (error) {
           if (isAborted(signal)) return;
           const problem = problemFrom(error);
-          if (problem.status === 401) tokenRequired.value = true;
+          if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
           setState((before) => ({
             queryKey,
             data: before.queryKey === queryKey ? before.data : null,

@@ -12,8 +12,8 @@ import { visible } from '../text/visible.ts';
 
 /** The recent changes made through this process. Older ones are in the process log. */
 export function AuditView({ pipeline }: { readonly pipeline: PipelineResponse }): JSX.Element {
-  const { data, problem } = usePolled('audit', (signal) =>
-    get<{ entries: readonly AuditResponse[] }>('audit', { limit: 500 }, signal),
+  const { data, problem } = usePolled(`audit ${pipeline.name}`, (signal) =>
+    get<{ entries: readonly AuditResponse[] }>('audit', { limit: 500 }, signal, pipeline.name),
   );
   const entries = (data?.entries ?? []).filter((entry) => entry.pipeline === pipeline.name);
   return (

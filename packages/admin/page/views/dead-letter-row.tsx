@@ -7,7 +7,7 @@ import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { Facts } from '../components/panel.tsx';
 import { Payload } from '../components/payload.tsx';
-import { UntrustedText, KeyText } from '../components/text.tsx';
+import { GroupText, UntrustedText, KeyText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
 import { now } from '../state/live.ts';
 import { briefErrorText } from '../text/errors.ts';
@@ -45,6 +45,11 @@ export function DeadLetterRow({
           <a href={href({ view: 'key', pipeline, key: event.key })}>
             <KeyText text={event.key} />
           </a>
+          {event.group !== undefined && (
+            <p class="dim">
+              Group <GroupText name={event.group} />
+            </p>
+          )}
         </td>
         <td data-label="Event">
           <UntrustedText text={`${event.type ?? ''} ${visible(event.id, 40)}`.trim()} />

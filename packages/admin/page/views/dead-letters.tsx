@@ -3,6 +3,8 @@ import { useEffect, useState } from 'preact/hooks';
 import type { DeadLetterResponse, DeadLetterCountsResponse, PipelineResponse } from '@strandline/admin';
 import {
   discardDeadLetters,
+  discardGroup,
+  exportDeadLetters,
   retryKeys,
   retryDeadLetters,
   skipDeadLetters,
@@ -69,14 +71,28 @@ export function DeadLettersView({
       <PageTitle
         title="Dead letters"
         tools={
-          filter.state === 'waiting' && (
-            <ChangeButton
-              disabled={letters.length === 0}
-              onPress={() => retryDeadLetters(name, isAll(filter) ? { all: true } : query, null).then(done)}
-            >
-              {isAll(filter) ? 'Retry all' : 'Retry matching'}
-            </ChangeButton>
-          )
+          <>
+            <Button disabled={letters.length === 0} onPress={() => exportDeadLetters(name, query)}>
+              Export
+            </Button>
+            {filter.group !== '' && isAll({ ...filter, group: '' }) && (
+              <ChangeButton
+                kind="danger"
+                disabled={letters.length === 0}
+                onPress={() => discardGroup(name, filter.group, done)}
+              >
+                Discard the group’s dead letters
+              </ChangeButton>
+            )}
+            {filter.state === 'waiting' && (
+              <ChangeButton
+                disabled={letters.length === 0}
+                onPress={() => retryDeadLetters(name, isAll(filter) ? { all: true } : query, null).then(done)}
+              >
+                {isAll(filter) ? 'Retry all' : 'Retry matching'}
+              </ChangeButton>
+            )}
+          </>
         }
       />
       {data !== null && (
@@ -99,6 +115,15 @@ export function DeadLettersView({
             set({ key });
           }}
         />
+        {pipeline.groups === true && (
+          <Field
+            label="Group (exact)"
+            value={filter.group}
+            onInput={(group) => {
+              set({ group });
+            }}
+          />
+        )}
         <Field
           label="Type (exact)"
           value={filter.type}
@@ -137,13 +162,18 @@ export function DeadLettersView({
       {chosenKeys.length > 0 && (
         <div class="bulk" role="group" aria-label="Actions for the selected keys">
           <strong>{amount(chosenKeys.length, 'key')} selected</strong>
-          <ChangeButton kind="main" onPress={() => retryKeys(name, chosenKeys).then(done)}>
+          <ChangeButton
+            kind="main"
+            onPress={() =>
+              retryKeys(name, chosenKeys, filter.group === '' ? {} : { group: filter.group }).then(done)
+            }
+          >
             Retry
           </ChangeButton>
           <ChangeButton onPress={() => skipDeadLetters(name, headsOf(chosenKeys, letters), done)}>
             Skip first dead letter
           </ChangeButton>
-          <ChangeButton kind="danger" onPress={() => discardDeadLetters(name, chosenKeys, done)}>
+          <ChangeButton kind="danger" onPress={() => discardDeadLetters(name, chosenKeys, query.group, done)}>
             Discard all dead letters
           </ChangeButton>
           <Button
@@ -225,13 +255,21 @@ async function loadLetters(
   return { ...waiting, letters: letters.slice(0, limit) };
 }
 
-function isAll({ key, type, error, age }: DeadLetterFilterForm): boolean {
-  return key === '' && type === '' && error === '' && age === '';
+function isAll({ key, group, type, error, age }: DeadLetterFilterForm): boolean {
+  return key === '' && group === '' && type === '' && error === '' && age === '';
 }
 
-function queryOfFilter({ key, type, error, state, age }: DeadLetterFilterForm): Omit<DeadLetterQuery, 'all'> {
+function queryOfFilter({
+  key,
+  group,
+  type,
+  error,
+  state,
+  age,
+}: DeadLetterFilterForm): Omit<DeadLetterQuery, 'all'> {
   return {
     ...(key === '' ? {} : { key }),
+    ...(group === '' ? {} : { group }),
     ...(type === '' ? {} : { type }),
     ...(error === '' ? {} : { error }),
     ...(age === '' ? {} : { olderThan: Number(age) * 60_000 }),

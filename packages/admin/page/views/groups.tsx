@@ -1,21 +1,46 @@
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import type { PipelineResponse } from '@strandline/admin';
+import { StateBadge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
 import { Panel } from '../components/panel.tsx';
-import { KeyText } from '../components/text.tsx';
+import { GroupText } from '../components/text.tsx';
+import { DEFAULT_FILTER, href } from '../routing/route.ts';
 import { count } from '../text/numbers.ts';
 import { span } from '../text/times.ts';
 
-const COLUMNS = [
-  ['events', 'Events in memory'],
-  ['storedEvents', 'Stored events'],
-  ['running', 'Running'],
-] as const;
+/** As many as fit on the first screen. */
+const FIRST_ROWS = 5;
 
-/** The groups that fail, have the largest backlog or have the oldest event. */
-export function Groups({ groups }: Pick<PipelineResponse['look'], 'groups'>): JSX.Element | null {
+/** The groups that fail, and then those with the largest backlog. */
+export function Groups({
+  pipeline: {
+    name,
+    look: { groups },
+    deadLetters,
+  },
+}: {
+  readonly pipeline: PipelineResponse;
+}): JSX.Element | null {
+  const [all, showAll] = useState(false);
   if (groups === undefined || groups.active === 0) return null;
+  const waiting = groups.listed.filter(({ error, state }) => error !== null || state === 'throttled');
+  const worst = [...new Set([...waiting, ...groups.listed])].slice(0, all ? undefined : FIRST_ROWS);
   return (
-    <Panel title={`Groups with a backlog: ${count(groups.active)}`}>
+    <Panel
+      title={`Groups with a backlog: ${count(groups.active)}`}
+      tools={
+        worst.length < groups.listed.length && (
+          <Button
+            onPress={() => {
+              showAll(true);
+            }}
+          >
+            Show more
+          </Button>
+        )
+      }
+    >
       <div class="table-box">
         <table>
           <caption class="unseen">
@@ -25,26 +50,38 @@ export function Groups({ groups }: Pick<PipelineResponse['look'], 'groups'>): JS
             <tr>
               <th class="wide">Group</th>
               <th>State</th>
-              {COLUMNS.map(([field, label]) => (
-                <th key={field} class="number">
-                  {label}
-                </th>
-              ))}
-              <th class="number">Oldest event</th>
+              <th class="number">Events</th>
+              <th class="number">Running</th>
+              <th class="number">Oldest</th>
             </tr>
           </thead>
           <tbody>
-            {groups.listed.map((one) => (
-              <tr key={one.group}>
-                <td class="wide">{one.group === '' ? '(no group)' : <KeyText text={one.group} />}</td>
-                <td data-label="State">{one.state}</td>
-                {COLUMNS.map(([field, label]) => (
-                  <td key={field} class="number" data-label={label}>
-                    {count(one[field])}
-                  </td>
-                ))}
-                <td class="number" data-label="Oldest event">
-                  {span(Date.now() - Date.parse(one.oldestCommit))}
+            {worst.map(({ group, state, error, events, storedEvents, running, oldestCommit }) => (
+              <tr key={group}>
+                <td class="wide">
+                  {deadLetters && group !== '' ? (
+                    <a href={href({ view: 'letters', pipeline: name, filter: { ...DEFAULT_FILTER, group } })}>
+                      <GroupText name={group} />
+                    </a>
+                  ) : (
+                    <GroupText name={group} />
+                  )}
+                </td>
+                <td data-label="State">
+                  <StateBadge state={error === null || state === 'outage' ? state : 'timing out'} />
+                </td>
+                <td
+                  class="number"
+                  data-label="Events"
+                  title={`${count(storedEvents)} in the dead-letter table`}
+                >
+                  {count(events + storedEvents)}
+                </td>
+                <td class="number" data-label="Running">
+                  {count(running)}
+                </td>
+                <td class="number" data-label="Oldest">
+                  {span(Date.now() - Date.parse(oldestCommit))}
                 </td>
               </tr>
             ))}

@@ -43,10 +43,13 @@ export function HealthView({ pipeline }: { readonly pipeline: PipelineResponse }
       <PageTitle title="Health and owners" />
       <Panel title="Health">
         <p>
+          This process is{' '}
           <Badge tone={health.ready ? 'good' : 'bad'}>{health.ready ? 'ready' : 'not ready'}</Badge>{' '}
-          <Badge tone={health.advancing ? 'good' : 'bad'}>
-            {health.advancing ? 'advancing' : 'not advancing'}
-          </Badge>{' '}
+          {pipeline.owned !== false && (
+            <Badge tone={health.advancing ? 'good' : 'bad'}>
+              {health.advancing ? 'advancing' : 'not advancing'}
+            </Badge>
+          )}{' '}
           {health.delivering === false && <Badge tone="bad">not delivering</Badge>}
         </p>
         <ConcernList pipeline={pipeline} codes />

@@ -15,9 +15,8 @@ import { usePolled } from '../state/polled.ts';
 import { amount, count } from '../text/numbers.ts';
 import { ago, clock, due, span } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
-import { RecordedEvents } from './recorded-events.tsx';
-import { Timeline } from './timeline.tsx';
-import { WaitingEvents } from './waiting-events.tsx';
+import { Happenings } from './happenings.tsx';
+import { LISTED_LETTERS, Timeline } from './timeline.tsx';
 
 export function KeyView({
   pipeline,
@@ -40,7 +39,12 @@ export function KeyView({
       </PageTitle>
       <ProblemBox problem={problem} />
       {data !== null && <KeyDetails pipeline={pipeline.name} data={data} letters={waits} />}
-      {data !== null && pipeline.history && <RecordedEvents pipeline={pipeline.name} name={name} />}
+      {data !== null && <Timeline pipeline={pipeline} data={data} />}
+      {data !== null && (
+        <Panel title="Failures and operator actions">
+          <Happenings data={data} />
+        </Panel>
+      )}
     </>
   );
 }
@@ -77,7 +81,8 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
       )}
       {!owned && (
         <p class="notice-line">
-          Another process owns the pipeline, or this key’s partition. Open its console for the live state.
+          Only the owner of the pipeline, or of this key’s partition, knows the live state. It has not
+          answered at this address.
         </p>
       )}
       {paused !== null && (
@@ -92,7 +97,7 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
       <Panel title="Current state">
         <Facts
           facts={[
-            ['State', <StateBadge state={wait?.state ?? strand?.state ?? 'idle'} />],
+            ['State', <StateBadge state={wait?.state ?? strand?.state ?? (owned ? 'idle' : 'unknown')} />],
             [
               'Held by',
               held === null ? (
@@ -103,8 +108,13 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
                 />
               ),
             ],
-            ['Queued events', strand === null ? '0' : count(strand.depth)],
-            ['Waiting dead letters', letters >= 50 ? '50 or more' : count(letters)],
+            ['Queued events', owned ? count(strand?.depth ?? 0) : 'unknown'],
+            [
+              'Waiting dead letters',
+              lettersError === null
+                ? `${count(letters)}${data.letters?.length === LISTED_LETTERS ? ' or more' : ''}`
+                : 'unknown',
+            ],
             ...(parked === null
               ? []
               : [
@@ -138,10 +148,6 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
           </a>
         </p>
       )}
-      <Panel title="History">
-        <Timeline data={data} />
-      </Panel>
-      <WaitingEvents pipeline={pipeline} data={data} />
     </>
   );
 }

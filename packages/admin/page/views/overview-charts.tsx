@@ -1,18 +1,31 @@
 import type { JSX } from 'preact';
-import { useEffect, useMemo } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import type { Sample } from '@strandline/admin';
 import { Chart } from '../components/chart.tsx';
 import { histories, loadHistory } from '../state/history.ts';
+import { usePolled } from '../state/polled.ts';
 import { bytes, count, percent, rate } from '../text/numbers.ts';
 import { seconds } from '../text/times.ts';
 
-export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX.Element {
-  useEffect(() => {
-    // If this fails, the live stream still fills the charts from now on.
-    loadHistory(pipeline).catch(() => undefined);
-  }, [pipeline]);
+/** Milliseconds between requests for the samples. The owner's live stream has each new one, and a standby's has none. */
+const POLL_INTERVAL = { owner: 600_000, standby: 5_000 };
+
+export function OverviewCharts({
+  pipeline,
+  isOwner,
+}: {
+  readonly pipeline: string;
+  readonly isOwner: boolean;
+}): JSX.Element {
+  const { data: hasReachedOwner } = usePolled(
+    `samples ${pipeline}`,
+    () => loadHistory(pipeline),
+    POLL_INTERVAL[isOwner ? 'owner' : 'standby'],
+  );
   const samples = histories.value.get(pipeline);
   const times = useMemo(() => (samples ?? []).map(({ at }) => at / 1_000), [samples]);
+  if (!isOwner && hasReachedOwner !== true)
+    return <p class="dim">Only the owner has the charts, and it has not answered at this address.</p>;
   const all = samples ?? [];
   const newest = all.at(-1);
   const values = (of: (sample: Sample) => number | null | undefined): (number | null)[] =>

@@ -37,7 +37,7 @@ export function PipelinesView(): JSX.Element {
 }
 
 function Row({ pipeline }: { readonly pipeline: PipelineResponse }): JSX.Element {
-  const { name, state, look, sample } = pipeline;
+  const { name, state, look, sample, report } = pipeline;
   const verdict = verdictOf(pipeline);
   return (
     <tr>
@@ -56,7 +56,7 @@ function Row({ pipeline }: { readonly pipeline: PipelineResponse }): JSX.Element
         {rate(sample?.succeeded)}
       </td>
       <td class="number" data-label="Unsettled">
-        {count(look.unsettled)}
+        {count(report === null ? null : look.unsettled)}
       </td>
       <td class="number" data-label="Behind">
         {bytes(look.source?.lagBytes)}

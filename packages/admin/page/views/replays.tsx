@@ -206,7 +206,7 @@ function ReplayRow({
         </p>
       )}
       {state === 'running' && (
-        <ChangeButton label={`Stop ${name}`} onPress={() => stopReplay(pipeline, name)}>
+        <ChangeButton label={`Stop ${name}`} onPress={() => stopReplay(pipeline, replay)}>
           Stop
         </ChangeButton>
       )}

@@ -89,7 +89,7 @@ function runsOf(letters: readonly DeadLetter[]): [DeadLetter, ...DeadLetter[]][]
 const REASONS: Readonly<Record<string, string>> = {
   failed: 'its handler failed permanently',
   behind: 'an earlier event of the key is parked',
-  overflow: 'its key exceeded its share of the window',
+  overflow: 'its key or its group had fallen behind',
   crash: 'its handler crashed the process',
   operator: 'an operator parked or skipped it',
 };

@@ -35,6 +35,11 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
   addAudit(api, deps);
   // The token is optional in the document, because only a non-loopback address requires one.
   api.openAPIRegistry.registerComponent('securitySchemes', 'token', { type: 'http', scheme: 'bearer' });
+  api.openAPIRegistry.registerComponent('securitySchemes', 'tokenHeader', {
+    type: 'apiKey',
+    in: 'header',
+    name: 'Strandline-Token',
+  });
   api.doc31('/openapi.json', {
     openapi: '3.1.0',
     info: {
@@ -43,7 +48,7 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
       description: 'Inspect and control the pipelines of a running Strandline process.',
     },
     servers: [{ url: '/api/v1' }],
-    security: [{ token: [] }, {}],
+    security: [{ token: [] }, { tokenHeader: [] }, {}],
   });
   return api;
 }

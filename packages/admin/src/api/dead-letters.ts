@@ -1,12 +1,30 @@
 import { millisecondsOf, redactedFailure, type DeadLetter } from '@strandline/core';
-import { summariesOf, type DeadLetterClient, type Pipeline } from '@strandline/pipeline';
+import {
+  letterRecord,
+  payloadViewOf,
+  shortKey,
+  summariesOf,
+  type DeadLetterClient,
+  type Pipeline,
+} from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
-import { addChange, keyText, addRead, z, type Api, type ApiDependencies } from './route-helpers.js';
+import { jsonLines } from './json-lines.js';
+import {
+  addChange,
+  keyText,
+  addRead,
+  createRoute,
+  defined,
+  pipelineNamed,
+  pipelineParams,
+  withFullKey,
+  z,
+  type Api,
+  type ApiDependencies,
+} from './route-helpers.js';
 import { deadLetterCountsSchema, deadLetterSchema, payloadSchema } from './schemas.js';
 
 const STATES = ['waiting', 'handled', 'skipped', 'discarded'] as const;
-/** Payloads are truncated to this many characters. */
-const MAX_PAYLOAD_LENGTH = 16 * 1_024;
 /** About thirty years, in milliseconds. Databases cannot represent much older timestamps. */
 const MAX_AGE = 1e12;
 const ID_PATTERN = /^\d{1,18}$/;
@@ -17,10 +35,20 @@ const AGE = { description: 'Minimum time since it was stored: milliseconds, or a
 const tag = 'letters';
 const filter = {
   key: keyText.optional(),
+  group: z.string().max(65_536).optional(),
   type: z.string().max(1_024).optional(),
   /** A substring of the error's name, code or message. */
   error: z.string().max(1_024).optional(),
   state: z.enum(STATES).optional(),
+};
+const queryFilter = {
+  ...filter,
+  olderThan: z
+    .string()
+    .transform((text) => (Number.isNaN(Number(text)) ? millisecondsOf(text) : Number(text)))
+    .pipe(age)
+    .optional()
+    .openapi(AGE),
 };
 const letter = {
   letter: z
@@ -30,6 +58,7 @@ const letter = {
 };
 
 export function addDeadLetters(api: Api, deps: ApiDependencies): void {
+  addExport(api, deps);
   addReads(api, deps);
   addChange(api, deps, {
     path: '/letters/retry',
@@ -47,8 +76,9 @@ export function addDeadLetters(api: Api, deps: ApiDependencies): void {
     response: z.object({ keys: z.array(z.string()) }),
     description: 'The keys that will be retried',
     run: async (pipeline, { all, ...criteria }) => {
-      if (all !== true && Object.keys(criteria).length === 0) throw emptyFilter();
-      return { keys: await deadLettersOf(pipeline).retry(criteria) };
+      if (all !== true && Object.keys(criteria).length === 0)
+        throw emptyFilter('Send key, group, type, error, state or olderThan, or {"all": true}.');
+      return { keys: await deadLettersOf(pipeline, criteria.group).retry(criteria) };
     },
   });
   addChange(api, deps, {
@@ -67,18 +97,44 @@ export function addDeadLetters(api: Api, deps: ApiDependencies): void {
     run: async (pipeline, { key, letter: expected }) => {
       const skipped = await deadLettersOf(pipeline).skip(key, expected);
       if (skipped === null && expected !== undefined) throw notFirst();
-      return { skipped: skipped === null ? null : viewOf(skipped) };
+      return { skipped: skipped === null ? null : viewOf(pipeline, skipped) };
     },
   });
   addChange(api, deps, {
     path: '/letters/discard',
     tag,
-    summary: 'Discard all dead letters of a key, and release the key',
+    summary: 'Discard all dead letters of a key, of a group, or of a group in one key',
     action: 'letters.discard',
-    body: { key: keyText },
+    body: { key: filter.key, group: filter.group },
     response: z.object({ discarded: z.number() }),
     description: 'The number discarded',
-    run: async (pipeline, { key }) => ({ discarded: await deadLettersOf(pipeline).discard(key) }),
+    run: async (pipeline, { key, group }) => {
+      const deadLetters = deadLettersOf(pipeline, group);
+      if (group !== undefined) return { discarded: (await deadLetters.discardGroup?.(group, key)) ?? 0 };
+      if (key === undefined) throw emptyFilter('Send key, group or both.');
+      return { discarded: await deadLetters.discard(key) };
+    },
+  });
+}
+
+function addExport(api: Api, deps: ApiDependencies): void {
+  const route = createRoute({
+    method: 'get',
+    path: '/pipelines/{pipeline}/letters/export',
+    tags: [tag],
+    summary: 'Export whole dead letters, with their payloads; by default the waiting and skipped ones',
+    request: { params: pipelineParams, query: z.object(queryFilter) },
+    responses: { 200: { description: 'JSON lines, as strandline dead-letters export prints them' } },
+  });
+  api.openapi(route, async (context) => {
+    const pipeline = pipelineNamed(deps, context.req.valid('param').pipeline);
+    const criteria = await withFullKey(pipeline, defined(context.req.valid('query')));
+    async function* records(): AsyncGenerator {
+      for await (const one of deadLettersOf(pipeline, criteria.group).export(criteria))
+        if (one.state === criteria.state || one.state === 'waiting' || one.state === 'skipped')
+          yield letterRecord(one);
+    }
+    return jsonLines(records());
   });
 }
 
@@ -88,13 +144,7 @@ function addReads(api: Api, deps: ApiDependencies): void {
     tag,
     summary: 'List dead letters, oldest first',
     query: {
-      ...filter,
-      olderThan: z
-        .string()
-        .transform((text) => (Number.isNaN(Number(text)) ? millisecondsOf(text) : Number(text)))
-        .pipe(age)
-        .optional()
-        .openapi(AGE),
+      ...queryFilter,
       after: z
         .string()
         .regex(ID_PATTERN)
@@ -105,9 +155,13 @@ function addReads(api: Api, deps: ApiDependencies): void {
     response: z.object({ letters: z.array(deadLetterSchema), counts: deadLetterCountsSchema }),
     description: 'One page of dead letters',
     run: async (pipeline, { after = null, limit = 100, ...criteria }) => {
-      const deadLetters = deadLettersOf(pipeline);
+      const deadLetters = deadLettersOf(pipeline, criteria.group);
       const [letters, counts] = await Promise.all([
-        summariesOf((page) => deadLetters.list(criteria, page), { after, limit }, viewOf),
+        summariesOf(
+          (page) => deadLetters.list(criteria, page),
+          { after, limit },
+          (one) => viewOf(pipeline, one),
+        ),
         deadLetters.counts(),
       ]);
       return { letters, counts };
@@ -120,7 +174,7 @@ function addReads(api: Api, deps: ApiDependencies): void {
     pathParams: letter,
     response: deadLetterSchema,
     description: 'The dead letter, without its payload',
-    run: async (pipeline, { letter: id }) => viewOf(await findDeadLetter(pipeline, id)),
+    run: async (pipeline, { letter: id }) => viewOf(pipeline, await findDeadLetter(pipeline, id)),
   });
   addRead(api, deps, {
     path: '/letters/{letter}/payload',
@@ -129,12 +183,7 @@ function addReads(api: Api, deps: ApiDependencies): void {
     pathParams: letter,
     response: payloadSchema,
     description: 'The payload text, truncated if long',
-    run: async (pipeline, { letter: id }) => {
-      const { payloadText } = (await findDeadLetter(pipeline, id)).event;
-      const text = payloadText?.slice(0, MAX_PAYLOAD_LENGTH) ?? null;
-      const length = payloadText?.length ?? 0;
-      return { text, length, cut: (text?.length ?? 0) < length };
-    },
+    run: async (pipeline, { letter: id }) => payloadViewOf((await findDeadLetter(pipeline, id)).event),
   });
 }
 
@@ -156,7 +205,14 @@ function notFirst(): Error {
   );
 }
 
-function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>): DeadLetterClient {
+function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>, group?: string): DeadLetterClient {
+  // An older release would ignore the group, and act on every dead letter.
+  if (deadLetters !== null && group !== undefined && deadLetters.groupOf === undefined)
+    throw new AdminError(
+      'ADMIN_REQUEST',
+      'The pipeline has no groups, or its config imports an older release.',
+      'Select the dead letters by key.',
+    );
   if (deadLetters !== null) return deadLetters;
   throw new AdminError(
     'ADMIN_NOT_FOUND',
@@ -165,19 +221,27 @@ function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>): DeadLett
   );
 }
 
-function emptyFilter(): Error {
-  return new AdminError(
-    'ADMIN_REQUEST',
-    'The request does not select any dead letters.',
-    'Send key, type, error, state or olderThan, or {"all": true}.',
-  );
+function emptyFilter(remedy: string): Error {
+  return new AdminError('ADMIN_REQUEST', 'The request does not select any dead letters.', remedy);
 }
 
-function viewOf({ event, failure, ...rest }: DeadLetter): z.infer<typeof deadLetterSchema> {
+function viewOf(
+  { deadLetters }: Pipeline,
+  { event, failure, ...rest }: DeadLetter,
+): z.infer<typeof deadLetterSchema> {
   const { id, key, type, position, table, transaction } = event;
+  const group = deadLetters?.groupOf?.(event);
   return {
     ...rest,
-    event: { id, key, type, position, table, committedAt: transaction.commitTime },
+    event: {
+      id,
+      key,
+      type,
+      position,
+      table,
+      committedAt: transaction.commitTime,
+      ...(group !== undefined && { group: shortKey(group) }),
+    },
     failure: failure === null ? null : redactedFailure(failure),
   };
 }

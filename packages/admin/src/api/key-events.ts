@@ -1,6 +1,7 @@
 import type { Pipeline } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
-import { keyText, addRead, z, type Api, type ApiDependencies } from './route-helpers.js';
+import { keyText, addRead, positionText, z, type Api, type ApiDependencies } from './route-helpers.js';
+import { payloadSchema } from './schemas.js';
 
 export const keyEventsSchema = z
   .object({
@@ -12,6 +13,12 @@ export const keyEventsSchema = z
         committedAt: z.string(),
         transaction: z.string(),
         state: z.enum(['delivered', 'pending', 'parked', 'skipped', 'filtered']),
+        type: z.string().nullable().optional(),
+        group: z.string().optional(),
+        row: z
+          .enum(['deleted', 'changed', 'unreadable'])
+          .optional()
+          .describe('Why the type, group and payload are unknown'),
       }),
     ),
     more: z.boolean().openapi({ description: 'The history has older events of the key' }),
@@ -34,12 +41,26 @@ export function addKeyEvents(api: Api, deps: ApiDependencies): void {
       'The newest events (100 by default), oldest first: delivered, pending, parked, skipped or filtered',
     run: (pipeline, { key, limit }) => {
       const history = historyOf(pipeline);
-      if (history !== null) return history.ofKey(key, { limit });
-      throw new AdminError(
-        'ADMIN_NOT_FOUND',
-        'The pipeline records no history.',
-        'Add history: {} and deadLetters to definePipeline({ … }). Only later events will be recorded.',
-      );
+      if (history === null) throw noHistory();
+      return history.ofKey(key, { limit, ...(history.payload && { describe: true }) });
     },
   });
+  addRead(api, deps, {
+    path: '/key/events/payload',
+    tag: 'keys',
+    summary: 'Get the payload of a recorded event',
+    query: { key: keyText, id: keyText, position: positionText },
+    response: payloadSchema,
+    description: 'The payload text, truncated if long',
+    run: (pipeline, { key, ...event }) =>
+      historyOf(pipeline)?.payload?.(key, event) ?? Promise.reject(noHistory()),
+  });
+}
+
+function noHistory(): AdminError {
+  return new AdminError(
+    'ADMIN_NOT_FOUND',
+    'The pipeline records no history.',
+    'Add history: {} and deadLetters to definePipeline({ … }). Only later events will be recorded.',
+  );
 }

@@ -1,14 +1,15 @@
 import { withDeadline } from '@strandline/core/timing';
 import {
+  errorPattern,
   isSameKey,
   KeyExplainer,
-  NO_DETAILS,
   type KeyActions,
   type KeyWait,
   type Pipeline,
   type StrandView,
   type StuckKey,
 } from '@strandline/pipeline';
+import type { Reports } from '../live/reports.js';
 
 /** The console's buttons, which the advice for a key names. */
 const BUTTONS: KeyActions = {
@@ -23,27 +24,33 @@ const BUTTONS: KeyActions = {
 
 /** Milliseconds. Live keys must be shown even while the stores do not answer. */
 const STORE_TIMEOUT = 1_000;
-/** The most keys that are shown with the same reason. */
-const PER_REASON = 2;
+/** The report and the stores each name this many keys at most. */
+const SAMPLED_KEYS = 10;
 
 /** @param keys the keys whose dead letters are read; by default, those that wait longest */
-export async function explainerOf(pipeline: Pipeline, keys?: readonly string[]): Promise<KeyExplainer> {
+export async function explainerOf(
+  pipeline: Pipeline,
+  reports: Reports,
+  keys?: readonly string[],
+): Promise<KeyExplainer> {
   const read = <T>(ask: () => Promise<T>): Promise<T | null> =>
     withDeadline(STORE_TIMEOUT, ask, () => new Error('no answer')).catch(() => null);
-  const [controls, stored] = await Promise.all([
+  const [controls, stored, details] = await Promise.all([
     read(() => pipeline.control.controls()),
     read(async () => (await pipeline.deadLetters?.waitingKeys?.(keys)) ?? null),
+    reports.details(pipeline),
   ]);
-  const details = { ...NO_DETAILS, ...pipeline.details() };
   return new KeyExplainer({ details, isStopped: false, controls, stored, now: Date.now() }, () => BUTTONS);
 }
 
 export async function withWaits(
   pipeline: Pipeline,
+  reports: Reports,
   strands: readonly StrandView[],
 ): Promise<(StrandView & { readonly wait: KeyWait | null })[]> {
   const explainer = await explainerOf(
     pipeline,
+    reports,
     pipeline.status().parked === 0 ? [] : strands.map(({ key }) => key),
   );
   return strands.map((strand) => ({ ...strand, wait: explainer.of(strand.key, strand) }));
@@ -52,18 +59,23 @@ export async function withWaits(
 /** Some keys that are stuck for a reason of their own, with the strands of those that fail in this process. */
 export async function stuckKeysOf(
   pipeline: Pipeline,
-): Promise<{ keys: (StuckKey & { readonly strand: StrandView | null })[]; more: boolean }> {
-  const all = (await explainerOf(pipeline)).stuck();
-  // Numbers of attempts and ids do not make another reason.
-  const reasonOf = ({ why }: StuckKey): string => why.replaceAll(/\d+/g, '');
-  const shown = all.filter(
-    (one) => all.filter((other) => reasonOf(other) === reasonOf(one)).indexOf(one) < PER_REASON,
-  );
+  reports: Reports,
+): Promise<{
+  keys: (StuckKey & { readonly strand: StrandView | null; readonly cause: string })[];
+  more: boolean;
+}> {
+  const all = (await explainerOf(pipeline, reports)).stuck();
   // A process that is not the owner has no strands.
-  const failing = shown.length === 0 ? null : await pipeline.strands({ sort: 'failing' }).catch(() => null);
-  const keys = shown.map((one) => {
+  const failing = all.length === 0 ? null : await pipeline.strands({ sort: 'failing' }).catch(() => null);
+  const keys = all.map((one) => {
     const strand = failing?.strands.find(({ key }) => isSameKey(key, one.key)) ?? null;
-    return { ...one, key: strand?.key ?? one.key, strand };
+    // Keys, ids and numbers of attempts do not make another cause.
+    const cause = [
+      one.state,
+      errorPattern(one.why.replace('failed once', 'failed 1 times'), [one.key]),
+      one.action,
+    ].join('\n');
+    return { ...one, key: strand?.key ?? one.key, strand, cause };
   });
-  return { keys, more: all.length > shown.length };
+  return { keys, more: all.length >= SAMPLED_KEYS };
 }

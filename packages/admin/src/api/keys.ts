@@ -95,7 +95,7 @@ function addReads(api: Api, deps: ApiDependencies): void {
     description: 'One page of keys',
     run: async (pipeline, input) => {
       const list = await pipeline.strands(input);
-      return { ...list, strands: await withWaits(pipeline, list.strands) };
+      return { ...list, strands: await withWaits(pipeline, deps.reports, list.strands) };
     },
   });
   addRead(api, deps, {
@@ -104,7 +104,7 @@ function addReads(api: Api, deps: ApiDependencies): void {
     summary: 'List some keys that are stuck for a reason of their own, and not for an outage or a pause',
     response: stuckKeysSchema,
     description: 'Those that need an operator first',
-    run: stuckKeysOf,
+    run: (pipeline) => stuckKeysOf(pipeline, deps.reports),
   });
   addRead(api, deps, {
     path: '/key',
@@ -114,7 +114,10 @@ function addReads(api: Api, deps: ApiDependencies): void {
     response: keySchema,
     description: 'The key',
     run: async (pipeline, { key }) => {
-      const [view, explainer] = await Promise.all([pipeline.key(key), explainerOf(pipeline, [key])]);
+      const [view, explainer] = await Promise.all([
+        pipeline.key(key),
+        explainerOf(pipeline, deps.reports, [key]),
+      ]);
       return { ...view, wait: explainer.of(key, view.strand ?? undefined) };
     },
   });
@@ -140,7 +143,7 @@ export function addErrorGroups(api: Api, deps: ApiDependencies): void {
     summary: 'Failing and parked keys, grouped by error',
     response: errorGroupsSchema,
     description: 'The largest groups first. Beyond 50 groups or 20,000 parked keys, partial is true',
-    run: (pipeline) => pipeline.errors(),
+    run: async (pipeline) => ({ ...(await pipeline.errors()), owned: pipeline.status().owned }),
   });
   addChange(api, deps, {
     path: '/retry-all',

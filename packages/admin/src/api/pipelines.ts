@@ -1,6 +1,7 @@
 import type { DeadLetterCounts } from '@strandline/core';
 import {
   NO_DETAILS,
+  parkedKeysOf,
   rootCausesOf,
   splitHolds,
   type Pipeline,
@@ -32,26 +33,41 @@ import {
 /** A snapshot of one pipeline. The live stream sends the same object every second. */
 export function pipelineView(
   pipeline: Pipeline,
-  { health, history }: Pick<ApiDependencies, 'health' | 'history'>,
+  { health, history, reports }: Pick<ApiDependencies, 'health' | 'history' | 'reports'>,
 ): z.infer<typeof pipelineSchema> {
   const { name, source, offsets, deadLetters } = pipeline;
-  const { state, epoch, savedWatermark, window } = pipeline.status();
-  const look = { ...pipeline.details() };
+  const { state, epoch, savedWatermark, window, owned } = pipeline.status();
+  const report = reports.of(pipeline);
+  const look = { ...(report?.details ?? pipeline.details()) };
+  const details = { ...NO_DETAILS, ...look };
   const verdict = health(pipeline);
+  // A process may serve the console for a pipeline that it never starts.
+  const own =
+    report !== null && (owned || state === 'idle')
+      ? []
+      : rootCausesOf(verdict.problems, { ...NO_DETAILS, ...pipeline.details() });
+  // If this process cannot run the pipeline, that explains why there is no owner or report.
+  const isExplained = report?.details === null && own.some(({ severity }) => severity === 'critical');
+  const reported = report === null || isExplained ? [] : rootCausesOf(report.problems, details);
+  const place = report?.details ? 'in this process, which is not the owner: ' : '';
   return {
     name,
     source: source.name,
     offsets: offsets.name,
     deadLetters: deadLetters !== null,
     history: historyOf(pipeline) !== null,
+    groups: deadLetters?.groupOf !== undefined,
     state,
+    owned,
+    report:
+      report?.details === null ? null : { owners: report?.owners ?? [], parkedKeys: parkedKeysOf(details) },
     epoch,
     savedWatermark,
     window,
     look,
-    sample: history.of(name).at(-1) ?? null,
+    sample: (owned ? history.of(name).at(-1) : null) ?? null,
     health: verdict,
-    rootCauses: rootCausesOf(verdict.problems, { ...NO_DETAILS, ...look }),
+    rootCauses: [...reported, ...own.map((one) => ({ ...one, message: place + one.message }))],
   };
 }
 
@@ -93,7 +109,8 @@ const list = createRoute({
 });
 
 export function addPipelines(api: Api, deps: ApiDependencies, readOnly: boolean): void {
-  api.openapi(list, (context) => {
+  api.openapi(list, async (context) => {
+    await Promise.all(deps.pipelines.map((pipeline) => deps.reports.refresh(pipeline)));
     const pipelines = deps.pipelines.map((pipeline) => pipelineView(pipeline, deps));
     return context.json({ pipelines, readOnly }, 200);
   });
@@ -122,9 +139,9 @@ export function addPipelines(api: Api, deps: ApiDependencies, readOnly: boolean)
     path: '/history',
     tag,
     summary: 'Get one sample per second for the last 15 minutes',
-    response: z.object({ samples: z.array(sampleSchema) }),
-    description: 'Oldest first',
-    run: ({ name }) => Promise.resolve({ samples: [...deps.history.of(name)] }),
+    response: z.object({ samples: z.array(sampleSchema), owned: z.boolean() }),
+    description: 'Oldest first, for the time in which this process has owned the pipeline',
+    run: (pipeline) => ({ samples: deps.history.of(pipeline.name), owned: pipeline.status().owned }),
   });
   addRead(api, deps, {
     path: '/doctor',
@@ -169,6 +186,7 @@ async function detailsOf(pipeline: Pipeline, deps: ApiDependencies) {
     offsets.instances.list(name),
     control.controls(),
     deadLetterCountsOf(deadLetters),
+    deps.reports.refresh(pipeline),
   ]);
   return {
     ...pipelineView(pipeline, deps),

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import type { Replay } from '@strandline/pipeline';
 import { problemOf, type Problem } from './problem.js';
 import type { z } from './route-helpers.js';
@@ -8,6 +9,8 @@ const MAX_REPLAYS = 50;
 const LISTED_KEYS = 1_000;
 
 interface StartedReplay {
+  /** A name is used again, by later replays and by other processes. */
+  readonly id: string;
   readonly pipeline: string;
   readonly replay: Replay;
   /** Null unless the replay has failed. */
@@ -24,7 +27,7 @@ export class ReplayList {
   }
 
   add(pipeline: string, replay: Replay): StartedReplay {
-    const started: StartedReplay = { pipeline, replay, error: null };
+    const started: StartedReplay = { id: randomUUID(), pipeline, replay, error: null };
     // Starting a replay under the same name resumes it, so the new entry replaces the old one.
     this.#started = this.#started.filter(
       (one) => one.pipeline !== pipeline || one.replay.name !== replay.name,
@@ -41,12 +44,13 @@ export class ReplayList {
   }
 }
 
-export function viewOf({ replay, error }: StartedReplay): z.infer<typeof replaySchema> {
+export function viewOf({ id, replay, error }: StartedReplay): z.infer<typeof replaySchema> {
   const status = replay.status();
   const summary = replay.summary();
   const incompleteKeys = status.keyCounts && summary.incompleteKeys?.slice(0, LISTED_KEYS);
   const unsettledKeys = summary.unsettledKeys?.slice(0, LISTED_KEYS);
   return {
+    id,
     ...status,
     ...(incompleteKeys && { incompleteKeys }),
     ...(unsettledKeys && { unsettledKeys }),

@@ -1,3 +1,4 @@
+import { within } from '@strandline/core/timing';
 import { parseTime, type LogTarget } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
 import {
@@ -11,6 +12,9 @@ import {
 } from './route-helpers.js';
 import { ReplayList, viewOf } from './replay-list.js';
 import { replaySchema } from './schemas.js';
+
+/** Milliseconds for which a request waits for its plan. A later poll may reach another process. */
+const PLAN_WAIT = 5_000;
 
 const tag = 'replays';
 const point = z
@@ -74,7 +78,8 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
   addChange(api, deps, {
     path: '/rebuilds',
     tag,
-    summary: 'Start a rebuild in this process; for its plan, start a dry run and poll /replays',
+    summary:
+      'Start a rebuild in this process; for its plan, start a dry run and, while that runs, poll /replays for its id',
     action: 'rebuild.start',
     body: selection,
     response: replaySchema.extend({
@@ -91,6 +96,7 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
       };
       const saved = await pipeline.offsets.load(input.as ?? `${pipeline.name}-replay`);
       const started = replays.add(pipeline.name, await pipeline.rebuild({ ...input, ...since }));
+      if (input.dryRun === true) await within(PLAN_WAIT, Promise.allSettled([started.replay.finished]));
       return { ...viewOf(started), times, continues: saved !== null && input.restart !== true };
     },
   });
@@ -99,11 +105,16 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
     tag,
     summary: 'Stop a replay; starting it again resumes it',
     action: 'replay.stop',
-    body: { name: z.string().min(1).max(50) },
+    body: {
+      name: z.string().min(1).max(50),
+      id: z.string().max(50).optional().describe('Stops only this start of the replay'),
+    },
     response: replaySchema,
     description: 'The stopped replay',
-    run: async (pipeline, { name }) => {
-      const started = replays.of(pipeline.name).find(({ replay }) => replay.name === name);
+    run: async (pipeline, { name, id }) => {
+      const started = replays
+        .of(pipeline.name)
+        .find((one) => one.replay.name === name && (id ?? one.id) === one.id);
       if (started === undefined)
         throw new AdminError(
           'ADMIN_NOT_FOUND',

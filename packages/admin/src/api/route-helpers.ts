@@ -8,6 +8,7 @@ import type { AuditLog } from '../audit/audit-log.js';
 import { AdminError } from '../errors.js';
 import type { PipelineHealth } from '../health/verdict.js';
 import type { History } from '../live/history.js';
+import type { Reports } from '../live/reports.js';
 import { problemSchema } from './problem.js';
 
 /** Milliseconds. Longer than the timeouts of the stores and sources, so that their more specific errors come first. */
@@ -19,6 +20,7 @@ export interface ApiDependencies {
   readonly pipelines: readonly Pipeline[];
   readonly health: (pipeline: Pipeline) => PipelineHealth;
   readonly history: Pick<History, 'of'>;
+  readonly reports: Reports;
   readonly audit: AuditLog;
   readonly log: Logger;
   /** Runs the checks of `strandline doctor`. Null if the server was started without them. */
@@ -186,7 +188,7 @@ export function pipelineNamed({ pipelines }: Pick<ApiDependencies, 'pipelines'>,
   );
 }
 
-function defined<T extends object>(input: T): Defined<T> {
+export function defined<T extends object>(input: T): Defined<T> {
   return Object.fromEntries(Object.entries(input).filter(([, value]) => value !== undefined)) as Defined<T>;
 }
 
@@ -221,7 +223,7 @@ function withShortKeys(response: unknown, input: object): unknown {
 }
 
 /** Expands an abbreviated `key` in a request. Throws `PIPELINE_KEY_UNKNOWN`. */
-async function withFullKey<T extends object>(pipeline: Partial<Pipeline>, input: T): Promise<T> {
+export async function withFullKey<T extends object>(pipeline: Partial<Pipeline>, input: T): Promise<T> {
   if (!('key' in input) || typeof input.key !== 'string' || pipeline.resolveKey === undefined) return input;
   return { ...input, key: await pipeline.resolveKey(input.key) };
 }

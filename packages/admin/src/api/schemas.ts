@@ -47,7 +47,7 @@ const healthSchema = z
   })
   .openapi('Health');
 
-/** This process's status report: counts, and up to ten example keys for each kind of problem. */
+/** The owner's status report: counts, and up to ten example keys for each kind of problem. */
 export const detailsSchema = z.looseObject({
   paused: text.nullable(),
   watermark: text.nullable(),
@@ -87,7 +87,16 @@ export const pipelineSchema = z
     offsets: text,
     deadLetters: z.boolean(),
     history: z.boolean(),
+    groups: z.boolean().optional().describe('Dead letters can be selected by group'),
     state: text,
+    owned: z.boolean().optional().describe('This process owns the pipeline, or some of its partitions'),
+    report: z
+      .object({ owners: z.array(text).readonly(), parkedKeys: number })
+      .nullable()
+      .optional()
+      .describe(
+        'The processes whose reports look shows; none if it is this one alone. Null if no report is available: look then says nothing about the pipeline',
+      ),
     epoch: number.nullable(),
     savedWatermark: text.nullable(),
     window: z.object({ events: number, bytes: number }),
@@ -157,7 +166,13 @@ export const strandListSchema = z
 
 export const stuckKeysSchema = z
   .object({
-    keys: z.array(keyWaitSchema.extend({ key: text, strand: strandSchema.nullable() })),
+    keys: z.array(
+      keyWaitSchema.extend({
+        key: text,
+        strand: strandSchema.nullable(),
+        cause: text.optional().describe('Equal for keys that wait for the same reason'),
+      }),
+    ),
     more: z.boolean(),
   })
   .openapi('StuckKeys');
@@ -169,7 +184,14 @@ export const keySchema = z
     wait: keyWaitSchema.nullable(),
     strand: strandSchema.nullable(),
     waiting: z.array(
-      z.object({ id: text, type: text.nullable(), position: text, committedAt: text, inFlight: z.boolean() }),
+      z.object({
+        id: text,
+        type: text.nullable(),
+        position: text,
+        committedAt: text,
+        group: text.optional(),
+        inFlight: z.boolean(),
+      }),
     ),
     parked: z
       .object({
@@ -189,6 +211,9 @@ export const keySchema = z
           reason: text,
           parkedAt: text,
           event: z.object({ id: text, type: text.nullable(), position: text }),
+          place: number.optional(),
+          committedAt: text.optional(),
+          group: text.optional(),
           attempts: number,
           lastFailedAt: time,
           error: errorSchema.nullable(),
@@ -214,9 +239,21 @@ export const keySchema = z
 export const errorGroupsSchema = z
   .object({
     groups: z.array(
-      z.object({ error: errorSchema, retrying: number, halted: number, parked: number, keys: z.array(text) }),
+      z.object({
+        error: errorSchema,
+        retrying: number,
+        halted: number,
+        parked: number,
+        keys: z.array(text),
+        firstSeenAt: text.optional(),
+        lastSeenAt: text.optional(),
+      }),
     ),
     partial: z.boolean(),
+    owned: z
+      .boolean()
+      .optional()
+      .describe('If false, only keys with dead letters are counted, all as parked'),
   })
   .openapi('ErrorGroups');
 
@@ -237,6 +274,7 @@ export const deadLetterSchema = z
       type: text.nullable(),
       position: text,
       table: text,
+      group: text.optional(),
       committedAt: text,
     }),
     failure: z
@@ -268,6 +306,7 @@ export const bookmarkSchema = z
 
 export const replaySchema = z
   .object({
+    id: text.optional().describe('Unique to this start of the replay, also among processes'),
     name: text,
     state: text,
     dryRun: z.boolean(),

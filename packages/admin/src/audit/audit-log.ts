@@ -30,7 +30,12 @@ export class AuditLog {
   add(entry: AuditEntry, log: Logger): void {
     this.#last.push({ ...entry, about: shortened(entry.about) as AuditEntry['about'] });
     if (this.#last.length > MAX_ENTRIES) this.#last.shift();
-    log.info({ audit: entry }, `audit: ${entry.action}`);
+    // The log hides a group's name under this field, as `logKeys` says.
+    const { group: eventGroup, ...others } = entry.about;
+    log.info(
+      { audit: eventGroup === undefined ? entry : { ...entry, about: { ...others, eventGroup } } },
+      `audit: ${entry.action}`,
+    );
   }
 
   /** The most recent entries, newest first. */

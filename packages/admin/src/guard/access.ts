@@ -13,6 +13,8 @@ export interface Caller {
   /** `Sec-Fetch-Site`, which browsers set and scripts cannot override. */
   readonly site: string | null;
   readonly authorization: string | null;
+  /** `Strandline-Token`, for a host whose own authentication uses `Authorization`. */
+  readonly token?: string | null;
   readonly contentType: string | null;
 }
 
@@ -30,7 +32,7 @@ export interface Refusal {
   readonly code:
     /** A loopback server was addressed by another host name. Use `localhost`, `127.0.0.1` or `[::1]`. */
     | 'ADMIN_HOST'
-    /** The request lacks a valid token. Send `Authorization: Bearer <token>`. */
+    /** The request lacks a valid token. Send `Authorization: Bearer <token>` or `Strandline-Token: <token>`. */
     | 'ADMIN_TOKEN'
     /** The wait token was sent to another route. Send the admin token. */
     | 'ADMIN_TOKEN_SCOPE'
@@ -86,9 +88,10 @@ export function refusalOf(
 ): Refusal | null {
   if (loopback && !(LOOPBACK_HOST.test(caller.host ?? '') && LOOPBACK_HOST.test(caller.target)))
     return WRONG_HOST;
-  if (waitToken !== undefined && isToken(caller.authorization, waitToken)) {
+  if (waitToken !== undefined && isToken(caller, waitToken)) {
     if (caller.method !== 'GET' || !WAIT_PATH.test(caller.path)) return ONLY_WAIT;
-  } else if (token === null ? !loopback : !isToken(caller.authorization, token)) return NO_TOKEN;
+  } else if (token === null ? !loopback : !isToken(caller, token))
+    return hasHostLogin(caller) ? { ...NO_TOKEN, status: 403 } : NO_TOKEN;
   if (isCrossSite(caller)) return OTHER_ORIGIN;
   if (caller.method === 'GET' || caller.method === 'HEAD') return null;
   if (readOnly) return READ_ONLY;
@@ -104,9 +107,14 @@ function isCrossSite({ origin, site, host }: Caller): boolean {
   return origin !== null && !isOwn(origin, host);
 }
 
+/** A 401 would make the browser forget the host's password, and ask for it again. */
+function hasHostLogin({ site, authorization }: Caller): boolean {
+  return site !== null && /^Basic /i.test(authorization ?? '');
+}
+
 /** Compares in constant time. */
-function isToken(authorization: string | null, token: string): boolean {
-  const [, given] = /^Bearer +(\S+)$/i.exec(authorization ?? '') ?? [];
+function isToken(caller: Caller, token: string): boolean {
+  const given = caller.token ?? /^Bearer +(\S+)$/i.exec(caller.authorization ?? '')?.[1];
   if (given === undefined) return false;
   const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
   return timingSafeEqual(digest(given), digest(token));
@@ -131,7 +139,7 @@ const NO_TOKEN: Refusal = {
   code: 'ADMIN_TOKEN',
   problem: 'The token is missing or wrong.',
   remedy:
-    'Send the value of STRANDLINE_ADMIN_TOKEN as Authorization: Bearer <token>. To wait for an event, STRANDLINE_WAIT_TOKEN is enough.',
+    'Send the value of STRANDLINE_ADMIN_TOKEN as Authorization: Bearer <token>, or in the header Strandline-Token. To wait for an event, STRANDLINE_WAIT_TOKEN is enough.',
 };
 const ONLY_WAIT: Refusal = {
   status: 403,

@@ -38,6 +38,7 @@ function callerOf({ req }: Context): Caller {
     origin: header('origin'),
     site: header('sec-fetch-site'),
     authorization: header('authorization'),
+    token: header('strandline-token'),
     contentType: header('content-type'),
   };
 }

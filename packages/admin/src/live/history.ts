@@ -65,7 +65,9 @@ class PipelineHistory {
     const per = (name: Exclude<keyof Counters, 'at'>): number =>
       Math.round(((now[name] - before[name]) / span) * 10) / 10;
     const { unsettled, bytes, source, oldest } = this.#pipeline.details();
-    const { window } = this.#pipeline.status();
+    const { window, owned } = this.#pipeline.status();
+    // Another process may be delivering, so zeros would be wrong.
+    if (!owned) return;
     this.samples.push({
       at: Date.now(),
       admitted: per('admitted'),

@@ -123,7 +123,6 @@ describe('the overview', () => {
   test.each<[PipelineResponse, string, string]>([
     [pipeline(), 'good', 'All events read so far are settled'],
     [having(['KEYS_CATCHING_UP', 'info']), 'good', 'All events'],
-    [pipeline({ state: 'standby' }), 'calm', 'Standby'],
     [having(['PAUSED', 'warning']), 'warn', 'Paused by an operator'],
     [having(['KEYS_PARKED', 'warning'], ['KEYS_HELD', 'warning']), 'warn', '2 problems need attention'],
     [having(['BREAKER_OPEN', 'critical']), 'bad', 'Waiting for an outage to end'],

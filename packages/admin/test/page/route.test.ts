@@ -21,6 +21,7 @@ const routes: fc.Arbitrary<Route> = fc.oneof(
     pipeline: name,
     filter: fc.record({
       key: text,
+      group: text,
       type: text,
       error: text,
       state: fc.constantFrom(...LETTER_STATES),

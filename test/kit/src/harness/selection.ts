@@ -55,6 +55,7 @@ export const CI = {
     'packages/delivery/test/batches/*',
     'packages/delivery/test/dead-letters/*',
     'packages/delivery/test/engine/groups',
+    'packages/delivery/test/engine/hanging-groups',
     'packages/delivery/test/engine/rate-limits',
     'packages/delivery/test/telemetry/*',
     'packages/pipeline/test/origins/*',
@@ -124,6 +125,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/delivery/groups',
     tests: ["postgres: with the config of init and groups one tenant's outage"],
   },
+  'removing a tenant': { file: 'integration/cli/tenants-cli', tests: ['postgres a tenant is listed'] },
   'a webhook': {
     file: 'integration/brokers/webhook-receivers',
     tests: ['a receiver in python handles each event once and in order'],
@@ -138,6 +140,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   NATS: {
     file: 'conformance/relay-nats',
     tests: ['the config that init writes survives SIGKILL'],
+  },
+  'the console behind a load balancer': {
+    file: 'integration/browser/console-balanced',
+    tests: ['the first screen has'],
   },
   'the console in a browser': {
     file: 'integration/browser/console',
