@@ -58,6 +58,8 @@ export const GOALS = {
   groupsTailWait: { rule: '<=', bound: 3 },
   /** The time to drain the burst, of that without groups. */
   groupsDrain: { rule: '<=', bound: 1.05 },
+  /** The p99 wait of healthy tenants beside 20 that hang, after their first timeouts, of that without them. */
+  groupsBesideHanging: { rule: '<=', bound: 2 },
   /** An instant handler with 10,000 equal groups, of the rate without groups. */
   groupsRate: { rule: '>=', bound: 0.9 },
 } as const satisfies Record<string, Goal>;

@@ -124,6 +124,12 @@ export const EXEMPTIONS = {
     sentence: 'Groups take turns only among the events in the window.',
     neededBy: ['groups', 'a slow group fills the window'],
   },
+  fullShare: {
+    page: 'docs/guides/groups.md',
+    sentence:
+      'A call that never ends keeps its slot in that quarter, so set `handlerTimeout` and pass `ctx.signal` on.',
+    neededBy: ['groups', 935],
+  },
   fullGroup: {
     page: 'docs/guides/groups.md',
     sentence: 'Retries, dead letters and timed-out calls count.',

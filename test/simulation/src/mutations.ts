@@ -512,6 +512,24 @@ const groups: readonly Mutation[] = [
     becomes: 'const strand = queue.shift(); this.update(queue.group); return strand;',
   },
   {
+    name: 'hanging groups share all slots',
+    file: 'core/groups.js',
+    line: 'slots * TROUBLED_SHARE',
+    becomes: 'slots',
+  },
+  {
+    name: 'a waiting group stays in the log',
+    file: 'delivery/dead-letters/isolation.js',
+    line: 'this.#releaseLog();',
+    becomes: '',
+  },
+  {
+    name: "the discard of a group takes other groups' events",
+    file: 'delivery/commands/group-letters.js',
+    line: 'isSameKey(this.#nameOf(event), this.#group)',
+    becomes: 'true',
+  },
+  {
     name: 'a slow group takes more than its share',
     file: 'core/group-turns.js',
     line: 'queue.group.running - queue.group.stuck <= share',

@@ -79,7 +79,7 @@ export class Promises {
   /** The stored checkpoint, and the one that the saved offset names. */
   #checkpoint: { readonly id: string; readonly watermark: Position } | null = null;
   #named: string | undefined;
-  /** The checkpoint before it, if the stored one arrived only after the offset that names it. A start may have read that. */
+  /** The checkpoint before it, if the stored one arrived only after an offset that names it or a later one. A start may have read that. */
   #overtaken: { readonly id: string; readonly watermark: Position } | null = null;
   /** The most saved rows that a resume at an older checkpoint has made unsettled again. */
   #takenBack = 0;
@@ -310,7 +310,7 @@ export class Promises {
 
   /** The dead-letter store has a checkpoint, at which a later owner may resume. */
   checkpointed({ id, watermark }: StoredCheckpoint): void {
-    this.#overtaken = id === this.#named ? this.#checkpoint : null;
+    this.#overtaken = this.#named === this.#checkpoint?.id ? null : this.#checkpoint;
     this.#checkpoint = { id, watermark };
     this.#trace(() => `checkpoint: ${watermark}`);
     this.#requireSettled(watermark, []);

@@ -20,6 +20,9 @@ export type PlannedFault = { readonly at: number } & (
   /** Every handler call that starts meanwhile fails. */
   | { readonly kind: 'outage'; readonly lasts: number }
   | { readonly kind: 'group outage'; readonly group: string; readonly lasts: number }
+  /** Every call of the group that starts meanwhile times out. */
+  | { readonly kind: 'group hang'; readonly group: string; readonly lasts: number }
+  | { readonly kind: 'retry group' | 'discard group'; readonly group: string }
   /** Every call of the group that starts meanwhile gets a 429, which asks the group to wait for `delay` ms. */
   | { readonly kind: 'throttle'; readonly group: string; readonly lasts: number; readonly delay: number }
   | { readonly kind: 'retry' | 'skip' | 'discard'; readonly key: string }
@@ -89,6 +92,8 @@ export interface Grouping {
    * that wait, so it must overflow and let the others be read.
    */
   readonly timed: { readonly overflows: boolean } | null;
+  /** Set if the schedule lasts minutes: the milliseconds after which a call that hangs fails, and the groups that never return. */
+  readonly lasting?: { readonly timeout: number; readonly gone: readonly string[] };
 }
 
 /** What replaces the short delays and the failure policy of `options` in a burst of failing keys. */
@@ -237,15 +242,10 @@ function drawFaults(
   hasLetters: boolean,
   { span, faults: most }: Size,
 ): PlannedFault[] {
-  const kinds: Exclude<FaultKind, CommandKind | 'outage' | 'group outage' | 'throttle'>[] = [
-    'kill',
-    'kill',
-    'stop',
-    'pause',
-    'cut',
-    'offsets away',
-    'skew',
-  ];
+  const kinds: Exclude<
+    FaultKind,
+    CommandKind | 'outage' | `group ${string}` | `${string} group` | 'throttle'
+  >[] = ['kill', 'kill', 'stop', 'pause', 'cut', 'offsets away', 'skew'];
   if (hasLetters) kinds.push('letters away', 'retry', 'retry', 'retry', 'skip', 'discard');
   const faults = Array.from({ length: random.between(0, most) }, (): PlannedFault => {
     const kind = random.pick(kinds);

@@ -94,7 +94,8 @@ const PARTS = {
     run: projectionsPart,
   },
   groups: {
-    about: "the waits of ten tenants behind another's burst, and the rate with 10,000 groups",
+    about:
+      "the waits of ten tenants behind another's burst and beside twenty that hang, and the rate with 10,000 groups",
     commits: 'durable',
     rounds: 3,
     seconds: 900,

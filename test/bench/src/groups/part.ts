@@ -8,12 +8,13 @@ import { rate, ratio } from '../real-work/parts.js';
 import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
 import { fairness } from './fairness.js';
+import { hangingTenants } from './hanging.js';
 
 /** With it the default `--rows` has 10,000 groups. */
 const KEYS_PER_GROUP = 5;
 
 export async function groupsPart(stage: Stage): Promise<Figure[]> {
-  return [...(await fairness(stage)), ...(await equalGroups(stage))];
+  return [...(await fairness(stage)), ...(await hangingTenants(stage)), ...(await equalGroups(stage))];
 }
 
 /** What taking turns costs when the handler costs nothing. */

@@ -16,6 +16,8 @@ export interface TenantSettings extends ReaderSettings {
   readonly handlerTime?: number;
   /** The number of events at the start of the log whose reading is timed. */
   readonly burst?: number;
+  /** The calls of the first keys time out after this many milliseconds, until the last key has been seen. */
+  readonly hanging?: { readonly keys: number; readonly timeout: number };
 }
 
 export interface TenantReading extends Reading {
@@ -29,6 +31,7 @@ const LOOK_EVERY = 100;
 /** Runs the generated config on an outbox with the header `tenant`. An event counts as seen when its handler starts. */
 export async function readTenants(settings: TenantSettings, ready: () => void): Promise<TenantReading> {
   const { handlerTime, burst } = settings;
+  let { hanging } = settings;
   const record = new ReadingRecord(settings);
   const driver = DRIVERS[settings.database];
   const streaming = driver.whenStreaming();
@@ -44,6 +47,11 @@ export async function readTenants(settings: TenantSettings, ready: () => void): 
     handle(event) {
       // Only once, because parsing the headers is part of what `groups` costs.
       firstTenant ??= event.headers['tenant'];
+      if (hanging !== undefined && Number(event.key) < hanging.keys)
+        return delay(hanging.timeout).then(() =>
+          Promise.reject(new DOMException('no answer', 'TimeoutError')),
+        );
+      if (hanging !== undefined && Number(event.key) === settings.rows - 1) hanging = undefined;
       record.see(Number(event.key), ordinalOf(event.payloadText ?? ''));
       return handlerTime === undefined ? Promise.resolve() : delay(handlerTime);
     },

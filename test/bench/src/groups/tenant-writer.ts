@@ -4,7 +4,7 @@ import { KEY } from '../databases/mysql/outbox.js';
 import { PAYLOAD_END, PAYLOAD_START } from '../databases/payload.js';
 import { now } from '../readers/reading.js';
 
-/** The tenants besides A. Each writes one event a second. */
+/** The tenants besides A. */
 export const OTHERS = 10;
 const ROWS_A_STATEMENT = 5_000;
 
@@ -12,30 +12,43 @@ const ROWS_A_STATEMENT = 5_000;
 export interface TenantLoad {
   readonly burst: number;
   readonly keys: number;
+  /** The tenants that take A's place, and share its burst. Default 1. */
+  readonly burstTenants?: number;
+  /** Events a second of each of the others. Default 1. */
+  readonly rate?: number;
 }
 
 /** Commits A's burst, and then the others' events. Returns the moment right before each key's COMMIT was sent. */
-export async function writeTenants(url: string, { burst, keys }: TenantLoad): Promise<Float64Array> {
+export async function writeTenants(
+  url: string,
+  { burst, keys, burstTenants = 1, rate = 1 }: TenantLoad,
+): Promise<Float64Array> {
   const sent = new Float64Array(keys);
   const keyColumn = url.startsWith('postgres') ? 'key' : KEY;
-  const commit = async (sql: AdminSession, tenant: string, from: number, to: number): Promise<void> => {
-    const rest = `'order.moved', '${PAYLOAD_START}1${PAYLOAD_END}', '{"tenant": "${tenant}"}'`;
+  const commit = async (
+    sql: AdminSession,
+    tenantOf: (key: number) => string,
+    from: number,
+    to: number,
+  ): Promise<void> => {
+    const rest = (key: number): string =>
+      `'order.moved', '${PAYLOAD_START}1${PAYLOAD_END}', '{"tenant": "${tenantOf(key)}"}'`;
     await sql.query('begin');
     for (let first = from; first < to; first += ROWS_A_STATEMENT) {
       const length = Math.min(ROWS_A_STATEMENT, to - first);
-      const rows = Array.from({ length }, (_, index) => `(${String(first + index)}, ${rest})`);
+      const rows = Array.from({ length }, (_, index) => `(${String(first + index)}, ${rest(first + index)})`);
       await sql.query(`insert into outbox (${keyColumn}, type, payload, headers) values ${rows.join()}`);
     }
     sent.fill(now(), from, to);
     await sql.query('commit');
   };
   await using sql = await connectAdmin(url);
-  await commit(sql, 'A', 0, burst);
+  await commit(sql, (key) => `A${String(key % burstTenants)}`, 0, burst);
   const startAt = now();
   for (let row = 0; burst + row < keys; row += 1) {
-    const early = startAt + (row * 1_000) / OTHERS - now();
+    const early = startAt + (row * 1_000) / OTHERS / rate - now();
     if (early > 0) await delay(early);
-    await commit(sql, String(row % OTHERS), burst + row, burst + row + 1);
+    await commit(sql, () => String(row % OTHERS), burst + row, burst + row + 1);
   }
   return sent;
 }

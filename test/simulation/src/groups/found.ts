@@ -1,6 +1,7 @@
 import type { FoundScenario } from '../found.js';
 import { named } from '../outage-scenario.js';
 import type { PlannedCommit, Scenario } from '../scenario.js';
+import { groupScenarioOf } from './scenario.js';
 
 const timed: Omit<Scenario, 'keys' | 'commits' | 'faults'> = {
   seed: 1,
@@ -42,6 +43,18 @@ function schedule(
 
 /** Schedules with groups that have failed before, detect a mutation that few seeds do, or need an exemption. */
 export const found: readonly FoundScenario[] = [
+  {
+    name: 'seed 2065: a checkpoint arrived after two later offsets, while the next owner was starting',
+    scenario: groupScenarioOf(2_065),
+  },
+  {
+    name: 'seed 749001323: a throttled group was called during a crash search',
+    scenario: groupScenarioOf(749_001_323),
+  },
+  {
+    name: 'seed 749001456: half of the probes went to failing groups, while others had had none',
+    scenario: groupScenarioOf(749_001_456),
+  },
   {
     name: 'a rate limit holds through several takeovers in a second',
     scenario: schedule([writes(1, 'a', named('a', 4))], {

@@ -18,6 +18,8 @@ export class Limits {
   /** By group, the starts of its calls in the last second, in all processes. */
   readonly #starts = new Map<string, number[]>();
   readonly #throttles = new Map<string, { readonly session: number; readonly until: number }>();
+  /** The groups that have had a call fail. */
+  readonly #failed = new Set<string>();
 
   constructor(world: World, { concurrency = Infinity, rateLimit = Infinity }: Grouping) {
     this.#world = world;
@@ -41,7 +43,8 @@ export class Limits {
       promises.broken ??= `a throttled group is called: "${group}" has asked to wait until ${String(this.#throttledUntil(group))}`;
   }
 
-  ended(call: Call): void {
+  ended(call: Call, hasSucceeded: boolean): void {
+    if (!hasSucceeded) this.#failed.add(groupOf(call));
     const { clock, promises } = this.#world;
     const { session, throttle } = call;
     if (throttle === null || session !== promises.seen.terms) return;
@@ -67,12 +70,21 @@ export class Limits {
     return this.#world.clock.now > due + 2 && this.running(group) < this.#cap;
   }
 
-  /** The keys with an event in a group whose cap is taken by calls that do not end. */
+  /** The keys with an event in a group whose cap, or the share of failing groups, is taken by calls that do not end. */
   keysBehindHungCalls(): string[] {
-    const { hung, log } = this.#world;
+    const { hung, log, scenario } = this.#world;
     const groups = [...hung].map(({ call }) => groupOf(call));
     const isFull = (group: string): boolean => groups.filter((one) => one === group).length >= this.#cap;
-    return log.rows.filter(({ group }) => allowFor('fullGroup', isFull(group))).map(({ event }) => event.key);
+    const timedOut = [...hung].filter(({ call }) => call.ctx.signal.aborted).map(({ call }) => groupOf(call));
+    const failed = new Set([...this.#failed, ...timedOut]);
+    const isShareFull =
+      groups.filter((group) => failed.has(group)).length >= Math.max(1, scenario.options.concurrency >> 2);
+    return log.rows
+      .filter(
+        ({ group }) =>
+          allowFor('fullGroup', isFull(group)) || allowFor('fullShare', isShareFull && failed.has(group)),
+      )
+      .map(({ event }) => event.key);
   }
 
   #throttledUntil(group: string): number {

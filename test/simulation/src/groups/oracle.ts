@@ -3,6 +3,7 @@ import type { Grouping, PlannedFault } from '../scenario.js';
 import type { Call } from '../world/handlers.js';
 import type { Member } from '../world/member.js';
 import type { World } from '../world/world.js';
+import { Lasting } from './lasting.js';
 import { Limits } from './limits.js';
 import { Outages } from './outages.js';
 import { Turns } from './turns.js';
@@ -22,6 +23,7 @@ export class GroupOracle {
   readonly #world: World;
   readonly #grouping: Grouping;
   readonly #outages: Outages;
+  readonly #lasting: Lasting | null;
   /** Null unless waits are being measured. */
   #turns: Turns | null;
   /** The keys that have failed often enough to be halted. */
@@ -35,6 +37,8 @@ export class GroupOracle {
     this.limits = new Limits(world, grouping);
     this.#outages = new Outages(world);
     this.#turns = grouping.timed === null ? null : new Turns(world, this.limits, grouping);
+    this.#lasting = grouping.lasting === undefined ? null : new Lasting(world);
+    if (this.#lasting !== null) this.#checkEachSecond(this.#lasting);
     if (grouping.timed !== null) this.#checkLater();
   }
 
@@ -54,11 +58,13 @@ export class GroupOracle {
     this.#outages.started(call);
     if (openings > 0 || this.#calmFor() < 0) this.#turns?.forgetReady();
     this.#turns?.started(call);
+    this.#lasting?.started(call);
     this.limits.started(call);
   }
 
   ended(call: Call, hasSucceeded: boolean): void {
-    this.limits.ended(call);
+    this.#lasting?.ended(call, hasSucceeded);
+    this.limits.ended(call, hasSucceeded);
     this.#turns?.ended(call, hasSucceeded, this.#outages.excuses(call));
     if (hasSucceeded) return;
     this.#outages.failed(call);
@@ -69,11 +75,19 @@ export class GroupOracle {
   stored(event: OutboxEvent, hasFailed: boolean): void {
     this.#outages.stored(this.#world.log.rowOf(event), hasFailed);
     if (hasFailed) this.#gaveUp(event.key);
+    else this.#lasting?.overflowed(this.#world.log.rowOf(event));
   }
 
   #gaveUp(key: string): void {
     this.#turns?.gaveUp(key);
     if (this.#grouping.timed !== null) this.#world.destination.needOperator.add(key);
+  }
+
+  #checkEachSecond(lasting: Lasting): void {
+    this.#world.clock.after(1_000, () => {
+      lasting.check();
+      if (!this.#world.isQuiet) this.#checkEachSecond(lasting);
+    });
   }
 
   #checkLater(): void {

@@ -35,6 +35,8 @@ export class Outages {
   /** For each process, the groups whose calls have failed or timed out, and how often its breaker has opened. */
   readonly #failed = new Map<Member, Set<string>>();
   readonly #openings = new Map<Member, number>();
+  /** The keys whose latest failure came when their group had enough failing keys. The write that parks a key ends later. */
+  readonly #excusedKeys = new Set<string>();
   #session = new Session(0);
 
   constructor(world: World) {
@@ -65,11 +67,15 @@ export class Outages {
   failed(call: Call): void {
     const { clock, destination, scenario } = this.#world;
     const [group, session] = [groupOf(call), this.#current()];
+    const key = call.rows[0]?.event.key ?? '';
     this.#failedIn(call.member).add(group);
+    if (this.#isExcused(group)) this.#excusedKeys.add(key);
+    else this.#excusedKeys.delete(key);
     if (!scenario.grouping?.timed || call.session !== session.number || !destination.isDown(group)) return;
     const keys = session.refusedKeys.get(group) ?? new Set();
     if (keys.size === 0) session.mayBeHalted = Infinity;
-    session.refusedKeys.set(group, keys.add(call.rows[0]?.event.key ?? ''));
+    session.refusedKeys.set(group, keys.add(key));
+    if (this.#isExcused(group)) this.#excusedKeys.add(key);
     if (destination.outages === 0) this.#countProbe(group);
     else if (session.refusedKeys.size > 1 && this.#refusedKeys() >= this.#threshold)
       session.totalSince = Math.min(session.totalSince, clock.now);
@@ -113,7 +119,7 @@ export class Outages {
     if (!scenario.grouping?.timed || scenario.burst?.onFailure === 'skip') return;
     if (destination.outages > 0)
       promises.broken ??= `an outage of all groups has moved an event to the table: row ${String(row.n)}`;
-    if (hasFailed && this.#isExcused(row.group))
+    if (hasFailed && this.#excusedKeys.has(row.event.key))
       promises.broken ??= `the outage of a group has parked a key: ${row.event.key}`;
   }
 

@@ -7,6 +7,7 @@ import {
   type PlannedFault,
   type Scenario,
 } from '../scenario.js';
+import { lasting } from './lasting-scenario.js';
 
 /** The name of the group of the events that name none. */
 const UNNAMED = '';
@@ -33,7 +34,7 @@ interface Write {
   readonly group: string;
 }
 
-/** Most schedules are short and full of faults. Every fourth is timed, and every eighth is long enough for keys to overflow. */
+/** Most schedules are short and full of faults. Every fourth is timed, and every eighth is long enough for keys to overflow. One in 32 lasts minutes. */
 export function groupScenarioOf(seed: number): Scenario {
   const drawn = drawScenario(seed);
   const { attempts, initialDelay } = drawn.options;
@@ -42,6 +43,7 @@ export function groupScenarioOf(seed: number): Scenario {
   const base = { ...drawn, options };
   const random = new Random(seed ^ 0x6709);
   if (seed % 4 === 0) return timed(base, random);
+  if (seed % 32 === 2) return lasting(base, random);
   return seed % 8 === 1 ? overflowing(base, random) : faulty(base, random);
 }
 
@@ -116,6 +118,7 @@ function overflowing(base: Scenario, random: Random): Scenario {
       { at, kind: random.pick(['cut', 'pause'] as const), member, lasts },
       { at, kind: random.pick(['letters away', 'offsets away'] as const), lasts },
       { at, kind: random.pick(['retry', 'skip', 'discard'] as const), key },
+      { at, kind: random.pick(['retry group', 'discard group'] as const), group: random.pick(['g0', 'g1']) },
       { at, kind: 'hold', key, lasts },
       { at, kind: 'group outage', group: 'g0', lasts },
       { at, kind: 'throttle', group: 'g0', lasts, delay: 1_500 },

@@ -98,7 +98,21 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
       return (isFirst ? firstCalls : calls).call(() => store.suspect(fence, identity));
     },
     release: (fence) => calls.call(() => store.release(fence)),
-    desk: () => store.desk(),
+    desk: () => ({
+      ...store.desk(),
+      // Only the events of a group that the operator has named are excused. Any other would count as lost.
+      resolve(pipeline, ids, action) {
+        world.unfinishedLetters.finish();
+        for (const { id, state, event } of action === 'discard' ? world.letters.all(pipeline) : [])
+          if (
+            state === 'waiting' &&
+            ids.includes(String(id)) &&
+            world.destination.removed.has(world.log.rowOf(event).group)
+          )
+            world.promises.leftOut(event);
+        return store.desk().resolve?.(pipeline, ids, action) ?? Promise.reject(new Error('no resolve'));
+      },
+    }),
     close: () => Promise.resolve(),
   };
 }

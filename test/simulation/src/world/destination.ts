@@ -12,6 +12,9 @@ export class Destination {
   outages = 0;
   /** The outages and throttles of single groups that are in progress. A throttle has the delay that it asks for. */
   readonly ofGroups = new Set<{ readonly group: string; readonly delay?: number }>();
+  readonly hanging = new Set<string>();
+  /** The groups whose dead letters an operator has asked to discard. */
+  readonly removed = new Set<string>();
   readonly poisonKeys: Set<string>;
   /** Keys that have met a permanent error or an operator's decision. In an unattended scenario only these get help. */
   readonly needOperator = new Set<string>();
@@ -20,7 +23,8 @@ export class Destination {
   readonly refusedKeys = new Set<string>();
   readonly #onlyFirst: boolean;
 
-  constructor({ unattended, burst }: Scenario) {
+  constructor({ unattended, burst, grouping }: Scenario) {
+    for (const group of grouping?.lasting?.gone ?? []) this.ofGroups.add({ group });
     this.poisonKeys = new Set(unattended?.poisonKeys);
     this.#onlyFirst = burst?.onlyFirst === true;
   }

@@ -22,6 +22,8 @@ export interface Call {
   readonly session: number;
   /** The delay that it asks of its group, or null. */
   readonly throttle: number | null;
+  /** Its group does not answer. */
+  readonly hangs: boolean;
   /** It began during a search for an event that crashes the process. */
   readonly isSuspect: boolean;
 }
@@ -63,7 +65,18 @@ export class Handlers {
     this.#checkBatch(rows, ctx.attempt);
     if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
     const [session, throttle] = [promises.seen.terms, destination.throttleOf(head?.group ?? '')];
-    const call = { member: this.#member, events, rows, ctx, began: clock.now, session, throttle, isSuspect };
+    const hangs = destination.hanging.has(head?.group ?? '');
+    const call = {
+      member: this.#member,
+      events,
+      rows,
+      ctx,
+      began: clock.now,
+      session,
+      throttle,
+      hangs,
+      isSuspect,
+    };
     this.#world.groups?.started(call, breaker?.openings ?? 0);
     // The breaker takes a timeout for a failure, whatever the call does afterwards.
     if (scenario.unattended?.kind === 'outage' && scenario.options.handlerTimeout < Infinity)
@@ -112,6 +125,7 @@ export class Handlers {
     const { behaviour, poison, hanging } = scenario;
     const n = call.rows[0]?.n ?? 0;
     if (!isQuiet && hanging?.row === n && hanging.call === nth) return this.#hang(call, false);
+    if (call.hangs) return this.#timeOut(call);
     const drawn = draws.unit('handler', n, nth);
     const result = this.#drawResult(call, drawn, nth);
     const fatal = isQuiet ? undefined : call.rows.find((row) => row.n === poison);
@@ -174,6 +188,20 @@ export class Handlers {
     this.#end(call, result);
     if (result.thrown !== null) throw result.thrown;
     return undefined;
+  }
+
+  /** The call fails at its client's timeout, or when its signal aborts. */
+  #timeOut(call: Call): Promise<void> {
+    const { calls, clock, scenario } = this.#world;
+    return new Promise((_, reject) => {
+      const fail = (): void => {
+        const thrown = Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' });
+        if (calls.has(call)) this.#end(call, { ...SUCCESS, thrown });
+        reject(thrown);
+      };
+      clock.answer(this.#member, scenario.grouping?.lasting?.timeout ?? 0, fail);
+      call.ctx.signal.addEventListener('abort', fail);
+    });
   }
 
   /** The call ends when the faults are over or, if `heeds`, when its signal aborts. */

@@ -239,6 +239,14 @@ export class World {
         this.destination.ofGroups.add(fault);
         this.clock.after(fault.lasts, () => this.destination.ofGroups.delete(fault));
         return;
+      case 'group hang':
+        this.destination.hanging.add(fault.group);
+        this.clock.after(fault.lasts, () => this.destination.hanging.delete(fault.group));
+        return;
+      case 'retry group':
+      case 'discard group':
+        this.#operateOnGroup(fault.kind, fault.group);
+        return;
       case 'retry':
       case 'skip':
       case 'discard':
@@ -406,6 +414,22 @@ export class World {
     });
   }
 
+  #operateOnGroup(kind: 'retry group' | 'discard group', group: string): void {
+    const { owner } = this;
+    if (owner === null || owner.isPaused) return;
+    if (kind === 'discard group') this.destination.removed.add(group);
+    this.clock.as(owner, () => {
+      const { deadLetters } = owner.pipeline;
+      const done =
+        kind === 'retry group'
+          ? deadLetters?.retry({ group, state: 'waiting' })
+          : deadLetters?.discardGroup?.(group);
+      done?.catch((error: unknown) => {
+        this.#refused(error);
+      });
+    });
+  }
+
   /** A command may be refused with any StrandlineError except a broken invariant. */
   #refused(error: unknown): void {
     if (!(error instanceof StrandlineError) || error.code === 'INVARIANT') this.fail(error as Error);
@@ -495,6 +519,8 @@ export class World {
       );
     if (!allWork()) return;
     await this.#until(() => this.promises.isDoneBut(stuck) || !allWork(), ISOLATED);
+    // A call that was running when the faults ended may have failed since.
+    for (const key of this.groups?.limits.keysBehindHungCalls() ?? []) stuck.add(key);
     if (allWork()) this.promises.nothingWaitsBut(stuck);
     this.#raise();
   }
@@ -545,6 +571,8 @@ export class World {
   }
 
   #help(): void {
+    for (const group of this.scenario.grouping?.lasting?.gone ?? [])
+      this.#operateOnGroup('discard group', group);
     // A hold that was sent over the network may have arrived late.
     const ordered = this.scenario.faults.flatMap((fault) => (fault.kind === 'hold here' ? [fault.key] : []));
     for (const key of [ALL_KEYS, ...ordered]) void this.#order(key, false);
