@@ -176,8 +176,8 @@ describe.each(sourceKinds)('rows that turn large on %s', (kind) => {
 
   test('rebuilds from rows that precede the history', LONG, async () => {
     await using app = await create(kind);
-    await init(app);
     await fill(app);
+    await init(app, '--start', 'now');
     await firstStart(app);
     await expectRebuilds(app);
   });

@@ -23,7 +23,7 @@ async function project(kind: DatabaseKind, ids: 'serial' | 'uuid' | 'assigned'):
   const app = await VerifyProject.create(kind, servers, columnsOf(kind, ids));
   if (kind !== 'postgres') await app.sql("set global time_zone = '+00:00'");
   if (ids === 'uuid') await app.sql('create index by_time on outbox (created_at)');
-  await app.init();
+  await app.init('--start', 'now');
   app.edit('  history:', "  onGap: 'repair',\n  history:");
   app.captureLog();
   return app;
