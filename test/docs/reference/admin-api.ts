@@ -10,11 +10,18 @@ const INTRODUCTION = `
 ## Access
 
 - A port alone means loopback, where the token is optional and only loopback host names are accepted. On any other address, the API and
-  console are served only if \`STRANDLINE_ADMIN_TOKEN\` is set. Send it as \`Authorization: Bearer <token>\`.
+  console are served only if \`STRANDLINE_ADMIN_TOKEN\` is set. Send it as \`Authorization: Bearer <token>\`, or as
+  \`Strandline-Token: <token>\` if your own login uses that header.
 - \`STRANDLINE_WAIT_TOKEN\` sets a second token, valid only for \`GET /wait\`.
 - There is no TLS: use a proxy on untrusted networks.
 - Cross-site browser requests are rejected, and changes must be sent as JSON. \`--admin-read-only\` rejects every change.
-- Health checks and \`/metrics\` are exempt. They contain no keys or payloads.
+- Health checks and \`/metrics\` are exempt. They contain no keys or payloads. Metrics name groups, unless \`logKeys\` hides names.
+
+## Several processes
+
+In any process, a pipeline's \`look\` and \`rootCauses\` come from its owner's report, and \`report\` is null if there is none. \`state\` and \`health\`
+are those of the process that answers. To reach the owner through a load balancer, send \`Strandline-If-Owner: <pipeline>\`, and repeat the request
+while the status is 204: any other process does nothing.
 
 ## Audit log
 
@@ -29,7 +36,7 @@ process owns the pipeline. Try again after 429 or 503.
 A body may have 1 MiB. A read times out after 15 seconds, a change after 30, and \`/doctor\` after 60. A change that timed out may still
 take effect, so check \`/audit\` before repeating it.
 
-Only the two payload routes return payloads. Responses abbreviate keys above 256 characters, and requests accept the abbreviation. A replay's
+Only the payload routes and the export return payloads. Responses abbreviate keys above 256 characters, and requests accept the abbreviation. A replay's
 \`state\` says whether it ran to its end. If it did, also check \`complete\`, \`omissions\`, \`passedOver\` and \`heldKeys\`.
 `;
 
