@@ -23,7 +23,7 @@ const NIGHT = Date.parse('2026-03-08T03:00:00Z');
 const OVERVIEW = '#/order-mails/overview';
 /** A picture each: its address, and what is done there first. */
 const PICTURES = [
-  { name: 'overview', at: OVERVIEW, viewport: { width: 1280, height: 1330 } },
+  { name: 'overview', at: OVERVIEW, viewport: { width: 1280, height: 1270 } },
   { name: 'key', at: '#/order-mails/key?key=58', first: showPayload },
   {
     name: 'outage',

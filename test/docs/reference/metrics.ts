@@ -63,6 +63,7 @@ function ownerSnapshot(): Snapshot {
       groups: { active: 1, failing: 0, throttled: 0, listed: [{ group: "the group's name" }] },
     },
     totals: pipeline.totals(),
+    groupLabel: (group: string) => group,
     server: { letters: { waiting: 0, skipped: 0 } },
   } as unknown as Snapshot;
 }

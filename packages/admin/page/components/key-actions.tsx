@@ -23,7 +23,7 @@ export function KeyActions({
   return (
     <span class="tools">
       {(strand.lastError !== null || RETRIABLE.includes(strand.state)) && (
-        <RetryButton pipeline={pipeline} strand={strand} />
+        <RetryButton pipeline={pipeline} name={strand.key} strand={strand} />
       )}
       <ChangeButton label={`Park ${label}`} onPress={() => parkHead(head)}>
         Park
@@ -49,26 +49,28 @@ export function AdvisedButton({
   readonly wait: KeyWaitResponse;
 }): JSX.Element | null {
   if (action.includes('“Release”')) return <HoldButton pipeline={pipeline} name={name} held />;
-  if (action.includes('“Retry now”')) return strand && <RetryButton pipeline={pipeline} strand={strand} />;
+  if (action.includes('“Retry now”')) return <RetryButton pipeline={pipeline} name={name} strand={strand} />;
   return action.includes('“Retry dead letters”') ? (
     <RetryStoredButton pipeline={pipeline} name={name} />
   ) : null;
 }
 
-/** It stays, disabled, during an attempt. */
-function RetryButton({
+/** It stays, disabled, during an attempt. A key that spends its backoff in the dead-letter table has no strand. */
+export function RetryButton({
   pipeline,
-  strand: { key, state, head },
+  name: key,
+  strand,
 }: {
   readonly pipeline: string;
-  readonly strand: StrandResponse;
+  readonly name: string;
+  readonly strand: StrandResponse | null;
 }): JSX.Element {
   return (
     <ChangeButton
       kind="main"
       label={`Retry now: ${visible(key, 60)}`}
-      disabled={!RETRIABLE.includes(state)}
-      onPress={() => retryHead({ pipeline, key, position: head.position })}
+      disabled={strand !== null && !RETRIABLE.includes(strand.state)}
+      onPress={() => retryHead({ pipeline, key, position: strand?.head.position })}
     >
       Retry now
     </ChangeButton>

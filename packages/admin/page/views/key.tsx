@@ -3,7 +3,7 @@ import type { KeyResponse, PipelineResponse } from '@strandline/admin';
 import { get, pipelinePath } from '../api/client.ts';
 import { blockedText } from '../attention/attention.ts';
 import { StateBadge } from '../components/badge.tsx';
-import { HoldButton, KeyActions, RetryStoredButton } from '../components/key-actions.tsx';
+import { HoldButton, KeyActions, RetryButton, RetryStoredButton } from '../components/key-actions.tsx';
 import { KeyAnswers } from '../components/key-answers.tsx';
 import { PageTitle } from '../components/page-title.tsx';
 import { Facts, Panel } from '../components/panel.tsx';
@@ -56,9 +56,12 @@ interface KeyProps {
 }
 
 function Tools({ pipeline, data, letters }: KeyProps): JSX.Element {
-  const { key, strand, held } = data;
+  const { key, strand, held, wait } = data;
   return (
     <>
+      {strand === null && wait?.action.includes('“Retry now”') === true && (
+        <RetryButton pipeline={pipeline} name={key} strand={null} />
+      )}
       {letters > 0 && <RetryStoredButton pipeline={pipeline} name={key} />}
       {strand === null ? (
         <HoldButton pipeline={pipeline} name={key} held={held !== null} />

@@ -101,8 +101,8 @@ function SharedButton({ pipeline, keys }: CauseProps): JSX.Element | null {
       </a>
     );
   const heads = keys.flatMap(({ key, strand }) =>
-    strand !== null && RETRIABLE.includes(strand.state)
-      ? { pipeline, key, position: strand.head.position }
+    strand === null || RETRIABLE.includes(strand.state)
+      ? { pipeline, key, position: strand?.head.position }
       : [],
   );
   return action.includes('“Retry now”') ? (

@@ -28,6 +28,9 @@ export interface CommandContext<Client> {
   readonly pipeline: string;
   readonly client: Client;
   readonly streams: Streams;
+}
+
+export interface Invocation {
   /** The flags, each after a space, with which a printed command reaches this pipeline in this environment. */
   readonly flagsFor: (pipeline: string) => string;
 }
@@ -36,7 +39,7 @@ type Selection = readonly [Pipeline, ...Pipeline[]];
 
 /** The body of a command. It may resolve with an exit code; the default is success. */
 export type Action<Client> = (
-  context: CommandContext<Client>,
+  context: CommandContext<Client> & Invocation,
   pipelines: Selection,
 ) => Promise<ExitCode> | Promise<void>;
 

@@ -59,7 +59,7 @@ export interface StatusReport extends Instances {
   readonly problems: readonly string[];
 }
 
-/** @param flags see `CommandContext.flagsFor` */
+/** @param flags see `Invocation.flagsFor` */
 export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
   const { pipeline, at } = snapshot;
   const offset = valueOf(snapshot.offset);

@@ -4,7 +4,7 @@ import { printable, table } from './text.js';
 /**
  * The commands that the advice for a key names, ready to be pasted.
  *
- * @param flags see `CommandContext.flagsFor`
+ * @param flags see `Invocation.flagsFor`
  */
 export function commandsFor(flags: string): (key: string, hold: string) => KeyActions {
   // A key such as --version would otherwise be taken for an option.

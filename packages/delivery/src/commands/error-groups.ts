@@ -58,7 +58,24 @@ export async function errorGroups(
 ): Promise<ErrorGroups> {
   const tally = new Tally();
   const sessions = runner.sessions();
-  for (const { executor } of sessions) {
+  const addLive = (
+    state: KeyState,
+    key: string,
+    id: string,
+    error: unknown,
+    history: FailureHistory<number>,
+  ): void => {
+    const { name, code } = shortError(error);
+    const message = withCauses(readThrown(error).message, error);
+    tally.add(
+      state,
+      key,
+      id,
+      { name, code, message },
+      timedBy(history, (at) => new Date(Date.now() - performance.now() + at).toISOString()),
+    );
+  };
+  for (const { executor, deadLetters: stored } of sessions) {
     const failing = [...executor.strands.values()].filter(
       ({ firstFailedAt }) => !Number.isNaN(firstFailedAt),
     );
@@ -66,12 +83,20 @@ export async function errorGroups(
       if (index % CHUNK === CHUNK - 1) await yieldToEventLoop();
       if (strand.length === 0 || strand.state === 'held' || Number.isNaN(strand.firstFailedAt)) continue;
       const { key, id } = strand.head.event;
-      const { name, code } = shortError(strand.lastError);
-      const message = withCauses(readThrown(strand.lastError).message, strand.lastError);
-      const history = timedBy(strand.failureHistory, (at) =>
-        new Date(Date.now() - performance.now() + at).toISOString(),
+      addLive(
+        strand.state === 'halted' ? 'halted' : 'retrying',
+        key,
+        id,
+        strand.lastError,
+        strand.failureHistory,
       );
-      tally.add(strand.state === 'halted' ? 'halted' : 'retrying', key, id, { name, code, message }, history);
+    }
+    // The table has only the failures from before their overflow.
+    for (const [index, { key, id, state, lastError, failures }] of [
+      ...(stored?.failingKeys() ?? []),
+    ].entries()) {
+      if (index % CHUNK === CHUNK - 1) await yieldToEventLoop();
+      if (state !== 'held') addLive('retrying', key, id, lastError, failures.history);
     }
   }
   try {
@@ -126,6 +151,7 @@ function timesOfLastError(history: FailureHistory): string[] {
 class Tally {
   partial = false;
   readonly #groups = new Map<string, Group>();
+  readonly #counted = new Set<string>();
 
   add(
     state: KeyState,
@@ -134,6 +160,8 @@ class Tally {
     { name, code, message }: ShortError,
     history: FailureHistory,
   ): void {
+    if (this.#counted.has(shortKey(key))) return;
+    this.#counted.add(shortKey(key));
     const error = { name, code, message: errorPattern(message, [key, eventId]) };
     const signature = JSON.stringify(error);
     const group: Group = this.#groups.get(signature) ?? {

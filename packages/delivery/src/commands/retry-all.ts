@@ -135,7 +135,11 @@ export class RetryAll {
 }
 
 function hasFailingKeys(details: InstanceDetails | null): boolean {
-  return details !== null && (details.halted + details.backoff > 0 || details.breaker?.state === 'open');
+  return (
+    details !== null &&
+    (details.halted + details.backoff + (details.retrying ?? 0) + (details.groups?.failing ?? 0) > 0 ||
+      details.breaker?.state === 'open')
+  );
 }
 
 function keysOf({ details }: InstanceReport): number {
@@ -145,8 +149,10 @@ function keysOf({ details }: InstanceReport): number {
 
 /** A deferred key has not failed, and keeps its delay. While the breaker is open, one of the keys becomes its next probe. */
 async function retryLiveKeys(session: OperatedSession): Promise<number> {
-  const { executor, interventions } = session;
-  const failed = [...executor.strands.values()].filter(({ firstFailedAt }) => !Number.isNaN(firstFailedAt));
+  const { executor, interventions, deadLetters } = session;
+  const failed = [...executor.strands.values(), ...(deadLetters?.failingKeys() ?? [])].filter(
+    ({ firstFailedAt }) => !Number.isNaN(firstFailedAt),
+  );
   let retried = 0;
   for (const [index, { key, state, group }] of failed.entries()) {
     if (index % CHUNK === CHUNK - 1) await yieldToEventLoop();

@@ -7,7 +7,7 @@ import {
   type Strand,
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import type { CallContext } from '../engine/handler-context.js';
+import { CallContext } from '../engine/handler-context.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { HandlerCrashError } from '../support/errors.js';
@@ -84,7 +84,7 @@ export class CrashDetector {
       if (!this.active && !this.#isWatching) return handle(input, ctx);
       const [head] = eventsIn(input);
       if (head === undefined || !(this.active || this.#watched.has(head))) return handle(input, ctx);
-      return this.#recorded(head, ctx as CallContext, () => handle(input, ctx)).finally(() => {
+      return this.#recorded(head, ctx, () => handle(input, ctx)).finally(() => {
         if (this.#left === 1) this.#end();
         else if (this.active) this.#left -= 1;
       });
@@ -112,7 +112,7 @@ export class CrashDetector {
   }
 
   /** Makes a call with its event on record. Returns `NOT_CALLED` if ownership was lost, the key held or its group throttled meanwhile. */
-  async #recorded(event: OutboxEvent, ctx: CallContext, call: () => unknown): Promise<unknown> {
+  async #recorded(event: OutboxEvent, ctx: object, call: () => unknown): Promise<unknown> {
     const { executor, gate, guard, untimed } = this.#context;
     const identity = nameOf(event);
     if (identity === this.#culprit) {
@@ -124,12 +124,12 @@ export class CrashDetector {
     try {
       await guard.untilConfirmed(this.#aborted.signal);
       if (this.#aborted.signal.aborted || !executor.holds.mayRun(event.key)) return NOT_CALLED;
-      if (gate.isThrottled(ctx)) return NOT_CALLED;
+      if (ctx instanceof CallContext && gate.isThrottled(ctx)) return NOT_CALLED;
       untimed.delete(ctx);
       return await call();
     } catch (error) {
       // The outcome is applied only after the next write, and other calls could start meanwhile.
-      gate.obeyRateLimit(ctx);
+      if (ctx instanceof CallContext) gate.obeyRateLimit(ctx);
       throw error;
     } finally {
       untimed.add(ctx);

@@ -15,6 +15,7 @@ import { LookAhead, type SettledAhead } from './look-ahead.js';
 import { retryMissingColumns } from './missing-columns.js';
 import { ReleasedKeys } from './released-keys.js';
 import { Releaser } from './releaser.js';
+import { RestingKeys } from './resting-keys.js';
 import { CHECK_INTERVAL } from './slow-keys.js';
 import { StoredKeys, type StoredHead, type StoredKey } from './stored-keys.js';
 import { DeadLetterTable, type ClaimedTable } from './table.js';
@@ -56,6 +57,7 @@ export class DeadLetterQueue {
   readonly followers: FollowerWriter;
   readonly crashes: CrashDetector;
   readonly probes: AheadProbes;
+  readonly resting: RestingKeys;
   readonly #context: SessionContext;
   readonly #claimed: ClaimedTable;
   readonly #committer: Committer;
@@ -91,6 +93,7 @@ export class DeadLetterQueue {
     this.crashes = crashes;
     this.heads = new HeadWriter(context, parts);
     this.#released = released;
+    this.resting = new RestingKeys(parts);
     this.#pages = new LoadedPages(context, parts);
     this.#releaser = new Releaser(context, { ...parts, pages: this.#pages });
     this.#lookAhead = new LookAhead(context, parts);
@@ -126,7 +129,12 @@ export class DeadLetterQueue {
   }
 
   /** The keys that wait in the table for their next attempt. Those that count as parked are left out. */
-  *failingKeys(): Generator<FailingKey> {
+  *failingKeys(): Generator<
+    FailingKey & {
+      readonly id: string;
+      readonly failures: Pick<NonNullable<Strand['attempts']['failures']>, 'history'>;
+    }
+  > {
     const { holds, groups } = this.#context.executor;
     for (const state of ['released', 'queued'] as const)
       for (const { key, attempts, reportedState, head } of this.#keys.in(state)) {
@@ -137,6 +145,8 @@ export class DeadLetterQueue {
         yield {
           key,
           state: holds.has(key) ? 'held' : 'backoff',
+          id: attempts.id,
+          failures,
           length: 1,
           attempt: calls.attempt,
           firstFailedAt,
@@ -249,6 +259,7 @@ export class DeadLetterQueue {
     this.#released.recheckAll();
     this.#releaser.recheck();
     if (this.#isEnding) return;
+    this.resting.check();
     this.probes.check();
     this.#isolation.check();
     this.#lookAhead.cancelIfUnused();

@@ -23,7 +23,11 @@ export function passedKeys({ executor: { groups, strands }, gate }: SessionConte
     const { group, readAt } = member;
     if (!group.isLimited && group.failures === 0) return false;
     const flowedAt = troubles.othersFlowedAt(group);
-    const since = group.isLimited && group.failures > 0 ? Math.min(readAt, group.failingSince) : readAt;
+    // One bad key in a group that keeps succeeding stays in memory, as it does without groups.
+    const since = Math.min(
+      group.isLimited ? readAt : Infinity,
+      group.failures > 0 ? group.failingSince : Infinity,
+    );
     return flowedAt >= readAt && flowedAt - since >= LONGEST_WAIT;
   };
   if (![...groups.values()].some(({ unsettled }) => isPassed(unsettled.oldest))) return [];

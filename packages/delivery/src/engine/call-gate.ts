@@ -110,7 +110,8 @@ export class CallGate {
     const head = this.heads.get(event);
     return (
       head !== undefined &&
-      (head.isPoison || (head.attempts >= ATTEMPTS_ALONE && head.firstCall <= this.#lastSuccess))
+      (head.isPoison ||
+        (head.attempts >= ATTEMPTS_ALONE && (head.inPipeline ?? head).firstCall <= this.#lastSuccess))
     );
   }
 

@@ -71,7 +71,9 @@ export class Interventions {
 
   /** Retries a head in backoff at once, or a halted one with a full set of attempts. An open breaker probes with it. */
   retry(key: string, options: InterventionOptions): Intervention {
-    const { executor, gate, happenings, log } = this.#context;
+    const { executor, gate } = this.#context;
+    const resting = executor.holds.has(key) ? null : this.#deadLetters?.resting.wake(key, options.position);
+    if (resting) return this.#retried(key, resting.position, resting.calls.attempt);
     const strand = this.#strandOf(key, options.position, 'any');
     const { attempt, state } = strand;
     const { position } = strand.head.event;
@@ -83,6 +85,11 @@ export class Interventions {
       this.#restore(strand);
       executor.failures.tryAfresh(strand);
     } else executor.failures.tryNow(strand);
+    return this.#retried(key, position, attempt);
+  }
+
+  #retried(key: string, position: string, attempt: number): Intervention {
+    const { happenings, log } = this.#context;
     happenings.add(key, { what: 'retried', position, attempt });
     log.info({ key, position, attempt }, "retrying the first event of this key at an operator's request");
     this.#context.advance();

@@ -179,9 +179,7 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   if (live !== undefined && live.error !== null) {
     const why = `Its handler failed ${live.attempt === 1 ? 'once' : `${String(live.attempt)} times`}`;
     const fix = facts.isLimited === true ? 'Fix the cause soon, before its retries run out' : FIX_IF_LASTING;
-    // A key that is retried from the table is not in memory between its attempts, where a command could reach it.
-    const action = letter === undefined ? `${fix}, then ${actions.retry}` : fix;
-    return answer('retrying', why, retryIn(live.nextTryIn), action);
+    return answer('retrying', why, retryIn(live.nextTryIn), `${fix}, then ${actions.retry}`);
   }
   if (live?.state === 'backoff')
     return answer('deferred', 'Its handler asked to wait', retryIn(live.nextTryIn), NOTHING);

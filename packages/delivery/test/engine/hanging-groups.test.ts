@@ -213,6 +213,39 @@ describe('the log', () => {
   });
 });
 
+describe('a key with a long Retry-After', () => {
+  async function resting(key: string): Promise<Tenants> {
+    const tenants = await new Tenants().start();
+    tenants.behave = ({ id }, ctx) => {
+      if (id !== '1' || ctx.attempt > 1) return undefined;
+      ctx.retryAfter('1h');
+      return refuse();
+    };
+    tenants.put([key], 2);
+    await tenants.flow(40);
+    return tenants;
+  }
+
+  it('stays in memory while its tenant succeeds', async () => {
+    expect(await (await resting('ok/2')).waiting()).toBe(0);
+  });
+
+  it('keeps its delay in the table, until an operator retries it', async () => {
+    const tenants = await resting('bad/1');
+    expect(await tenants.waiting()).toBe(2);
+    tenants.session.interventions.retry('bad/1', {});
+    await pass(2_000);
+    expect(tenants.isComplete).toBe(true);
+  });
+
+  it('continues when that event is given up', async () => {
+    const tenants = await resting('bad/1');
+    await tenants.operator.skipHead('shop', 'bad/1');
+    await pass(7_000);
+    expect(tenants.countOf('bad')).toBe(1);
+  });
+});
+
 describe('a drain', () => {
   async function probing(options: Options = {}): Promise<Tenants> {
     const tenants = await new Tenants().start(options);

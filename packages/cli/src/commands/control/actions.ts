@@ -8,12 +8,12 @@ import {
 } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
-import type { CommandContext } from '../../command-kit/runner.js';
+import type { CommandContext, Invocation } from '../../command-kit/runner.js';
 import { commandsFor, waitText } from '../../output/key-wait.js';
 import { written, type Streams } from '../../output/streams.js';
 import { amount, json, printable, orderText } from '../../output/text.js';
 
-export type ControlContext = CommandContext<ControlClient>;
+export type ControlContext = CommandContext<ControlClient> & Invocation;
 
 export interface AttributionOptions extends PipelineOptions {
   readonly by?: string;

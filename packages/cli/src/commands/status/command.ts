@@ -2,7 +2,7 @@ import type { Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
-import type { CommandContext, CommandRunner } from '../../command-kit/runner.js';
+import type { CommandContext, CommandRunner, Invocation } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
@@ -40,7 +40,7 @@ export function addStatus(program: Command, runner: CommandRunner): void {
 async function status(
   pipelines: readonly Pipeline[],
   options: StatusOptions,
-  { streams: { stdout }, flagsFor }: CommandContext<unknown>,
+  { streams: { stdout }, flagsFor }: CommandContext<unknown> & Invocation,
 ): Promise<ExitCode> {
   const isTerminal = stdout.isTTY === true;
   const colors = colorsFor(stdout);
