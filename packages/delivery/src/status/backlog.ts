@@ -12,7 +12,7 @@ const LARGE_LAG = 1024 * 1024;
 /** Measures, in one ownership session, for how long the backlog has grown: in the log, and after it was read. */
 export class Backlog {
   readonly #takeover = Date.now();
-  readonly #pending = new Growth();
+  #pending = new Growth();
   readonly #unread = new Growth();
   readonly #delay = new Growth();
   #lags: number[] = [];
@@ -34,11 +34,13 @@ export class Backlog {
     const isSnapshot = source?.state === 'snapshot';
     const least = Math.max(MIN_EVENTS, MIN_SECONDS * (succeeded - last.succeeded));
 
-    if (status.releasing.length + status.overflowing === 0)
-      this.#parked += status.parkedEvents - last.parkedEvents;
+    if (!hasStoredWork(status)) this.#parked += status.parkedEvents - last.parkedEvents;
     const pending = status.unsettled + status.settled - succeeded - ignored - skippedEvents - this.#parked;
     // While an old backlog is read, events only move here from the log.
     const isCatchingUp = isSnapshot || (lagChange < 0 && earlierLag > LARGE_LAG);
+    // Growth whose cause has ended says nothing about the handler's speed.
+    if ([hasFailingGroups, hasStoredWork].some((cause) => cause(last) && !cause(status)))
+      this.#pending = new Growth();
     this.#pending.sample(isCatchingUp ? NaN : pending, now, period);
     this.pendingGrowingFor = this.#pending.duration(least);
 
@@ -68,4 +70,12 @@ export class Backlog {
     if (lagChange < 0 || !(isLogGrowing || commit >= this.#takeover)) return 0;
     return commit - this.#commitAtFirstRise >= period ? this.#delay.duration(MIN_SECONDS) : 0;
   }
+}
+
+function hasFailingGroups({ groups }: PipelineStatus): boolean {
+  return (groups?.failing ?? 0) + (groups?.hanging ?? 0) > 0;
+}
+
+function hasStoredWork({ releasing, overflowing }: PipelineStatus): boolean {
+  return releasing.length + overflowing > 0;
 }

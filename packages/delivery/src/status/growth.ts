@@ -7,6 +7,7 @@ const INTERVALS = 6;
  */
 export class Growth {
   #intervalStart = NaN;
+  #latest = NaN;
   #minimum = Infinity;
   #base = Infinity;
   #peak = Infinity;
@@ -18,6 +19,7 @@ export class Growth {
    * @param period milliseconds of growth that are of interest
    */
   sample(value: number, now: number, period: number): void {
+    this.#latest = value;
     this.#minimum = Math.min(this.#minimum, value);
     if (now - this.#intervalStart < period / INTERVALS) return;
     const minimum = this.#minimum;
@@ -33,8 +35,10 @@ export class Growth {
     }
   }
 
-  /** Milliseconds of growth; 0 if it amounts to less than `least`. */
+  /** Milliseconds of growth; 0 if less than `least` is left of it. */
   duration(least: number): number {
-    return this.#peak - this.#base >= least ? this.#lastRise - this.#firstRise || 0 : 0;
+    return Math.min(this.#peak, this.#latest) - this.#base >= least
+      ? this.#lastRise - this.#firstRise || 0
+      : 0;
   }
 }

@@ -114,6 +114,16 @@ describe('an alarm', () => {
     ['a takeover', (n) => ({ unsettled: 1, epoch: n < 590 ? 1 : 2 })],
     ['the loss of ownership', (n) => ({ unsettled: 1, owned: n < 590 })],
     ['a backlog that drains', (n) => ({ ...delivered(n), unsettled: 10 * Math.min(n, 1_100 - n) })],
+    ['a backlog that is gone at once', (n) => ({ ...delivered(n), unsettled: n < 599 ? 10 * n : 3 })],
+    [
+      'the recovery of a tenant',
+      (n) => ({
+        ...delivered(n),
+        unsettled: 10 * n,
+        groups: { active: 2, failing: n < 599 ? 1 : 0, throttled: 0, listed: [] },
+      }),
+    ],
+    ['a discard', (n) => ({ settled: 6 * n, succeeded: n, overflowing: n < 599 ? 3 : 0 })],
   ])('ends with %s', (_, series) => {
     const { ever, last } = alarms(series);
     expect([ever.length, last]).toEqual([1, []]);
