@@ -105,6 +105,33 @@ describe.each(sourceKinds)('%s', (kind) => {
     expect(await pipeline.deadLetters?.counts()).toEqual({ keys: 1, waiting: 1, skipped: 0 });
   });
 
+  test('a rebuild that stops at a departed tenant says what it holds, and the filter gets it past', async () => {
+    await using database = await testOutbox(kind);
+    await using shop = new Shop(kind, database.url);
+    await shop.init('onReplayStart() {},');
+    await shop.start();
+    await shop.write(['a', 'acme'], ['b', 'gone'], ['a', 'acme']);
+    await shop.untilHandled(3);
+    await shop.stop();
+    const rebuild = (name: string, options: string) => {
+      const config = readFileSync(shop.folder.file(CONFIG), 'utf8').replace(
+        /handle\(event.*/,
+        `${options} $&\nif (event.payload.tenant === 'gone') throw new PermanentError('410');`,
+      );
+      writeFileSync(shop.folder.file(name), `import { PermanentError } from 'strandline';\n${config}`);
+      return shop.command('rebuild', '--yes', '--config', shop.folder.file(name));
+    };
+
+    const { stderr } = await rebuild('failing.mts', '');
+    expect(stderr).toContain('REPLAY_FAILED');
+    expect(stderr).toContain('their live events wait');
+    expect((await shop.command('keys', 'list')).stdout).toContain('replay:');
+    expect(
+      await rebuild('filtered.mts', `filter: (event) => event.payload.tenant !== 'gone',`),
+    ).toMatchObject({ code: 0 });
+    expect((await shop.command('keys', 'list')).stdout).not.toContain('replay:');
+  });
+
   test.each([false, true])(
     'history shows types and groups, or why it cannot, with payloads: %s',
     async (payloads) => {

@@ -93,7 +93,7 @@ export async function discardDeadLetters(
     title: `Discard ${what}`,
     text: [
       'These events will not be handled. Each key continues with its next event.',
-      'You can undo this for ten seconds. After that, the events stay in the table, marked as discarded.',
+      'You can undo this for ten seconds. After that, they are deleted from the table, so export any that you need first.',
     ],
     confirm: 'Discard',
     danger: true,

@@ -76,10 +76,11 @@ export function verdictOf(pipeline: PipelineResponse): {
           ? 'No events are being delivered'
           : 'The pipeline needs attention now',
     };
+  const isPartial = problems.every(({ code, isOutage }) => !isOutage || code.startsWith('GROUPS_'));
   if (hasOutage(pipeline))
     return {
       tone: worst?.severity === 'critical' ? 'bad' : 'warn',
-      text: `Waiting for an outage to end${others.length === 0 ? '' : `; ${amount(others.length, 'other problem needs', 'other problems need')} attention`}`,
+      text: `${isPartial ? 'Some groups are waiting' : 'Waiting'} for an outage to end${others.length === 0 ? '' : `; ${amount(others.length, 'other problem needs', 'other problems need')} attention`}`,
     };
   if (worst !== undefined)
     return { tone: 'warn', text: `${amount(problems.length, 'problem needs', 'problems need')} attention` };

@@ -78,7 +78,7 @@ type Problem = PipelineResponse['health']['problems'][number];
 
 function having(...problems: [string, Problem['severity']][]): PipelineResponse {
   const rest = { message: 'it is so', action: 'Run strandline doctor', error: 'E: gone', consequences: [] };
-  const outages = new Set(['BREAKER_OPEN', 'THROTTLED']);
+  const outages = new Set(['BREAKER_OPEN', 'GROUPS_FAILING', 'THROTTLED']);
   return pipeline({
     rootCauses: problems.map(([code, severity]) => ({
       code,
@@ -126,6 +126,7 @@ describe('the overview', () => {
     [having(['PAUSED', 'warning']), 'warn', 'Paused by an operator'],
     [having(['KEYS_PARKED', 'warning'], ['KEYS_HELD', 'warning']), 'warn', '2 problems need attention'],
     [having(['BREAKER_OPEN', 'critical']), 'bad', 'Waiting for an outage to end'],
+    [having(['GROUPS_FAILING', 'warning']), 'warn', 'Some groups are waiting'],
     [having(['THROTTLED', 'info']), 'warn', 'Waiting for an outage to end'],
     [
       having(['BREAKER_OPEN', 'warning'], ['KEYS_HELD', 'warning']),

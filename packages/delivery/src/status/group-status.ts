@@ -17,7 +17,7 @@ export interface GroupStatus {
   readonly state: 'active' | 'limited' | 'throttled' | 'outage';
   /** Its unsettled events in the window. */
   readonly events: number;
-  /** About how many more wait for their turn in the dead-letter table. Those of parked keys do not count. */
+  /** About how many more wait for their turn in the dead-letter table. All of a key's count for the group of its first; those of parked keys do not count. */
   readonly storedEvents: number;
   /** Its handler calls that have not ended. */
   readonly running: number;

@@ -43,7 +43,7 @@ function noDeadLetter(subject: string): CliError {
   return new CliError(
     'CLI_NOTHING_FOUND',
     `${subject.charAt(0).toUpperCase()}${subject.slice(1)} has no matching dead letter. Nothing was changed.`,
-    'List the keys with strandline dead-letters list.',
+    'List the keys with strandline dead-letters list. Events that are still in memory are not dead letters yet; strandline status shows those.',
   );
 }
 

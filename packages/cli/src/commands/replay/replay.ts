@@ -157,6 +157,9 @@ function printSummary(
 function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): void {
   // A dry run saves no progress to resume from.
   if (options.dryRun === true) return;
+  stderr.write(
+    'While an unfinished replay holds keys, their live events wait. strandline keys list shows its holds.\n',
+  );
   stderr.write(`The replay is not finished. To resume it, run:\n  ${commandOf(options)}\n`);
 }
 
