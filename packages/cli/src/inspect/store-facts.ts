@@ -30,12 +30,7 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
   const waiting = isOwned ? 'not reporting' : unlocked;
   const failed = hasNoOwner ? others.filter(({ state }) => state === 'failed') : [];
   return {
-    errors: unasked
-      .filter((one) => !repeats(one, unasked))
-      .map(({ place, code, message }) => ({
-        place,
-        error: code === null ? message : `${code}: ${message}`,
-      })),
+    errors: errorsOf(unasked),
     pausedBy: pausedBy && orderText(pausedBy),
     heldKeys: heldKeys?.count ?? null,
     replayHolds: replayHolds ?? [],
@@ -48,6 +43,29 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
     hasUnreadableOwner: owners.some(({ details }) => details === null),
     unownedPartitions: unowned(report),
   };
+}
+
+/**
+ * Under `defaults`, the database says which records in the offset store are this environment's. While it is down, every query
+ * fails for that one reason, and the offset store is not to blame. A guess could show another environment's owner.
+ */
+function errorsOf(unasked: readonly FailedQuery[]): StoreFacts['errors'] {
+  const textOf = ({ code, message }: FailedQuery): string =>
+    code === null ? message : `${code}: ${message}`;
+  const [source, offsets, letters] = ['source', 'offsets', 'deadLetters'].map((name) =>
+    unasked.find(({ place }) => place === name),
+  );
+  if (
+    source === undefined ||
+    source.code !== offsets?.code ||
+    !/^(PG|MYSQL)_UNREACHABLE$/.test(source.code ?? '')
+  )
+    return unasked
+      .filter((one) => !repeats(one, unasked))
+      .map((one) => ({ place: one.place, error: textOf(one) }));
+  const store = letters === undefined ? '' : ', and the SQL store cannot be used either';
+  const error = `${textOf(source)} The owner is unknown without the database${store}. A running pipeline reconnects by itself.`;
+  return [{ place: 'source', error }];
 }
 
 /** The pause and the reports are read through the offset store, but are kept in the SQL store. */
