@@ -128,7 +128,7 @@ export const EXEMPTIONS = {
     page: 'docs/guides/groups.md',
     sentence:
       'A call that never ends keeps its slot in that quarter, so set `handlerTimeout` and pass `ctx.signal` on.',
-    neededBy: ['groups', 935],
+    neededBy: ['groups', 149],
   },
   fullGroup: {
     page: 'docs/guides/groups.md',
