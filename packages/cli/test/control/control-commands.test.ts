@@ -85,7 +85,7 @@ describe('keys', () => {
       'key 42\\u001b[2J (held)',
       '  Why it waits:       ann has held it since 2026-01-01T00:00:00.000Z: the bank has called',
       '  Resumes by itself:  No',
-      "  What to do:         When it may continue, run strandline keys release '42\\u001b[2J'",
+      "  What to do:         When it may continue, run strandline keys release '42…876a464201376d84'",
       'orders: 1 held key. For other stuck keys, see strandline status.',
       'Released key 42\\u001b[2J of pipeline orders. It had been held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
       '',
