@@ -183,6 +183,15 @@ describe('the log', () => {
     expect(await tenants.waiting()).toBe(0);
   });
 
+  it('keeps the backlog of a failing tenant while no other succeeds', async () => {
+    const tenants = await new Tenants().start();
+    await tenants.flow(5);
+    tenants.broken = refuse;
+    tenants.put(ordersOf(['bad'], 30));
+    await pass(55_000);
+    expect(await tenants.waiting()).toBe(0);
+  });
+
   it.each<Options>([{ overflow: 'pause' }, { parking: { limits: { inAll: 5, perKey: 5 } } }])(
     'is reported as blocked with %j',
     async (options) => {
@@ -263,6 +272,29 @@ describe('a drain', () => {
     await tenants.start();
     await pass(3_000);
     expect(tenants.isComplete).toBe(true);
+  });
+
+  it.each<[string, number, Tenants['broken']]>([
+    ['are down', 1, refuse],
+    ['hang', 3, (ctx) => timeOut(2_000, ctx)],
+  ])('starts no probe of tenants that %s, while it serves another', async (_, count, broken) => {
+    const tenants = await new Tenants().start();
+    tenants.broken = broken;
+    tenants.put(ordersOf(keysOf('bad', count), 30));
+    await tenants.flow(10);
+    const { behave } = tenants;
+    tenants.behave = (one, ctx) => (by(one) === 'slow' ? sleep(9_000) : behave(one, ctx));
+    tenants.put(['slow/1']);
+    await pass(100);
+    let probes = 0;
+    tenants.broken = (ctx) => {
+      probes += 1;
+      return broken(ctx);
+    };
+    // A stop starts no call at all, but the events before a fault in the log are still delivered.
+    tenants.log.fail(new Error('damaged'));
+    await Promise.all([expect(tenants.ended).rejects.toThrow('damaged'), pass(40_000)]);
+    expect([probes, tenants.countOf('slow')]).toEqual([0, 1]);
   });
 
   it('leaves them the whole of an explicit drainTimeout', async () => {

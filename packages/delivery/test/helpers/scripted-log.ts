@@ -52,6 +52,10 @@ export class ScriptedLog implements Source {
     for (const reader of this.readers) reader.wake();
   }
 
+  fail(error: Error): void {
+    this.#stream?.fail(error);
+  }
+
   /** A pipeline without an offset starts at the end of the log. */
   async open(request: OpenRequest): Promise<SourceStream> {
     await request.load();
