@@ -1,3 +1,4 @@
+import type { StoredOwner } from './checkpoint.js';
 import type { DeadLetterStore } from './dead-letters.js';
 import type { LogReaderRequest } from './log-reader.js';
 import type { OffsetSeed } from './offset.js';
@@ -12,6 +13,15 @@ import type { Source } from './source.js';
 export const SOURCE_DATABASE: unique symbol = Symbol.for('strandline.sourceDatabase');
 /** A pipeline with `defaults` adds this member to each request. A user's wrapper of the source passes it on unawares. */
 export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefaults');
+/** Likewise, an operation adds a signal that aborts when it ends. Its requests then share their sessions with one server. */
+export const SOURCE_OPERATION: unique symbol = Symbol.for('strandline.sourceOperation');
+
+/** Each call first checks where the store's address leads, which takes a login. An operation may have done that already. */
+export interface OperationCheckpoints {
+  /** @param operation `any server` is for a fact that a former primary knows as well, such as the name of the slot */
+  load(pipeline: string, operation?: AbortSignal | 'any server'): Promise<StoredOwner | null>;
+  server?(operation?: AbortSignal | null): Promise<string>;
+}
 
 export interface SourceDefaults {
   /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
@@ -76,6 +86,10 @@ export function schemaOf(store: DeadLetterStore): string | null | undefined {
 
 export function defaultsOf(request: unknown): SourceDefaults | undefined {
   return (request as { readonly [SOURCE_DEFAULTS]?: SourceDefaults } | undefined)?.[SOURCE_DEFAULTS];
+}
+
+export function operationOf(request: unknown): AbortSignal | undefined {
+  return (request as { readonly [SOURCE_OPERATION]?: AbortSignal } | undefined)?.[SOURCE_OPERATION];
 }
 
 /** A restore of production looks like a developer's new database, so this always follows the remedy for a restore. */

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  operationOf,
   OwnershipLostError,
   StrandlineError,
   type DatabaseIdentity,
@@ -23,6 +24,7 @@ import {
   type UrlDatabaseFacts,
 } from '@strandline/core';
 import {
+  asOperation,
   DryRunEnd,
   dryStart,
   listTables,
@@ -32,9 +34,9 @@ import {
   StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
-import { balancedAddress, type MysqlClient } from '@strandline/sql';
+import { balancedAddress, ServerChange, type MysqlClient, type View } from '@strandline/sql';
 import { collationWarning } from './catalog/key-collation.js';
-import { inspectServer, isAddressBalanced, readFacts, type ServerFacts } from './catalog/server.js';
+import { inspectServer, readFacts, type ServerFacts } from './catalog/server.js';
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
 import { MysqlSourceError } from './config/errors.js';
@@ -57,7 +59,7 @@ import { checkColumns } from './protocol/row-mapper.js';
 import { openPruner } from './prune/pruner.js';
 import { MysqlLogReader } from './reader/log-reader.js';
 import { findResources } from './resources.js';
-import { creationTimeOf } from './stream/connect-log.js';
+import { creationTimeOf } from './protocol/file-creation.js';
 import { pinConnector } from './stream/pinned-connector.js';
 import { ReadTracker } from './stream/read-tracker.js';
 import { startingPoint } from './stream/starting-point.js';
@@ -93,8 +95,14 @@ export class MysqlSource implements Source {
     return Promise.resolve(this.#config.start === 'snapshot');
   }
 
-  async open(open: OpenRequest): Promise<SourceStream> {
-    const connector = createConnector(this.#config.connection, this.#config, open.signal);
+  open(open: OpenRequest): Promise<SourceStream> {
+    return asOperation(open, (operation) => this.#openOnOneServer(open, operation));
+  }
+
+  async #openOnOneServer(open: OpenRequest, operation: AbortSignal): Promise<SourceStream> {
+    const connector = createConnector(this.#config.connection, this.#config, open.signal, operation);
+    const { connections } = this.#config.connection;
+    const view = connections.viewOf(operation);
     let changes = 0;
     const standby: OpenRequest['standby'] = (owner) => {
       changes = 0;
@@ -102,28 +110,30 @@ export class MysqlSource implements Source {
     };
     for (;;) {
       // An open that happens to stay on one server would go on to compare the tables of several.
-      this.#mayBeBalanced &&= changes === MAX_SERVER_CHANGES || (await isAddressBalanced(connector));
+      this.#mayBeBalanced &&= changes === MAX_SERVER_CHANGES || (await connections.isBalanced(open.signal));
       if (this.#mayBeBalanced) throw balanced(connector.target);
       try {
-        return await this.#open(connector, { ...open, standby });
+        return await this.#open(connector, { ...open, standby }, view);
       } catch (error) {
         await this.#config.connection.killed();
         if (open.signal.aborted) throw explain(error, connector);
         if (!(error instanceof StartOverError))
-          throw await this.#unlessBalanced(explain(error, connector), connector);
+          throw await this.#unlessBalanced(explain(error, connector), open.signal);
         this.#mayBeBalanced = error instanceof ServerChangedError;
         if (this.#mayBeBalanced) changes += 1;
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
+        view?.unpin();
       }
     }
   }
 
   /** A gap, or the pipeline's wish to check a new server, leads to a repair. That must not compare one server and continue on another. */
-  async #unlessBalanced(error: unknown, connector: Connector): Promise<unknown> {
+  async #unlessBalanced(error: unknown, signal: AbortSignal): Promise<unknown> {
+    const { connections, address } = this.#config.connection;
     const isFinal = error instanceof StrandlineError && !error.transient;
     const mayRepair = isFinal && (!(error instanceof MysqlSourceError) || gapOf(error) !== null);
-    this.#mayBeBalanced = mayRepair && (await isAddressBalanced(connector));
-    return this.#mayBeBalanced ? balanced(connector.target) : error;
+    this.#mayBeBalanced = mayRepair && (await connections.isBalanced(signal));
+    return this.#mayBeBalanced ? balanced(address) : error;
   }
 
   reader(request: LogReaderRequest): Promise<LogReader> {
@@ -143,7 +153,7 @@ export class MysqlSource implements Source {
       const facts = await inspectServer(connector, sql, this.#config.metadata);
       const identity = identityOf(facts, await findSourceTables(sql, this.#config));
       const isOwned = (await lockHolder(sql, lockName(identity.table, request.pipeline))) !== null;
-      const server = this.#current(sql, facts, connector);
+      const server = this.#current(sql, facts);
       return { ...(await readLogState(server, identity)), isOwned };
     });
   }
@@ -198,9 +208,7 @@ export class MysqlSource implements Source {
     const restart: LogRecovery['restart'] = () =>
       this.#asObserver(request, async (connector) => restartLog(await this.#prepare(connector, request)));
     const ask = <T>(question: (server: CurrentServer) => Promise<T>): Promise<T> =>
-      this.#inSession(request, async (sql, connector) =>
-        question(this.#current(sql, await readFacts(sql), connector)),
-      );
+      this.#inSession(request, async (sql) => question(this.#current(sql, await readFacts(sql))));
     const lock: LogRecovery['lock'] = () =>
       this.#asObserver(request, (connector) => takeRepairLock(connector, config, request));
     return Promise.resolve({
@@ -212,19 +220,20 @@ export class MysqlSource implements Source {
     });
   }
 
-  #current(sql: MysqlClient, facts: ServerFacts, connector: Connector): Required<CurrentServer> {
+  #current(sql: MysqlClient, facts: ServerFacts): Required<CurrentServer> {
     // A dump under the owner's server id would evict the owner's.
-    const live = { connector, config: this.#config, serverId: randomServerId(this.#config.serverId ?? 0) };
-    return { sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) };
+    const live = { config: this.#config, serverId: randomServerId(this.#config.serverId ?? 0) };
+    return { sql, facts, creationTimeOf: (file) => creationTimeOf(live, sql, file) };
   }
 
   /** Runs an operation beside the owner, and gives its failure a code and a remedy unless the caller has aborted. */
   async #asObserver<T>(
-    { signal }: Pick<OpenRequest, 'signal'>,
+    request: Pick<OpenRequest, 'signal'>,
     operation: (connector: Connector) => Promise<T>,
     refusal?: (refused: Error) => Error,
   ): Promise<T> {
-    const connector = createConnector(this.#config.connection, this.#config, signal);
+    const { signal } = request;
+    const connector = createConnector(this.#config.connection, this.#config, signal, operationOf(request));
     try {
       return await operation(connector);
     } catch (error) {
@@ -232,7 +241,7 @@ export class MysqlSource implements Source {
     }
   }
 
-  /** `#asObserver` with a session that is closed afterwards. */
+  /** `#asObserver` with a borrowed session. */
   #inSession<T>(
     request: Pick<OpenRequest, 'signal'>,
     operation: (sql: MysqlClient, connector: Connector) => Promise<T>,
@@ -251,7 +260,7 @@ export class MysqlSource implements Source {
         startingPoint(
           { ...live, serverId: randomServerId(live.serverId) },
           identityOf(live.facts, live),
-          this.#current(sql, live.facts, connector),
+          this.#current(sql, live.facts),
           open,
         ),
       );
@@ -260,13 +269,13 @@ export class MysqlSource implements Source {
     }
   }
 
-  async #open(anyServer: Connector, open: OpenRequest): Promise<SourceStream> {
+  async #open(anyServer: Connector, open: OpenRequest, view: View | undefined): Promise<SourceStream> {
     const config = this.#config;
     let ownership: Ownership | null = null;
     try {
       const first = await this.#prepare(anyServer, open);
       this.#server = first.facts.server;
-      const connector = pinConnector(anyServer, first.facts.server, (error) => ownership?.forfeit(error));
+      const connector = pinConnector(anyServer, first.reached, (error) => ownership?.forfeit(error));
       // Such configs share one lock for each database and name, so another pipeline would stand by instead of failing.
       if (config.outbox === null)
         await refuseOtherPipeline(connector, await open.load(), identityOf(first.facts, first));
@@ -283,7 +292,8 @@ export class MysqlSource implements Source {
         },
         open.signal,
       );
-      // A standby may have waited for months: the server's settings and the table may have changed.
+      // A standby may have waited for months: the address, the server's settings and the table may have changed.
+      if (standby.waited) view?.unpin();
       const rollbacks = { last: null };
       const live = {
         ...(standby.waited ? await this.#prepare(connector, open) : first),
@@ -298,7 +308,7 @@ export class MysqlSource implements Source {
       // A standby that was suspended can find the lock granted and already expired. Its dump would evict the new owner's.
       if (standby.waited) await ownership.confirm();
       const { lost } = ownership;
-      const server = askingOnce(this.#current(ownership.session, live.facts, connector));
+      const server = this.#current(ownership.session, live.facts);
       const start = await startingPoint(live, identity, server, {
         ...open,
         claim: (seed) => {
@@ -311,6 +321,7 @@ export class MysqlSource implements Source {
         },
       });
       const mark = start.mark ?? markAt(start.from);
+      connector.leaveView();
       return new MysqlStream({
         live,
         identity: { ...identity, ...start.identity },
@@ -328,7 +339,8 @@ export class MysqlSource implements Source {
       });
     } catch (error) {
       ownership?.release();
-      if (!(error instanceof OwnershipLostError)) throw error;
+      const hasChanged = error instanceof MysqlSourceError && error.cause instanceof ServerChange;
+      if (!(error instanceof OwnershipLostError) && !hasChanged) throw error;
       open.log.warn({ reason: error.message }, 'the server changed while opening; starting over');
       throw new ServerChangedError('the server changed meanwhile', { cause: error });
     }
@@ -337,9 +349,10 @@ export class MysqlSource implements Source {
   async #prepare(
     connector: Connector,
     { pipeline, log }: Pick<OpenRequest, 'pipeline' | 'log'>,
-  ): Promise<Omit<LiveLogOptions, 'start'>> {
+  ): Promise<Omit<LiveLogOptions, 'start'> & { readonly reached: string }> {
     const config = this.#config;
-    const { facts, tables } = await withSession(connector, async (sql) => ({
+    const { reached, facts, tables } = await withSession(connector, async (sql) => ({
+      reached: sql.session.server,
       facts: await inspectServer(connector, sql, config.metadata, this.#server),
       tables: await findSourceTables(sql, config),
     }));
@@ -355,6 +368,7 @@ export class MysqlSource implements Source {
     }
     const warned = new Set<string>();
     return {
+      reached,
       connector,
       config,
       facts,
@@ -369,16 +383,6 @@ export class MysqlSource implements Source {
       },
     };
   }
-}
-
-/** The creation time of a file takes a dump of its own. */
-function askingOnce(server: Required<CurrentServer>): CurrentServer {
-  const times = new Map<string, number | null>();
-  const creationTimeOnce = async (file: string): Promise<number | null> => {
-    if (!times.has(file)) times.set(file, await server.creationTimeOf(file));
-    return times.get(file) ?? null;
-  };
-  return { ...server, creationTimeOf: creationTimeOnce };
 }
 
 /** Each server has a lock of its own, so choosing one of them would let two processes own the pipeline. */

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  operationOf,
   StrandlineError,
   type DatabaseIdentity,
   type DiagnosisRequest,
@@ -24,6 +25,7 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import {
+  asOperation,
   DryRunEnd,
   dryStart,
   endDryRun,
@@ -35,7 +37,7 @@ import {
   StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
-import { codeOf, endClient } from '@strandline/sql';
+import { codeOf } from '@strandline/sql';
 import { isTransient, statementError } from './connection/connect-errors.js';
 import { serverNameOf, type PostgresConfig } from './config/config.js';
 import { createConnector, withSession } from './connection/connection.js';
@@ -51,7 +53,7 @@ import { LogRelease } from './stream/log-release.js';
 import { openLogReader } from './reader/open-reader.js';
 import { openSession } from './continuity/session.js';
 import { publicationNamed } from './catalog/publication.js';
-import { isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
+import { findForeignHolder, isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
 import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot/snapshot-phase.js';
 import { startingPoint, type StartingPoint } from './stream/starting-point.js';
 import { PostgresStream } from './stream/stream.js';
@@ -107,12 +109,28 @@ export class PostgresSource implements Source {
     });
   }
 
-  async open(open: StartRequest): Promise<SourceStream> {
+  open(open: StartRequest): Promise<SourceStream> {
+    return asOperation(open, (operation) => this.#openWhenFree(open, operation));
+  }
+
+  async #openWhenFree(open: StartRequest, operation: AbortSignal): Promise<SourceStream> {
     const { slot } = await this.#asObserver(open, (named) => Promise.resolve(named));
-    const request = { ...this.#sessionRequest(open), slot, dryRun: open.dryRun === true };
+    const request = { ...this.#sessionRequest(open, operation), slot, dryRun: open.dryRun === true };
     for (;;) {
       try {
-        return await this.#open(request, open);
+        const stream = await this.#open(request, open);
+        if (stream !== null) return stream;
+        await waitForSlot({
+          ...request,
+          mode: request.dryRun ? 'wait' : this.#config.standby,
+          pipeline: open.pipeline,
+          standby: (owner) => {
+            open.standby(owner);
+          },
+          signal: open.signal,
+        });
+        // The facts that were read before the wait are out of date.
+        throw new StartOverError('the slot was released');
       } catch (error) {
         // 53400: a dry run decodes a copy of the slot, which a start does not need.
         if (request.dryRun && (error instanceof DryRunEnd || codeOf(error) === '53400')) throw error;
@@ -120,6 +138,7 @@ export class PostgresSource implements Source {
         if (open.signal.aborted || !again)
           throw await explainRefusal(await explainStreamFailure(error, request), request, open);
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
+        request.connector.view?.unpin();
       }
     }
   }
@@ -252,7 +271,8 @@ export class PostgresSource implements Source {
     return withSession(connector, (sql) => chooseSlot(sql, pipeline, saved));
   }
 
-  async #open(request: SessionRequest, open: OpenRequest): Promise<SourceStream> {
+  /** Null if another process has the slot. */
+  async #open(request: SessionRequest, open: OpenRequest): Promise<SourceStream | null> {
     const saved = await open.load();
     const session = await openSession(request, saved, saved && { saved, role: 'owner' });
     this.#version = session.server.version;
@@ -261,19 +281,13 @@ export class PostgresSource implements Source {
     try {
       if (saved === null && session.slot === null && mayHaveLostDefaults(this.#config))
         await refuseSecondSlot(session.sql, open.pipeline);
-      const waited = await waitForSlot({
-        connector: request.connector,
-        slot: request.slot,
-        sql: session.sql,
-        mode: request.dryRun === true ? 'wait' : this.#config.standby,
-        pipeline: open.pipeline,
-        standby: (owner) => {
-          open.standby(owner);
-        },
-        signal: open.signal,
-      });
-      // The facts that were read before the wait are out of date.
-      if (waited) throw new StartOverError('the slot was released');
+      if (
+        session.slot?.reader !== null &&
+        (await findForeignHolder(session.sql, request.slot, request.connector, open.pipeline)) !== null
+      ) {
+        await request.connector.release(session.sql);
+        return null;
+      }
       start = await startingPoint(session, request, open);
       const { from, confirmed } = start;
       const access = { slot: request.slot, role: 'owner', signal: open.signal } as const;
@@ -322,6 +336,7 @@ export class PostgresSource implements Source {
       if (hasMoved(claimed, start)) throw new StartOverError('the offset was moved meanwhile');
       const valid = forked ? beforeFork(claimed, continuity.mark.to) : claimed;
       const offset = rewinds ? rewound(valid) : valid;
+      request.connector.leaveView();
       return new PostgresStream({
         request,
         pipeline: open.pipeline,
@@ -335,12 +350,15 @@ export class PostgresSource implements Source {
     } catch (error) {
       await start?.release();
       await live?.close();
-      await endClient(session.sql);
+      await request.connector.release(session.sql);
       throw error;
     }
   }
 
-  #sessionRequest(open: Pick<OpenRequest, 'pipeline' | 'log'>): SessionRequest {
+  #sessionRequest(
+    open: Pick<OpenRequest, 'pipeline' | 'log'>,
+    operation = operationOf(open),
+  ): SessionRequest {
     const { slot, publication, connection, connectTimeout, silenceTimeout } = this.#config;
     const defaultName = serverNameOf(open.pipeline);
     return {
@@ -348,12 +366,16 @@ export class PostgresSource implements Source {
       slot: slot ?? defaultName,
       publication: publication ?? defaultName,
       log: open.log,
-      connector: createConnector(connection, {
-        pipeline: open.pipeline,
-        instance: randomUUID().slice(0, 8),
-        connectTimeout,
-        answerTimeout: silenceTimeout,
-      }),
+      connector: createConnector(
+        connection,
+        {
+          pipeline: open.pipeline,
+          instance: randomUUID().slice(0, 8),
+          connectTimeout,
+          answerTimeout: silenceTimeout,
+        },
+        operation,
+      ),
     };
   }
 }

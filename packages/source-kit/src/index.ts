@@ -72,6 +72,7 @@ export {
   type SnapshotPosition,
 } from './snapshot/snapshot-position.js';
 export { HighestIds } from './stream/highest-ids.js';
+export { asOperation } from './stream/operation.js';
 export { sourceOnDemand } from './stream/on-demand.js';
 export { parsingOnce } from './stream/parsing-once.js';
 export { Pending, PENDING_LIMITS, visibilityDelay } from './stream/pending.js';
@@ -84,6 +85,7 @@ export { orderProblem, type SortedRow } from './table/order-problem.js';
 export {
   SqlOutboxReader,
   type Avoided,
+  type ConnectedOutbox,
   type KeepsRow,
   type OutboxSession,
 } from './table/sql-outbox-reader.js';

@@ -25,15 +25,18 @@ export {
   balancedAddress,
   balanceCheck,
   findNewPrimary,
-  isBalanced,
-  ReachedServers,
-  watchAddress,
   type ReachedServer,
-} from './connect/address-watch.js';
+} from './owner/address-watch.js';
+export type { Connections } from './owner/connections.js';
+export type { Pool } from './owner/pool.js';
+export type { Connected, Session } from './owner/session.js';
+export { ServerChange, type View } from './owner/view.js';
+export { MYSQL_SERVER, reachedMysql } from './connect/mysql-server.js';
 export { BLOCKED_REMEDY, lockSeconds, lockTimeout, watchSocket } from './connect/abandoned.js';
 export { MysqlClient, type MysqlClientSettings } from './connect/mysql-client.js';
 export { MysqlEndpoint } from './connect/mysql-endpoint.js';
-export { endClient, isRelayed, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';
+export { endClient, isRelayed, SERVER_START, type PostgresLogin } from './connect/postgres-session.js';
+export { PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';
 export { ConnectionError } from './errors/connection-error.js';
 export { ADVISED_CONNECTIONS, connectionLimitRemedy } from './errors/connection-limit.js';
 export { codeOf, messageOf } from './errors/driver-error.js';

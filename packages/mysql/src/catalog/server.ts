@@ -1,8 +1,8 @@
 import type { ClockReading } from '@strandline/core';
-import { isBalanced, type MysqlClient } from '@strandline/sql';
+import type { MysqlClient } from '@strandline/sql';
 import { adviceFor, changeSetting, type Platform } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { queryRows, withSession, type Connector } from '../connection/connection.js';
+import { queryRows, type Connector } from '../connection/connection.js';
 import type { Flavour } from '../position/gtids.js';
 import { GALERA_VARIABLES, galeraNodeOf, isInGalera, readCluster, type GaleraNode } from './galera.js';
 import { readService } from './service.js';
@@ -77,15 +77,6 @@ export function factsOf(variables: Settings, cluster = ''): ServerFacts {
     galera,
     inGalera: isInGalera(variables),
   };
-}
-
-/** MariaDB derives its server_uid from the port and the network card, so two containers can share one. */
-export function serverName({ server, serverId }: ServerFacts): string {
-  return `${server} (server_id ${serverId})`;
-}
-
-export function isAddressBalanced(connector: Connector): Promise<boolean> {
-  return isBalanced(async () => ({ server: serverName(await withSession(connector, readFacts)) }));
 }
 
 export type ServerVersion = Pick<ServerFacts, 'flavour' | 'version'>;

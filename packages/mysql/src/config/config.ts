@@ -169,7 +169,7 @@ export function parseMysqlOptions(options: MysqlSourceOptions): MysqlConfig {
 /** Throws `MYSQL_CONFIG`, without the URL in the message. */
 export function endpointOf(given: string | ConnectionOptions): MysqlEndpoint {
   try {
-    return new MysqlEndpoint(given);
+    return new MysqlEndpoint(given).shared();
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
     throw new MysqlSourceError('MYSQL_CONFIG', `mysql.url ${error.problem}`, error.remedy);

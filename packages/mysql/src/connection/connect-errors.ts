@@ -8,6 +8,7 @@ import {
   mayPass,
   messageOf,
   mysqlErrorKind,
+  ServerChange,
 } from '@strandline/sql';
 import { GRANT_REPLICATION } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
@@ -18,6 +19,11 @@ const ER_DBACCESS_DENIED_ERROR = 1044;
 /** Explains a failed connection attempt or a failed first command. */
 export function connectError(cause: unknown, target: string): MysqlSourceError {
   if (cause instanceof MysqlSourceError) return cause;
+  if (cause instanceof ServerChange)
+    return new MysqlSourceError('MYSQL_UNREACHABLE', `At ${target}, ${cause.message}.`, cause.remedy, {
+      cause,
+      transient: true,
+    });
   if (cause instanceof ConnectionError) {
     const code = cause.code === 'SQL_LOGIN' ? 'MYSQL_AUTHENTICATION' : 'MYSQL_UNREACHABLE';
     return new MysqlSourceError(code, cause.problem, cause.remedy, cause);

@@ -1,13 +1,11 @@
 import { createHash, randomInt } from 'node:crypto';
-import { invariant } from '@strandline/core';
 import {
   lockSeconds,
-  MysqlClient,
+  type MysqlClient,
   mysqlLiteral,
   type MysqlClientSettings,
   type MysqlEndpoint,
 } from '@strandline/sql';
-import type { ConnectionOptions } from 'mysql2';
 import { connectError } from './connect-errors.js';
 
 /**
@@ -24,11 +22,11 @@ const LOSSLESS = {
   charset: 'utf8mb4',
 } as const;
 
-/** Session settings that fix how values are printed, and lift the limits that would end a long snapshot. */
-const SESSION_SETTINGS = [
-  "set session time_zone = '+00:00', sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'",
-  'set session wait_timeout = 31536000, net_write_timeout = 3600',
-] as const;
+/** Settings that fix how values are printed, and lift the server's defaults that would cut a scan short or keep a transaction open. */
+const SESSION_SETTINGS = `time_zone = '+00:00', sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES', autocommit = 1,
+  wait_timeout = 31536000, net_write_timeout = 3600, sql_select_limit = 18446744073709551615`;
+/** One statement then reads one snapshot of committed rows, whatever the server's default is. */
+const ISOLATION = 'set session transaction isolation level read committed';
 
 /** The default for a table's lock is a year on MySQL. */
 export function lockWaits(queryTimeout: number): string {
@@ -39,10 +37,15 @@ export function lockWaits(queryTimeout: number): string {
 export interface Connector {
   /** `host:port`, without credentials. */
   readonly target: string;
-  /** Options for binlog connections, with the TLS mode and credentials of the latest session. Call `connect` first. */
-  readonly options: ConnectionOptions;
-  /** Opens a session for queries. Rejects with a MysqlSourceError, or with the signal's reason once it aborts. */
-  connect(): Promise<MysqlClient>;
+  /** For a reader of the log that has opened. It checks the continuity of each new connection, and so may follow a failover. */
+  readonly leaveView: () => void;
+  /**
+   * Borrows a session for queries, which the caller releases or destroys. While the connector serves an operation, all are with
+   * one server. Rejects with a MysqlSourceError, or with the signal's reason once it aborts.
+   */
+  readonly connect: () => Promise<MysqlClient>;
+  /** Call it once, when nothing can use the session any more. Never rejects. */
+  readonly release: (sql: MysqlClient) => Promise<void>;
 }
 
 export interface Timeouts {
@@ -56,9 +59,10 @@ export function createConnector(
   endpoint: MysqlEndpoint,
   { connectTimeout, silenceTimeout }: Timeouts,
   signal: AbortSignal,
+  operation?: AbortSignal,
 ): Connector {
-  const target = endpoint.address;
-  let resolved: ConnectionOptions | undefined;
+  const { address: target, connections } = endpoint;
+  const pool = connections.pool<MysqlClient>(`source ${String(connectTimeout)} ${String(silenceTimeout)}`);
 
   const settings: MysqlClientSettings = {
     options: { ...LOSSLESS, connectTimeout, enableKeepAlive: true },
@@ -66,27 +70,28 @@ export function createConnector(
     signal,
     prepare: async (client) => {
       await client.loggedIn();
-      for (const sql of [...SESSION_SETTINGS, lockWaits(silenceTimeout)])
+      for (const sql of [`${lockWaits(silenceTimeout)}, ${SESSION_SETTINGS}`, ISOLATION])
         await client.run(sql, connectTimeout);
-      resolved = client.options;
     },
   };
 
   return {
     target,
-    get options() {
-      invariant(resolved !== undefined, 'A binlog connection was started before a session had logged in.');
-      return resolved;
+    leaveView: () => (operation = undefined),
+    connect: async () => {
+      signal.throwIfAborted();
+      return pool
+        .borrow(() => endpoint.open(settings), connections.viewOf(operation))
+        .catch((cause: unknown) => {
+          signal.throwIfAborted();
+          throw connectError(cause, target);
+        });
     },
-    connect: () =>
-      MysqlClient.connect(endpoint, settings).catch((cause: unknown) => {
-        signal.throwIfAborted();
-        throw connectError(cause, target);
-      }),
+    release: (sql) => pool.release(sql, sql.isReusable),
   };
 }
 
-/** Runs `work` on a new session, and closes it afterwards. */
+/** Runs `work` on a borrowed session. */
 export async function withSession<T>(
   connector: Connector,
   work: (sql: MysqlClient) => Promise<T>,
@@ -95,7 +100,7 @@ export async function withSession<T>(
   try {
     return await work(sql);
   } finally {
-    sql.destroy();
+    await connector.release(sql);
   }
 }
 

@@ -7,7 +7,6 @@ import { readOwnGrants } from '../catalog/privileges.js';
 import { findReordering, readReplicaIds, readReplication, receivesWrites } from '../catalog/replication.js';
 import {
   factsOf,
-  isAddressBalanced,
   readClock,
   readConnectionUser,
   readLogin,
@@ -116,7 +115,7 @@ export async function collectFacts(
     keptHours:
       keepHours(service, 0) === null ? { answer: null } : await queries.ask(() => readRdsRetention(sql)),
     start: withAccount(await dryStart(), server.user),
-    isBalanced: await isAddressBalanced(connector),
+    isBalanced: await config.connection.connections.isBalanced(),
   };
   return { facts, tables };
 }

@@ -1,5 +1,7 @@
+import { MYSQL_SERVER, reachedMysql, ServerChange, type MysqlClient } from '@strandline/sql';
 import ZongJi from '@vlasky/zongji';
-import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2';
+import type { Connection, RowDataPacket } from 'mysql2';
+import { connectError } from '../connection/connect-errors.js';
 import { EVENT_TYPES, HEADER, type BinlogEvent } from './binlog-events.js';
 import { CHECKSUM_LENGTH } from './checksum.js';
 import { DumpReader, type PacketLibrary } from './dump-reader.js';
@@ -7,10 +9,10 @@ import { EventFilter } from './event-filter.js';
 import {
   checkPacket,
   clearPaused,
+  controlOf,
   internalsOf,
   isPaused,
   libraryChanged,
-  replaceControl,
   stopDump,
   stopGtidTracking,
   withLoggedColumns,
@@ -63,6 +65,8 @@ const NET_WRITE_TIMEOUT = 31_536_000;
 export class BinlogConnection {
   readonly #zongji: ZongJi;
   readonly #listener: BinlogListener;
+  readonly #session: MysqlClient;
+  #isOnServer = false;
   /** Set once zongji has connected. */
   #raw: RawZongji | null = null;
   /** Pauses or resumes the socket according to `#paused` and `#lookingUp`. */
@@ -83,9 +87,11 @@ export class BinlogConnection {
   #heardAt = performance.now();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(options: ConnectionOptions, listener: BinlogListener) {
+  /** @param session is on the server to read, and stays open until the dump has ended */
+  constructor(session: MysqlClient, listener: BinlogListener) {
+    this.#session = session;
     this.#listener = listener;
-    this.#zongji = new ZongJi(options);
+    this.#zongji = new ZongJi(controlOf(session));
     this.#zongji.on('error', (error: unknown) => {
       const isDropped = String(error).includes(COLUMN_DROPPED);
       this.fail(isDropped ? layoutMismatch('has more columns than the table', error) : error);
@@ -150,18 +156,12 @@ export class BinlogConnection {
     if (this.#hasBegun) this.#setFlow();
   }
 
-  /** Moves zongji's rare queries to a session that is in use. Its own would be idle, and whatever closed it would end the dump. */
-  queryOn(session: Connection): void {
-    if (!this.#ended && this.#hasBegun && this.#raw?.ctrlConnectionOwner === true)
-      replaceControl(this.#raw, session);
-  }
-
   /** Closes the connection at once. Nothing after the failure is read. */
   fail(error: unknown): void {
     if (this.#ended) return;
     this.#ended = true;
     clearInterval(this.#timer);
-    stopDump(this.#zongji, this.#raw);
+    stopDump(this.#zongji, this.#isOnServer ? this.#session.driverConnection : null);
     this.#listener.ended(error);
     this.#failed(error);
   }
@@ -188,7 +188,7 @@ export class BinlogConnection {
   #unblockStart(): void {
     if (this.#ended || this.#hasBegun || this.#raw?.isMariaDb !== true) return;
     // After a failure the next check tries again, until the silence ends this connection.
-    killBlockedDumps(this.#raw.ctrlConnection).catch(() => undefined);
+    killBlockedDumps(this.#session.driverConnection).catch(() => undefined);
   }
 
   /** The server has accepted the dump, so a requested pause can now take effect. */
@@ -216,8 +216,11 @@ export class BinlogConnection {
       if (error !== null && error !== undefined) this.fail(error);
       else if (!this.#checked) this.fail(libraryChanged("mysql2's connection does not call handlePacket"));
     });
-    // For the time until `queryOn`, which is long if a repair precedes the log.
-    raw.ctrlConnection.query(`set session wait_timeout = ${String(NET_WRITE_TIMEOUT)}`, () => undefined);
+    // When an address moves, two logins can reach different servers, and only the session's was checked.
+    connection.query(MYSQL_SERVER, (error, rows) => {
+      this.#isOnServer = !error && reachedMysql(rows).server === this.#session.session.server;
+      if (!this.#isOnServer) this.fail(error ?? connectError(new ServerChange(), "the source's address"));
+    });
     connection.on('end', () => {
       this.fail(new Error('Connection lost: the server ended the binlog stream'));
     });

@@ -5,7 +5,8 @@
 import type { Socket } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type ZongJi from '@vlasky/zongji';
-import type { Connection } from 'mysql2';
+import type { MysqlClient } from '@strandline/sql';
+import type { Connection, ConnectionOptions } from 'mysql2';
 import { MysqlSourceError } from '../config/errors.js';
 import { HEADER, HEADER_LENGTH, type RowsEvent, type TableMapEvent } from './binlog-events.js';
 
@@ -30,10 +31,6 @@ export interface RawConnection extends Pick<Connection, 'query' | 'on' | 'pause'
 
 export interface RawZongji {
   readonly connection: RawConnection;
-  /** Its second connection, for queries. */
-  ctrlConnection: Connection;
-  /** Whether zongji closes that connection when it stops. */
-  ctrlConnectionOwner: boolean;
   readonly useChecksum: boolean;
   /** See `withLoggedColumns`. */
   isMariaDb: boolean;
@@ -147,28 +144,17 @@ export function stopGtidTracking(zongji: RawZongji): void {
   zongji._seedGtidsFromStream = false;
 }
 
-/** Gives zongji another connection for its queries. */
-export function replaceControl(zongji: RawZongji, connection: Connection): void {
-  endControl(zongji);
-  zongji.ctrlConnection = connection;
-}
-
 /**
- * Closes zongji's second connection once its queries have ended. zongji would close it at once: a queued query would never be sent, and
- * mysql2 would take the server's complaint for its answer, and print a warning about packets out of order.
+ * The argument of zongji's constructor with which it logs in once, for the dump, and sends its few queries to our session. It
+ * recognizes a connection by the name of its class, which a bundler can change.
  */
-function endControl(zongji: RawZongji): void {
-  const own = zongji.ctrlConnection as Connection & { readonly stream: Socket };
-  own.removeAllListeners('error').on('error', () => undefined);
-  own.end();
-  // On a dead network the socket would stay open, and keep the process alive.
-  own.stream.unref();
-  zongji.ctrlConnectionOwner = false;
+export function controlOf({ driverConnection: session, loginOptions }: MysqlClient): ConnectionOptions {
+  const [query, execute] = [session.query.bind(session), session.execute.bind(session)];
+  return { constructor: { name: 'Connection' }, config: loginOptions, query, execute } as ConnectionOptions;
 }
 
 interface ZongjiConnections {
   readonly connection: (Connection & { readonly stream: Socket }) | null;
-  readonly ctrlConnection: Connection | null;
 }
 
 /**
@@ -176,16 +162,15 @@ interface ZongjiConnections {
  * thread may be about to write to it, and binlog data would reach whichever client connects next. After KILL QUERY the
  * thread closes the descriptor itself. The closed socket ends a dump that is blocked in a write.
  *
- * @param connected null until zongji has logged in on both connections
+ * @param control null unless it is known to be on the dump's server, where alone the id is valid
  */
-export function stopDump(zongji: ZongJi, connected: RawZongji | null): void {
-  const { connection, ctrlConnection } = zongji as unknown as ZongjiConnections;
+export function stopDump(zongji: ZongJi, control: Connection | null): void {
+  const { connection } = zongji as unknown as ZongjiConnections;
   if (connection?.threadId) {
-    ctrlConnection?.query(`kill query ${String(connection.threadId)}`, () => undefined);
+    control?.query(`kill query ${String(connection.threadId)}`, () => undefined);
     // zongji kills only a connection that has an id.
     connection.threadId = 0;
   }
-  if (connected?.ctrlConnectionOwner === true) endControl(connected);
   zongji.stop();
   // mysql2 only half-closes the socket, which a dump does not notice.
   connection?.stream.destroy();
@@ -212,8 +197,6 @@ export function withBytes(packet: RawPacket, bytes: Buffer): RawPacket {
 export function internalsOf(zongji: ZongJi): RawZongji {
   checkFields("zongji's", zongji, {
     connection: 'object',
-    ctrlConnection: 'object',
-    ctrlConnectionOwner: 'boolean',
     useChecksum: 'boolean',
     isMariaDb: 'boolean',
     tableMap: 'object',

@@ -52,7 +52,7 @@ export async function scanLayouts(live: LogOptions, start: LogPoint, signal: Abo
     if (!isAtEnd) await scanRange(live, start, before.at, end.at, signal);
     return end;
   } finally {
-    sql.destroy();
+    await connector.release(sql);
   }
 }
 

@@ -8,7 +8,6 @@ import { DeclaredTypes } from './declared-types.js';
 import { DomainSequences } from './domain-sequences.js';
 import { SourceTracker } from './source-tracker.js';
 import { PositionOrder } from '../position/position-order.js';
-import { withSession } from '../connection/connection.js';
 import { parseExecuted } from '../position/gtids.js';
 import { changed, changesLayout } from './layout-scan.js';
 import { faultOf } from './log-errors.js';
@@ -38,7 +37,7 @@ export class LiveLog {
   readonly #sequences: DomainSequences | null;
   #dump: Dump | null = null;
   #paused = false;
-  #session: MysqlClient | null = null;
+  readonly #session: MysqlClient;
   #failure: Failure | null = null;
   /** The dump waits for the declared types of a table map. */
   #lookingUp = false;
@@ -46,7 +45,9 @@ export class LiveLog {
   readonly #declared: DeclaredTypes | null;
   readonly #mappers: TableMappers;
 
-  constructor(options: LiveLogOptions) {
+  /** @param session is on the server to read, and stays open until `close` */
+  constructor(options: LiveLogOptions, session: MysqlClient) {
+    this.#session = session;
     const { facts, resumes, start } = options;
     this.#options = options;
     this.#declared = facts.flavour === 'mariadb' ? new DeclaredTypes(options, this.#closing.signal) : null;
@@ -60,20 +61,20 @@ export class LiveLog {
 
   /** Resolves once the dump has begun, and rejects if the server refuses it. An earlier `pause` stays in effect. */
   async start(): Promise<void> {
-    const { connector, table, outboxes } = this.#options;
+    const { table, outboxes } = this.#options;
     for (const charsets of [table?.charsets, outboxes?.shared.charsets])
-      if (charsets?.incomplete === true) await withSession(connector, (sql) => charsets.load(sql));
+      if (charsets?.incomplete === true) await charsets.load(this.#session);
     await this.#declared?.start();
     if (this.#failure !== null) throw this.#failure.error;
     await this.#read({ start: this.#options.start, proven: null, skipThrough: null });
   }
 
   async #read(reading: DumpPlan): Promise<void> {
-    const { facts, serverId, config, connector, warnOnce } = this.#options;
+    const { facts, serverId, config, warnOnce } = this.#options;
     const { start } = reading;
     const outbox = new SourceTracker(this.#options, facts.flavour, warnOnce, config.stopsAtDrop);
     const assembler = this.#assemblerOf(reading, outbox, () => connection.read);
-    const connection: BinlogConnection = new BinlogConnection(connector.options, {
+    const connection: BinlogConnection = new BinlogConnection(this.#session, {
       event: (event) => {
         assembler.event(event);
         if (this.#options.pending.full) this.pause();
@@ -98,13 +99,6 @@ export class LiveLog {
       heartbeat: Math.min(config.silenceTimeout / 3, 10_000),
       silenceTimeout: config.silenceTimeout,
     });
-    if (this.#session !== null) this.queryOn(this.#session);
-  }
-
-  /** See `BinlogConnection.queryOn`. The session must be on the same server, and stay open until `close`. */
-  queryOn(session: MysqlClient): void {
-    this.#session = session;
-    this.#dump?.connection.queryOn(session.driverConnection);
   }
 
   #assemblerOf(reading: DumpPlan, outbox: SourceTracker, read: () => number): Assembler {

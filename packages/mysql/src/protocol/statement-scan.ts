@@ -25,8 +25,9 @@ export async function scanStatements(
 ): Promise<void> {
   const { start, end, inserts } = scan;
   const first = 'at' in start ? start.at : start;
-  signal.throwIfAborted();
+  const sql = await connector.connect();
   await new Promise<void>((resolve, reject) => {
+    signal.throwIfAborted();
     let at = first;
     let transaction = first;
     const onEvent = (event: BinlogEvent): void => {
@@ -41,7 +42,7 @@ export async function scanStatements(
       else if (event.nextPosition > at.offset) at = { file: at.file, offset: event.nextPosition };
       if (compareFiles(at, end) >= 0) connection.close();
     };
-    const connection = new BinlogConnection(connector.options, {
+    const connection = new BinlogConnection(sql, {
       event: onEvent,
       raw: () => undefined,
       ended: (error) => {
@@ -65,6 +66,6 @@ export async function scanStatements(
         silenceTimeout: config.silenceTimeout,
       })
       .catch(() => undefined);
-  });
+  }).finally(() => connector.release(sql));
   signal.throwIfAborted();
 }

@@ -28,7 +28,7 @@ import { derivedServerId, randomServerId, type Connector } from '../connection/c
 import { checkContinuity } from '../continuity/continuity.js';
 import { resumePoint } from '../continuity/resume-point.js';
 import { formatPoint, parseLogPosition, type LogPoint } from '../position/position.js';
-import { readCreationTime } from '../protocol/file-creation.js';
+import { creationTimeOf } from '../protocol/file-creation.js';
 import { fileOf, isUnrelated, notSettled, relationOf, type OutboxIdentity } from './held-back.js';
 import { LoadMonitor } from './load.js';
 import { logEnd } from './log-end.js';
@@ -203,10 +203,10 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
   async #creationTimeOf(file: string): Promise<number | null> {
     const known = this.#begun.get(file);
     if (known !== undefined) return known;
-    const { sql, facts, connector, config, request } = this.#options;
+    const { sql, facts, config, request } = this.#options;
     if ((await LogFiles.read(sql, facts.server)).sizeOf(file) === null) return null;
     const serverId = randomServerId(derivedServerId(request.pipeline));
-    const begun = await readCreationTime(connector.options, serverId, file, config.silenceTimeout);
+    const begun = await creationTimeOf({ serverId, config }, sql, file);
     this.#begun.set(file, begun);
     return begun;
   }

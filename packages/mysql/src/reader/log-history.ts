@@ -5,9 +5,8 @@ import type { ServerFacts } from '../catalog/server.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { withSession } from '../connection/connection.js';
 import type { LogPoint } from '../position/position.js';
-import { isoTime } from '../protocol/file-creation.js';
+import { creationTimeOf, isoTime } from '../protocol/file-creation.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import { creationTimeOf } from '../stream/connect-log.js';
 
 type LogOptions = Pick<LiveLogOptions, 'connector' | 'config' | 'facts' | 'serverId'>;
 
@@ -28,7 +27,7 @@ export async function pointBeforeTime(
 ): Promise<LogPoint> {
   const { facts } = live;
   const { names } = await LogFiles.read(sql, facts.server);
-  const last = await lastBefore(names, seconds, (file) => creationTimeOf(live, file));
+  const last = await lastBefore(names, seconds, (file) => creationTimeOf(live, sql, file));
   const { file, begun } = last ?? (await oldestOf(live, sql));
   const executed = await readExecutedBefore(sql, facts, file);
   if (last === null && hasPurged(facts, file, executed))
@@ -65,7 +64,7 @@ function hasPurged({ gtids }: ServerFacts, file: string, executed: string): bool
 
 async function oldestOf(live: LogOptions, sql: MysqlClient): Promise<DatedFile> {
   const [file = ''] = (await LogFiles.read(sql, live.facts.server)).names;
-  return { file, begun: await creationTimeOf(live, file) };
+  return { file, begun: await creationTimeOf(live, sql, file) };
 }
 
 /** For a reader: turns `MYSQL_PURGED` into an error that states how far back the binlog reaches. */

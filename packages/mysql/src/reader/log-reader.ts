@@ -20,7 +20,7 @@ import { formatPosition, parseLogPosition, formatPoint } from '../position/posit
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { connectLog, type ConnectedLog } from '../stream/connect-log.js';
 import { LogFollower } from '../stream/log-follower.js';
-import { PrimaryWatch } from '../stream/primary-watch.js';
+import { ServerConditions } from '../stream/server-conditions.js';
 import { explainHistory } from './log-history.js';
 import { readerStart, type ReaderStart } from './reader-start.js';
 
@@ -41,7 +41,7 @@ export class MysqlLogReader implements LogReader {
   readonly #order: PositionOrder;
   readonly #files: LogFiles;
   readonly #log: LogFollower;
-  readonly #primary: PrimaryWatch;
+  readonly #server: ServerConditions;
   readonly #batches: AsyncGenerator<SourceBatch>;
   readonly #signal: AbortSignal;
   #start: Position;
@@ -57,13 +57,13 @@ export class MysqlLogReader implements LogReader {
     { from, signal }: Pick<LogReaderRequest, 'from' | 'signal'>,
   ): Promise<MysqlLogReader> {
     try {
-      const opened = await withSession(live.connector, async (sql): Promise<Opened> => {
-        const start = await readerStart(live, identity, sql, from);
-        const head = formatPoint(live.facts.server, await readLogEnd(sql, live.facts));
-        const files = await LogFiles.read(sql, live.facts.server);
-        const connected = await connectLog({ live, from: start.position, signal });
-        return { start, connected, files, head };
-      });
+      const found = await withSession(live.connector, async (sql) => ({
+        start: await readerStart(live, identity, sql, from),
+        head: formatPoint(live.facts.server, await readLogEnd(sql, live.facts)),
+        files: await LogFiles.read(sql, live.facts.server),
+      }));
+      const opened = { ...found, connected: await connectLog({ live, from: found.start.position, signal }) };
+      live.connector.leaveView();
       const reader = new MysqlLogReader(live, identity, opened, signal);
       try {
         await reader.#seek(opened.head);
@@ -105,7 +105,7 @@ export class MysqlLogReader implements LogReader {
       check: () => undefined,
       explain: (error) => explainHistory(error, live),
     });
-    this.#primary = new PrimaryWatch({
+    this.#server = new ServerConditions({
       config: live.config,
       current: () => this.#log.server,
       onMoved: (reason) => {
@@ -160,7 +160,7 @@ export class MysqlLogReader implements LogReader {
 
   readonly #end = (): void => {
     this.#signal.removeEventListener('abort', this.#end);
-    this.#primary.close();
+    this.#server.close();
     this.#log.close();
   };
 

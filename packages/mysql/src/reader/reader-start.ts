@@ -7,7 +7,7 @@ import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
 import { resumePoint } from '../continuity/resume-point.js';
 import { parseLogPosition, positionAt, type LogPoint, type LogPosition } from '../position/position.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import { creationTimeOf } from '../stream/connect-log.js';
+import { creationTimeOf } from '../protocol/file-creation.js';
 import { pointBeforeTime } from './log-history.js';
 
 /** Where a reader begins. */
@@ -44,7 +44,7 @@ export async function readerStart(
   checkIdentity({ identity: from.identity, watermark: from.after }, identity);
   const saved = { identity: from.identity, watermark: from.after, completed: [] };
   const point = await resumePoint(
-    { sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) },
+    { sql, facts, creationTimeOf: (file) => creationTimeOf(live, sql, file) },
     saved,
   );
   const after = parseLogPosition(point.watermark);

@@ -4,7 +4,7 @@ import {
   STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
-import { isRefusedLogin, MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
+import { isRefusedLogin, type MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
 import { lockWaits } from '../connection/connection.js';
 
 type Work<T> = (sql: MysqlClient) => Promise<T>;
@@ -26,7 +26,7 @@ async function withClient<T>(
 ): Promise<T> {
   let sql: MysqlClient;
   try {
-    sql = await MysqlClient.connect(new MysqlEndpoint(url), {
+    sql = await new MysqlEndpoint(url).open({
       // The types of the catalog's columns differ between servers, so every value is read as text.
       options: { charset: 'utf8mb4', connectTimeout: QUERY_TIMEOUT, typeCast: (field) => field.string() },
       queryTimeout,

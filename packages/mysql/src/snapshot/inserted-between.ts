@@ -1,7 +1,9 @@
 import { IdSet, type Ids } from '@strandline/source-kit';
+import type { MysqlClient } from '@strandline/sql';
 import { anchorOf } from '../catalog/source-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RESNAPSHOT } from '../config/remedies.js';
+import { withSession } from '../connection/connection.js';
 import { parseExecuted, withGtid } from '../position/gtids.js';
 import { PositionOrder } from '../position/position-order.js';
 import { compareFiles, parsePosition, positionAt, type LogPoint } from '../position/position.js';
@@ -22,7 +24,7 @@ export async function insertedBetween(
 ): Promise<Ids> {
   for (;;) {
     try {
-      return await collect(options, start, end, signal, ids);
+      return await withSession(options.connector, (sql) => collect(sql, options, start, end, signal, ids));
     } catch (error) {
       // The binlog has a charset or table that the catalog no longer has. `options` has now recorded it, so the retry
       // must reuse them instead of starting a new session.
@@ -33,6 +35,7 @@ export async function insertedBetween(
 }
 
 async function collect(
+  sql: MysqlClient,
   options: Omit<LiveLogOptions, 'start' | 'pending'>,
   start: LogPoint,
   end: LogPoint,
@@ -40,7 +43,7 @@ async function collect(
   ids: IdSet,
 ): Promise<Ids> {
   const pending = createPending();
-  const live = new LiveLog({ ...options, start, pending });
+  const live = new LiveLog({ ...options, start, pending }, sql);
   const wake = (): void => {
     pending.wake();
   };

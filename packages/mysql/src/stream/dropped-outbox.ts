@@ -25,7 +25,7 @@ export async function refuseDroppedOutbox(
   const { table, config, facts } = live;
   if (table === null || config.stopsAtDrop !== true) return;
   if ((await readTableAge(sql, table)) > Date.now() - Date.parse(savedAt) + AGE_PRECISION) return;
-  const { start } = await checkBeforeDump(live, from);
+  const { start } = await checkBeforeDump(live, sql, from);
   const end = await readLogEnd(sql, facts);
   if (facts.gtids ? start.executed === end.executed : compareFiles(start.at, end.at) >= 0) return;
   const tracker = new DropTracker(table);

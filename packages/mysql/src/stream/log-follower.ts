@@ -37,7 +37,6 @@ export class LogFollower {
   readonly #request: FollowRequest;
   readonly #pending: MysqlPending;
   readonly #closing = new AbortController();
-  #sql: MysqlClient | null = null;
   #watch: ContinuityWatch | null = null;
   /** The first events of the dump were already handed over, before a reconnect or by another process. */
   #catchingUp: boolean;
@@ -92,7 +91,10 @@ export class LogFollower {
 
   /** The server of the latest connection, and a session with it while one is open. */
   get server(): { readonly facts: ServerFacts; readonly sql: MysqlClient | null } {
-    return { facts: this.#connected?.continuity.facts ?? this.#request.live.facts, sql: this.#sql };
+    return {
+      facts: this.#connected?.continuity.facts ?? this.#request.live.facts,
+      sql: this.#connected?.sql ?? null,
+    };
   }
 
   /** Makes `read` replace its connection. */
@@ -116,7 +118,7 @@ export class LogFollower {
   #disconnect(): void {
     this.#live?.close();
     this.#live = null;
-    this.#sql?.destroy();
+    this.#connected?.sql.destroy();
     this.#watch?.close();
   }
 
@@ -127,12 +129,10 @@ export class LogFollower {
 
   async *#readLog(): AsyncGenerator<SourceBatch> {
     const { live, check } = this.#request;
-    const { log, continuity } = this.#connected ?? (await this.#connect());
+    const { log, sql, continuity } = this.#connected ?? (await this.#connect());
     log.resume();
-    this.#sql = await live.connector.connect();
-    log.queryOn(this.#sql);
-    const gate = new VisibilityGate(this.#sql, continuity.facts, live, this.#pending);
-    const watch = new ContinuityWatch(live, this.#sql, continuity, this.#position);
+    const gate = new VisibilityGate(sql, continuity.facts, live, this.#pending);
+    const watch = new ContinuityWatch(live, sql, continuity, this.#position);
     this.#watch = watch;
     const isVisible = live.config.visibility === 'committed' ? gate.isVisible : always;
     while (!this.#isClosed()) {

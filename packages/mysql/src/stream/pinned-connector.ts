@@ -1,11 +1,10 @@
 import { OwnershipLostError } from '@strandline/core';
-import { readFacts } from '../catalog/server.js';
 import type { Connector } from '../connection/connection.js';
 
 /**
  * A connector for an owner, which refuses every server but one. When a DNS name or a proxy moves, the lock's connection
  * can stay with the former server while new connections reach another, where the lock is free and the SQL store may be
- * older. A dump is not checked itself: a session is opened before it, and another one before its first batch.
+ * older. Unlike the view of a start, this lasts as long as the lock.
  *
  * @param onMoved called with the error before `connect` rejects with it
  */
@@ -15,24 +14,16 @@ export function pinConnector(
   onMoved: (error: OwnershipLostError) => void,
 ): Connector {
   return {
-    target: connector.target,
-    get options() {
-      return connector.options;
-    },
+    ...connector,
     connect: async () => {
       const sql = await connector.connect();
-      try {
-        const { server: reached } = await readFacts(sql);
-        if (reached === server) return sql;
-        const error = new OwnershipLostError(
-          `${connector.target} now leads to the server ${reached} instead of ${server}.`,
-        );
-        onMoved(error);
-        throw error;
-      } catch (error) {
-        sql.destroy();
-        throw error;
-      }
+      if (sql.session.server === server) return sql;
+      sql.destroy();
+      const error = new OwnershipLostError(
+        `${connector.target} now leads to the server ${sql.session.server} instead of ${server}.`,
+      );
+      onMoved(error);
+      throw error;
     },
   };
 }

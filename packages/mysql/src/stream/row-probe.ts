@@ -12,7 +12,6 @@ export class RowProbe {
   readonly #sql: MysqlClient;
   readonly #select: string;
   readonly #idType: string;
-  #isPrepared = false;
 
   constructor(sql: MysqlClient, table: TableFacts, id: ColumnType) {
     this.#sql = sql;
@@ -25,10 +24,6 @@ export class RowProbe {
    * is it locked. The plain read comes first so that the application's rows are not locked, even for an instant.
    */
   async isCommitted(id: string): Promise<boolean> {
-    if (!this.#isPrepared) {
-      await this.#sql.run("set session autocommit = 1, session transaction_isolation = 'READ-COMMITTED'");
-      this.#isPrepared = true;
-    }
     const query = `${this.#select} ${idLiteral(this.#idType)(id)} limit 1`;
     try {
       if ((await queryBytes(this.#sql, query)).length === 0) await this.#sql.run(`${query} for share nowait`);

@@ -33,6 +33,7 @@ import {
   type LogPosition,
 } from '../position/position.js';
 import { snapshotIdentity, snapshotOrigin } from '../position/snapshot-origin.js';
+import { creationTimeOf } from '../protocol/file-creation.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { checkColumns } from '../protocol/row-mapper.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
@@ -41,7 +42,7 @@ import { insertedBetween } from '../snapshot/inserted-between.js';
 import { SnapshotPhase, type OrderedTable } from '../snapshot/snapshot-phase.js';
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
-import { checkBeforeDump, connectLog, creationTimeOf, type ConnectedLog } from './connect-log.js';
+import { checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { refuseDroppedOutbox } from './dropped-outbox.js';
 import { offsetLostAfterRun, offsetMissing, onlyOnce, recordLate } from './first-start.js';
 
@@ -64,7 +65,7 @@ type LogOptions = Omit<LiveLogOptions, 'start'>;
 /**
  * Checks the saved offset against the server, or makes the first offset, and claims it.
  *
- * @param server an open session. The last check before the dump does not rely on it, and connects anew as the dump does.
+ * @param server an open session. The last check before the dump is made on the dump's own session.
  */
 export async function startingPoint(
   live: LogOptions,
@@ -180,7 +181,7 @@ export async function logBoundary(live: LogOptions, start: 'earliest' | 'now'): 
 /** Adds the creation time of the file, so that a reset of the log is noticed even before the first event. */
 async function firstPosition(live: LogOptions, { at, executed }: LogPoint): Promise<LogPosition> {
   return positionAt(live.facts.server, {
-    at: { ...at, begun: await creationTimeOf(live, at.file) },
+    at: { ...at, begun: await withSession(live.connector, (sql) => creationTimeOf(live, sql, at.file)) },
     executed,
   });
 }
@@ -205,6 +206,7 @@ async function claimLog(
     return { offset, from, identity: {}, snapshot: null, connected };
   } catch (error) {
     connected.log.close();
+    connected.sql.destroy();
     throw error;
   }
 }
@@ -253,7 +255,7 @@ async function resumeSnapshot(
 ): Promise<StartingPoint> {
   const from = snapshotOrigin(saved.identity);
   if (from === null) throw originMissing(saved.watermark);
-  const { facts, start } = await checkBeforeDump(live, from);
+  const { facts, start } = await withSession(live.connector, (sql) => checkBeforeDump(live, sql, from));
   return withSnapshot(live, open, async (sessions, tables) => {
     endDryRun(open);
     const now = await openSnapshot(

@@ -14,7 +14,7 @@ import type { ConnectedLog } from './connect-log.js';
 import type { MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFollower } from './log-follower.js';
-import { PrimaryWatch } from './primary-watch.js';
+import { ServerConditions } from './server-conditions.js';
 import type { ReadTracker } from './read-tracker.js';
 import type { Ownership } from '../connection/lock.js';
 import { PositionOrder } from '../position/position-order.js';
@@ -44,7 +44,7 @@ export class MysqlStream implements SourceStream {
   readonly #options: StreamOptions;
   readonly #order: PositionOrder;
   readonly #log: LogFollower;
-  readonly #primary: PrimaryWatch;
+  readonly #server: ServerConditions;
   #inSnapshot: boolean;
   #closed = false;
 
@@ -72,7 +72,7 @@ export class MysqlStream implements SourceStream {
         return error;
       },
     });
-    this.#primary = new PrimaryWatch({
+    this.#server = new ServerConditions({
       config: live.config,
       current: () => ({ facts: live.facts, sql: ownership.session }),
       onMoved: (reason) => {
@@ -125,13 +125,13 @@ export class MysqlStream implements SourceStream {
       state: this.#state(),
       lagBytes: null,
       ...this.#log.reconnector.status,
-      ...this.#primary.conditions,
+      ...this.#server.conditions,
     };
   }
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#primary.close();
+    this.#server.close();
     this.#log.close();
     this.#options.snapshot?.close();
     this.#options.ownership.release();

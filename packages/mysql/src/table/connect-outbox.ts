@@ -3,6 +3,7 @@ import {
   listTables,
   mappingsOf,
   type Avoided,
+  type ConnectedOutbox,
   type OutboxSession,
 } from '@strandline/source-kit';
 import { findHiddenTables } from '../catalog/hidden-tables.js';
@@ -16,26 +17,27 @@ import { formatPoint } from '../position/position.js';
 import { logEnd } from '../prune/log-end.js';
 import { MysqlOutboxSession } from './outbox-session.js';
 
-/** Opens a connection for queries of the outbox tables. */
+/** Borrows a connection for queries of the outbox tables. */
 export async function connectOutbox(
   connector: Connector,
   config: MysqlConfig,
   avoided: Avoided,
-): Promise<OutboxSession> {
+): Promise<ConnectedOutbox> {
   const sql = await connector.connect();
+  const close = (isIdle: boolean): Promise<void> => {
+    if (isIdle) return connector.release(sql);
+    sql.destroy();
+    return config.connection.killed();
+  };
   try {
     const facts = await inspectServer(connector, sql, config.metadata);
     const tables = await findSourceTables(sql, config);
-    // One statement then reads one snapshot of committed rows, whatever the server's default is.
-    await sql.run('set session transaction isolation level read committed');
-    // Server defaults that would cut a scan short, or keep a transaction open.
-    await sql.run('set session sql_select_limit = 18446744073709551615, session autocommit = 1');
     const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const sessionOf = (mapped: MappedTable): OutboxSession =>
       new MysqlOutboxSession({ sql, queries, facts, ...mapped }, config, avoided);
     const [first] = tablesOf(tables, config);
-    if (first !== undefined && tables.outboxes === null) return sessionOf(first);
-    return new CombinedSession({
+    if (first !== undefined && tables.outboxes === null) return { session: sessionOf(first), close };
+    const session = new CombinedSession({
       table: listTables(mappingsOf(config).map(({ table }) => table)),
       tables: async () => {
         await tables.outboxes?.refresh(sql);
@@ -48,11 +50,8 @@ export async function connectOutbox(
         return hidden && `${hidden.problem} Run: ${hidden.remedy}`;
       },
       logEnd: async () => formatPoint(facts.server, await logEnd(sql, facts)),
-      close: () => {
-        sql.destroy();
-        return config.connection.killed();
-      },
     });
+    return { session, close };
   } catch (error) {
     sql.destroy();
     throw error;

@@ -63,7 +63,6 @@ export class MysqlOutboxSession implements OutboxSession {
   readonly order: string;
   readonly orderProblem: OutboxSession['orderProblem'];
   readonly #connected: ConnectedTable;
-  readonly #endpoint: MysqlConfig['connection'];
   readonly #mapper: RowMapper;
   readonly #id: MappedColumn;
   readonly #orderBy: string;
@@ -72,7 +71,6 @@ export class MysqlOutboxSession implements OutboxSession {
   constructor(connected: ConnectedTable, config: MysqlConfig, avoided?: Avoided) {
     const { table, outbox } = connected;
     this.table = table.label;
-    this.#endpoint = config.connection;
     this.#connected = connected;
     this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
     this.#id = this.#mapper.id;
@@ -145,11 +143,6 @@ export class MysqlOutboxSession implements OutboxSession {
   async logEnd(): Promise<Position> {
     const { sql, facts } = this.#connected;
     return formatPoint(facts.server, await logEnd(sql, facts));
-  }
-
-  close(): Promise<void> {
-    this.#connected.sql.destroy();
-    return this.#endpoint.killed();
   }
 
   #describe(avoided: readonly string[]): OrderedTable {

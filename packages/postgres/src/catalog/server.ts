@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { codeOf, endClient, quoteName } from '@strandline/sql';
+import { codeOf, endClient, quoteName, SERVER_START } from '@strandline/sql';
 import { connectError, isTransient } from '../connection/connect-errors.js';
 import { type Connector } from '../connection/connection.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -65,9 +65,6 @@ export function canDecode({ version, walLevel }: Pick<ServerState, 'version' | '
   return walLevel === 'logical' || (walLevel === 'replica' && version >= 190_000);
 }
 
-/** An SQL expression for the time at which the server started, in ISO 8601. */
-export const SERVER_START = `to_char(pg_postmaster_start_time() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')`;
-
 /** An SQL expression for max_slot_wal_keep_size in bytes; null without a limit. */
 export const SLOT_WAL_LIMIT = `(
   select bytes from pg_size_bytes(current_setting('max_slot_wal_keep_size', true)) bytes where bytes >= 0)`;
@@ -114,7 +111,25 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
       enableLogicalWal(await readService(sql)),
     );
   }
-  // Opening this session also proves that the role may replicate.
+  // The timeline of a primary cannot change while it runs, but the end of its log does.
+  let walEnd: Lsn | undefined;
+  const read = async (): ReturnType<typeof inspectReplication> => {
+    const found = await inspectReplication(connector, sql);
+    ({ walEnd } = found);
+    return found;
+  };
+  const facts = await (connector.view?.once(`timeline since ${server.startedAt}`, read) ?? read());
+  walEnd ??=
+    parseLsn((await selectRow<{ lsn: string }>(sql, 'select pg_current_wal_flush_lsn() as lsn')).lsn) ?? 0n;
+  return { ...server, ...facts, walEnd };
+}
+
+/** Opening this session also proves that the role may replicate. */
+async function inspectReplication(
+  connector: Connector,
+  sql: pg.Client,
+): Promise<Omit<ServerFacts, keyof ServerState>> {
+  const { target } = connector;
   const client = await connector.replication().catch(async (error: unknown) => {
     if (!(error instanceof PostgresSourceError) || error.code !== 'PG_PRIVILEGE') throw error;
     throw connectError(error.cause, target, await replicationRemedy(sql));
@@ -124,7 +139,7 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
     const ends = await readTimelineEnds(client, facts.timeline).catch((error: unknown) => {
       if (isTransient(error)) throw error;
     });
-    return { ...server, ...facts, promotedAt: [...(ends?.values() ?? [])].at(-1) ?? 0n };
+    return { ...facts, promotedAt: [...(ends?.values() ?? [])].at(-1) ?? 0n };
   } catch (cause) {
     throw connectError(cause, target);
   } finally {

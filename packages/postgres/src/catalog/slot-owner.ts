@@ -17,7 +17,6 @@ export function isSlotInUse(error: unknown): boolean {
 
 interface SlotWait {
   readonly connector: Connector;
-  readonly sql: pg.Client;
   readonly slot: string;
   readonly pipeline: string;
   readonly mode: 'wait' | 'fail';
@@ -26,16 +25,19 @@ interface SlotWait {
 }
 
 /**
- * Waits until the slot is free, and returns whether it had to wait. The slot is the pipeline's lock, so this process
+ * Waits until the slot is free. The slot is the pipeline's lock, so this process
  * stands by while another one holds it.
  */
-export async function waitForSlot(wait: SlotWait): Promise<boolean> {
-  const { connector, sql, slot, pipeline } = wait;
+export async function waitForSlot(wait: SlotWait): Promise<void> {
+  const { connector, slot, pipeline } = wait;
   let reported: string | null = null;
   for (;;) {
     wait.signal.throwIfAborted();
-    const holder = await findForeignHolder(sql, slot, connector, pipeline);
-    if (holder === null) return reported !== null;
+    const holder = await connector.poll(
+      (sql) => findForeignHolder(sql, slot, connector, pipeline),
+      wait.signal,
+    );
+    if (holder === null) return;
     if (wait.mode === 'fail') throw slotInUse(slot, holder);
     if (reported !== holder) wait.standby(holder);
     reported = holder;

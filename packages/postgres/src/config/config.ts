@@ -195,7 +195,7 @@ export function parsePostgresOptions(options: PostgresOptions): PostgresConfig {
 
 export function endpointOf(given: string | ConnectionConfig): PostgresEndpoint {
   try {
-    return new PostgresEndpoint(given);
+    return new PostgresEndpoint(given).shared();
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
     throw new PostgresSourceError('PG_CONFIG', `postgres.url ${error.problem}`, error.remedy);

@@ -8,6 +8,7 @@ import {
   mayPass,
   messageOf,
   postgresErrorKind,
+  ServerChange,
 } from '@strandline/sql';
 import { directAddress, grantReplication, serviceOfHost } from '../config/advice.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -19,6 +20,11 @@ import { PostgresSourceError } from '../config/errors.js';
  */
 export function connectError(cause: unknown, target: string, grant?: string): PostgresSourceError {
   if (cause instanceof PostgresSourceError) return cause;
+  if (cause instanceof ServerChange)
+    return new PostgresSourceError('PG_UNREACHABLE', `At ${target}, ${cause.message}.`, cause.remedy, {
+      cause,
+      transient: true,
+    });
   if (cause instanceof ConnectionError) {
     const code = cause.code === 'SQL_LOGIN' ? 'PG_AUTHENTICATION' : 'PG_UNREACHABLE';
     return new PostgresSourceError(code, cause.problem, cause.remedy, cause);

@@ -1,9 +1,16 @@
 import type { Socket } from 'node:net';
 import { invariant } from '@strandline/core';
-import { endClient, type PostgresEndpoint, type SessionSettings } from '@strandline/sql';
+import {
+  endClient,
+  postgresLiteral,
+  type PostgresEndpoint,
+  type PostgresLogin,
+  type SessionSettings,
+  type View,
+} from '@strandline/sql';
 import pg from 'pg';
 import { connectError } from './connect-errors.js';
-import { connectToApplication, withSettings } from './session-settings.js';
+import { connectToApplication, isPooled, makeReusable, withSettings } from './session-settings.js';
 
 /**
  * The SQL and replication connections must print values identically, whatever the server, database or role has set, so
@@ -44,12 +51,20 @@ export interface Connector {
   readonly target: string;
   /** The name of these sessions in pg_stat_activity: `strandline/<pipeline>/<instance>`. */
   readonly applicationName: string;
-  /** Opens an SQL session. Rejects with a PostgresSourceError. */
+  /** While the connector serves an operation, all of its sessions are with one server. */
+  readonly view: View | undefined;
+  /** For a reader of the log that has opened. It checks the continuity of each new connection, and so may follow a failover. */
+  leaveView(): void;
+  /** Borrows an SQL session. The caller releases or ends it. Rejects with a PostgresSourceError. */
   sql(): Promise<pg.Client>;
+  /** Call it once, when nothing can use the session any more. Never rejects. */
+  release(sql: pg.Client): Promise<void>;
+  /** Runs a short query on whichever server, taking turns with other pipelines. */
+  poll<T>(query: (sql: pg.Client) => Promise<T>, signal: AbortSignal): Promise<T>;
   /** Opens a session for replication commands and simple queries. Rejects with a PostgresSourceError. */
   replication(): Promise<pg.Client>;
   /**
-   * The config for one streaming client, with the host, TLS mode and credentials of this connector's latest session. Open a
+   * The config for one streaming client, with the host and TLS mode of this connector's latest session. Open a
    * session first, and read this again for each client.
    */
   readonly replicationConfig: pg.ClientConfig;
@@ -60,6 +75,10 @@ export function applicationNamePrefix(pipeline: string): string {
   return `strandline/${pipeline}`.slice(0, NAME_LIMIT - 9) + '/';
 }
 
+/** Each session from a pool, and the pipeline under whose name it appears in pg_stat_activity. */
+const logins = new WeakMap<pg.Client, PostgresLogin>();
+const pipelines = new WeakMap<pg.Client, string>();
+
 export function createConnector(
   endpoint: PostgresEndpoint,
   options: {
@@ -69,6 +88,7 @@ export function createConnector(
     /** Milliseconds that a query may take, unless it is marked with `withoutTimeout`. */
     readonly answerTimeout: number;
   },
+  operation?: AbortSignal,
 ): Connector {
   const applicationName = (applicationNamePrefix(options.pipeline) + options.instance).slice(0, NAME_LIMIT);
   const clientConfig: SessionSettings = {
@@ -82,14 +102,40 @@ export function createConnector(
   const target = `${endpoint.address}/${new pg.Client(endpoint.options).database ?? ''}`;
   let resolved: (() => pg.ClientConfig) | undefined;
 
-  const open = async (session: SessionSettings): Promise<pg.Client> => {
-    try {
-      const { client, config } = await connectToApplication(endpoint, session, STARTUP);
-      resolved = config;
-      return client;
-    } catch (cause) {
-      throw connectError(cause, target);
-    }
+  const { connections } = endpoint;
+  const pool = connections.pool<PostgresLogin>(
+    `source ${String(options.connectTimeout)} ${String(options.answerTimeout)}`,
+  );
+  const view = (): View | undefined => connections.viewOf(operation);
+
+  const explain = (cause: unknown): never => {
+    throw connectError(cause, target);
+  };
+  const open = async (session: SessionSettings, signal?: AbortSignal): Promise<PostgresLogin> => {
+    const login = await connectToApplication(endpoint, session, STARTUP, signal);
+    logins.set(login.client, login);
+    pipelines.set(login.client, options.pipeline);
+    return login;
+  };
+  const borrow = async (): Promise<pg.Client> => {
+    const { client, config } = await pool.borrow(() => open(withQueryTimeout), view());
+    resolved = config;
+    if (pipelines.get(client) === options.pipeline || isPooled(client)) return client;
+    pipelines.set(client, options.pipeline);
+    return client.query(`set application_name = ${postgresLiteral(applicationName)}`).then(
+      () => client,
+      () => endClient(client).then(borrow),
+    );
+  };
+  const release = async (client: pg.Client): Promise<void> => {
+    const login = logins.get(client);
+    invariant(login !== undefined, 'A session was released that no connector had opened.');
+    await pool.release(login, await makeReusable(client));
+  };
+  const replication = async (): Promise<pg.Client> => {
+    const { client, session } = await open({ ...withQueryTimeout, ...REPLICATION });
+    view()?.admit(session);
+    return client;
   };
 
   return {
@@ -100,23 +146,33 @@ export function createConnector(
       return {
         ...resolved(),
         ...REPLICATION,
+        application_name: applicationName,
         // The stream is one statement that never ends.
         query_timeout: 0,
         options: [walSenderTimeout(options.answerTimeout), clientConfig.options].join(' '),
       };
     },
-    sql: () => open(withQueryTimeout),
-    replication: () => open({ ...withQueryTimeout, ...REPLICATION }),
+    get view() {
+      return view();
+    },
+    leaveView: () => (operation = undefined),
+    sql: () => borrow().catch(explain),
+    release,
+    async poll(query, signal) {
+      const { client } = await pool.take((login) => open(withQueryTimeout, login).catch(explain), signal);
+      return query(client).finally(() => release(client));
+    },
+    replication: () => replication().catch(explain),
   };
 }
 
-/** Runs `work` on a new SQL session, and closes it afterwards. */
+/** Runs `work` on a borrowed SQL session. */
 export async function withSession<T>(connector: Connector, work: (sql: pg.Client) => Promise<T>): Promise<T> {
   const sql = await connector.sql();
   try {
     return await work(sql);
   } finally {
-    await endClient(sql);
+    await connector.release(sql);
   }
 }
 

@@ -3,12 +3,13 @@
  * application. A setting or prepared statement that we left on one would be missing from our next statement, and would apply to
  * someone else's. So a session that may be pooled keeps its settings here, and makes them anew in each transaction.
  */
+import { within } from '@strandline/core/timing';
 import {
   endClient,
-  isRelayed,
   postgresLiteral,
   watchSocket,
   type PostgresEndpoint,
+  type PostgresLogin,
   type SessionSettings,
 } from '@strandline/sql';
 import type pg from 'pg';
@@ -18,18 +19,16 @@ export type Settings = Readonly<Record<string, string | readonly string[]>>;
 
 /**
  * Turns off the timeouts added in versions 14 and 17, which older servers refuse as startup options. They would end the
- * start snapshot, the session that exports it, and the sending of a large transaction to a slow handler.
+ * start snapshot, the session that exports it, and the sending of a large transaction to a slow handler. It also selects the `pid`.
  */
 export const NO_TRANSACTION_LIMIT =
-  "select set_config(name, '0', false) from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')";
+  "select pg_backend_pid() as pid, count(set_config(name, '0', false)) from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')";
 
-// No parameters, since a replication session takes only simple queries.
-const DESCRIBE = `select pg_backend_pid() as pid, current_setting('search_path') as path,
+const DESCRIBE = `current_setting('search_path') as path,
   (select source = 'client' from pg_settings where name = 'lock_timeout') as "hasOptions",
   array(select name from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')) as timeouts`;
 
 interface Description {
-  readonly pid: number;
   readonly path: string;
   readonly hasOptions: boolean;
   readonly timeouts: readonly string[];
@@ -45,6 +44,8 @@ interface PooledSession {
 }
 
 const pooled = new WeakMap<pg.Client, PooledSession>();
+/** The settings that were changed after the login. */
+const altered = new WeakMap<pg.Client, readonly string[]>();
 
 /**
  * Opens a session for reading the application's tables: the schemas that the URL names come first in its `search_path`.
@@ -56,14 +57,15 @@ export async function connectToApplication(
   endpoint: PostgresEndpoint,
   session: SessionSettings,
   startup: Settings = {},
-): ReturnType<PostgresEndpoint['connect']> {
-  const opened = await endpoint.connect(session);
+  signal?: AbortSignal,
+): Promise<PostgresLogin> {
+  const opened = await endpoint.open(session, signal, DESCRIBE);
   const { client } = opened;
   const { schemas } = endpoint.settings;
   try {
-    const [{ pid, path, hasOptions, timeouts }] = (await client.query(DESCRIBE)).rows as [Description];
+    const { path, hasOptions, timeouts } = opened.facts as Description;
     // A server process that has our startup options was started for us, whatever lies in between.
-    const mayBePooled = isRelayed(client, pid) && !hasOptions;
+    const mayBePooled = opened.isRelayed && !hasOptions;
     const watch = await watchSocket(client, mayBePooled ? 'probe' : 'session');
     if (mayBePooled) pooled.set(client, setInEachTransaction(client));
     await setForSession(client, {
@@ -71,6 +73,7 @@ export async function connectToApplication(
       ...Object.fromEntries(timeouts.map((name) => [name, '0'])),
       ...(schemas.length > 0 && { search_path: [...schemas, ...namesIn(path)] }),
     });
+    altered.delete(client);
     return opened;
   } catch (error) {
     void endClient(client);
@@ -85,6 +88,7 @@ export function isPooled(client: pg.Client): boolean {
 
 /** The only way to change a setting beyond one transaction. Call it outside a transaction. */
 export async function setForSession(client: pg.Client, settings: Settings): Promise<void> {
+  altered.set(client, [...(altered.get(client) ?? []), ...Object.keys(settings)]);
   const local = pooled.get(client)?.statements;
   const statements = Object.entries(settings).map(
     ([name, value]) =>
@@ -92,6 +96,18 @@ export async function setForSession(client: pg.Client, settings: Settings): Prom
   );
   if (local !== undefined) local.push(...statements);
   else if (statements.length > 0) await client.query(statements.join(' '));
+}
+
+/** Whether a session is idle and as it was after the login, so that another user can have it. Never rejects. */
+export async function makeReusable(client: pg.Client): Promise<boolean> {
+  const state = client as unknown as { readonly readyForQuery: boolean; getTransactionStatus(): string };
+  if (!state.readyForQuery || state.getTransactionStatus() !== 'I') return false;
+  const names = altered.get(client);
+  if (names === undefined) return true;
+  // Every reader of the outbox sets this one. RESET would not restore a value that the login has made with SET.
+  if (isPooled(client) || names.some((name) => name !== 'row_security')) return false;
+  altered.delete(client);
+  return within(1_000, client.query('reset row_security')).catch(() => false);
 }
 
 /** The only way to send a `pg.Query` object, which the `query` of a pooled session would copy and never finish. */

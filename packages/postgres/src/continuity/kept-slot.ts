@@ -1,5 +1,4 @@
 import type { KeptLog, OffsetChange } from '@strandline/core';
-import { endClient } from '@strandline/sql';
 import { predatesServerStart } from '../catalog/slot.js';
 import { logPosition } from '../position/position.js';
 import { checkpointOf } from './checkpoint.js';
@@ -34,6 +33,6 @@ export async function findKeptSlot(request: SessionRequest, saved: OffsetChange)
         (await predatesServerStart(session.sql, identity.slot)),
     };
   } finally {
-    await endClient(session.sql);
+    await request.connector.release(session.sql);
   }
 }

@@ -1,7 +1,6 @@
 import type { OffsetSeed } from '@strandline/core';
 import { endDryRun, logTableChanges, movedTable, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
-import { endClient } from '@strandline/sql';
 import type { PostgresConfig } from '../config/config.js';
 import type { DecoderOptions } from '../protocol/decoder.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -79,10 +78,9 @@ export async function openSession(
     if (set !== null && (saved !== null || request.config.create))
       checkNewEntries({ set, tables }, saved?.identity ?? {}, request);
     const found = { sql, server, table, set, slot: await findReadableSlot({ sql, server }, request) };
-    await ensurePublication(request, found, tables, saved);
-    return await identify(request, found);
+    return await identify(request, found, () => addPublication(request, found, tables, saved));
   } catch (error) {
-    await endClient(sql);
+    await request.connector.release(sql);
     throw error;
   }
 }
@@ -114,7 +112,11 @@ interface CatalogFacts extends Pick<CheckedSession, 'sql' | 'server' | 'table' |
 }
 
 /** The fingerprint is taken before the publication is validated, so that a change in between shows at the next check. */
-async function identify(request: SessionRequest, { set, ...found }: CatalogFacts): Promise<CheckedSession> {
+async function identify(
+  request: SessionRequest,
+  { set, ...found }: CatalogFacts,
+  onMissing?: () => Promise<void>,
+): Promise<CheckedSession> {
   const { sql, server, table } = found;
   const { publication, config } = request;
   const { coverage, clock } = await readCoverage(sql, {
@@ -122,7 +124,11 @@ async function identify(request: SessionRequest, { set, ...found }: CatalogFacts
   });
   const single = tablesOf({ table, outboxes: null }, config);
   const checked = await checkPublication(sql, publication, single, config);
-  if (checked === null) throw publicationMissing(publication, single);
+  if (checked === null) {
+    if (onMissing === undefined) throw publicationMissing(publication, single);
+    await onMissing();
+    return identify(request, { set, ...found });
+  }
   const outboxes = set && (await readOutboxes(sql, set, checked, request, server.version));
   const allowsExceptions = checked.allTables && server.version >= 190_000;
   const identity = {
@@ -173,7 +179,8 @@ function checkMapping({ config, log }: SessionRequest, table: TableFacts, saved:
   }
 }
 
-async function ensurePublication(
+/** Creates a missing publication, or throws if that would hide a gap. */
+async function addPublication(
   request: SessionRequest,
   { sql, table, set, slot }: CatalogFacts,
   matches: readonly MappedTable[],
@@ -181,7 +188,6 @@ async function ensurePublication(
 ): Promise<void> {
   const { config, publication: name } = request;
   const single = tablesOf({ table, outboxes: null }, config);
-  if ((await checkPublication(sql, name, single, config)) !== null) return;
   const tables = [...single, ...matches];
   if (slot !== null) {
     throw new PostgresSourceError(

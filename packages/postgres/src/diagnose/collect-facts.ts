@@ -7,8 +7,8 @@ import {
   type OutboxTable,
   type StartOutcome,
 } from '@strandline/source-kit';
-import { endClient, isBalanced, postgresErrorKind, quoteName } from '@strandline/sql';
-import pg from 'pg';
+import { endClient, postgresErrorKind, quoteName } from '@strandline/sql';
+import type pg from 'pg';
 import { countWalSenders, readTransactions } from '../catalog/activity.js';
 import { readConnectionLimit } from '../catalog/connection-limit.js';
 import { readKeys } from '../catalog/keys.js';
@@ -22,7 +22,7 @@ import { readListedSlots, readStandbys } from '../catalog/standbys.js';
 import { readVacuum } from '../catalog/statistics.js';
 import { describeOutbox } from '../catalog/table.js';
 import { connectError } from '../connection/connect-errors.js';
-import { applicationNamePrefix, withSession, type Connector } from '../connection/connection.js';
+import { applicationNamePrefix } from '../connection/connection.js';
 import { isPooled, NO_TRANSACTION_LIMIT, setForSession } from '../connection/session-settings.js';
 import type { Lsn } from '../position/lsn.js';
 import type {
@@ -74,7 +74,7 @@ export async function collectFacts(
     namePrefix: applicationNamePrefix(pipeline),
     address: connector.target,
     isPooled: isPooled(sql),
-    replication: await tryReplication(connector),
+    replication: await tryReplication(request),
     publication: await ofTable((found) => publicationState(sql, publicationName, found)),
     publications: await ofTable(async (found) => (found === null ? [] : readPublicationsOf(sql, found.oid))),
     connectionLimit: await queries.ask(() => readConnectionLimit(sql)),
@@ -90,10 +90,7 @@ export async function collectFacts(
     server.inRecovery ? [] : visitOtherHosts(sql, request, timeline),
     dryStart(),
   ]);
-  const probe = async (): Promise<{ server: string }> => ({
-    server: (await withSession(connector, readServer)).startedAt,
-  });
-  return { ...facts, otherHosts, start, isBalanced: await isBalanced(probe) };
+  return { ...facts, otherHosts, start, isBalanced: await config.connection.connections.isBalanced() };
 }
 
 async function serverState(sql: pg.Client): Promise<DiagnosedServer> {
@@ -161,18 +158,20 @@ async function slotsState(sql: pg.Client, slot: string): Promise<SlotsState> {
 }
 
 /** Opens a replication session with the stream's own options, and streams nothing. */
-async function tryReplication(connector: Connector): Promise<PostgresFacts['replication']> {
-  const client = new pg.Client({ ...connector.replicationConfig, query_timeout: DIAGNOSTIC_TIMEOUT });
-  client.on('error', () => undefined);
+async function tryReplication({ connector, config }: SessionRequest): Promise<PostgresFacts['replication']> {
+  const { application_name, options } = connector.replicationConfig;
+  const limits = { connectionTimeoutMillis: config.connectTimeout, query_timeout: DIAGNOSTIC_TIMEOUT };
+  const settings = { application_name, options, replication: 'database', ...limits };
+  let client: pg.Client | undefined;
   try {
-    await client.connect();
+    ({ client } = await config.connection.open(settings));
     await client.query(NO_TRANSACTION_LIMIT);
     return await identifySystem(client);
   } catch (cause) {
     const { code, message, remedy } = connectError(cause, connector.target);
     return { code, problem: message.slice(0, message.length - remedy.length).trim(), remedy };
   } finally {
-    await endClient(client);
+    if (client !== undefined) await endClient(client);
   }
 }
 

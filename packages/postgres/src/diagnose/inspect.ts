@@ -1,5 +1,4 @@
 import type { LogState, Position } from '@strandline/core';
-import { endClient } from '@strandline/sql';
 import { bytesBetween, comparePositions, logPosition } from '../position/position.js';
 import { openSession } from '../continuity/session.js';
 import { isOtherProgram } from '../catalog/slot-owner.js';
@@ -28,6 +27,6 @@ export async function inspectLog(request: SessionRequest, pipeline: string): Pro
       compare: (a, b) => comparePositions(a, b),
     };
   } finally {
-    await endClient(sql);
+    await request.connector.release(sql);
   }
 }

@@ -18,7 +18,7 @@ import {
   type PrunedTable,
 } from '@strandline/source-kit';
 import type pg from 'pg';
-import { endClient } from '@strandline/sql';
+import { endClient, SERVER_START } from '@strandline/sql';
 import { skipsDeletes } from '../catalog/row-security.js';
 import { socketOf } from '../connection/connection.js';
 import { serverNameOf } from '../config/config.js';
@@ -26,7 +26,7 @@ import { PostgresSourceError } from '../config/errors.js';
 import { parseLsn } from '../position/lsn.js';
 import type { MappedTable, TableFacts } from '../catalog/table.js';
 import { findAllTables } from '../catalog/outboxes.js';
-import { inspectServer, SERVER_START } from '../catalog/server.js';
+import { inspectServer } from '../catalog/server.js';
 import { readSlots } from '../catalog/slot.js';
 import { findFamily, type Family } from './family.js';
 import {

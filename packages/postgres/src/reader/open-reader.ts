@@ -1,5 +1,4 @@
 import type { LogReader, LogReaderRequest, LogStart, Position, SourceIdentity } from '@strandline/core';
-import { endClient } from '@strandline/sql';
 import type { DecoderSink, ResumePoint } from '../protocol/decoder.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
@@ -65,10 +64,11 @@ export async function openLogReader(
     }
     signal.throwIfAborted();
     const { identity } = continuity.session;
+    request.connector.leaveView();
     return new PostgresLogReader({ request, identity, start, mayLackEarlier, live, log, signal });
   } catch (error) {
     await live?.close();
-    await endClient(session.sql);
+    await request.connector.release(session.sql);
     throw error;
   }
 }

@@ -56,7 +56,7 @@ async function withClient<T>(
     };
     ({ client: sql } = await (use === 'read'
       ? connectToApplication(endpoint, session)
-      : endpoint.connect(session)));
+      : endpoint.open(session)));
   } catch (cause) {
     throw connectError(cause, target);
   }

@@ -20,7 +20,6 @@ import { walFacts } from '../catalog/wal.js';
 import type { Checkpoint } from '../continuity/checkpoint.js';
 import type { Continuity } from '../continuity/continuity.js';
 import { Gate } from './gate.js';
-import { watchPrimary } from './primary-watch.js';
 import { SlotConfirmation } from './slot-confirmation.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
@@ -58,7 +57,7 @@ interface LiveLogFailure {
 /**
  * One connection to the log: an SQL session, a replication session that holds the slot, and a decoder. If either
  * session breaks, both are closed. A server that shuts down ends SQL sessions first and then waits for its WAL senders,
- * so an open replication session would delay the shutdown.
+ * so an open replication session would delay the shutdown. The SQL session is also closed when the address moves to another primary.
  */
 export class LiveLog {
   readonly #gate: Gate;
@@ -71,7 +70,6 @@ export class LiveLog {
   #serverCheckedAt = performance.now();
   #isReadOnly = false;
   #missingStandby: string | undefined;
-  #isBalanced = false;
   /** When the WAL sender was last seen at work. */
   #senderBusyAt = -Infinity;
   #failure: LiveLogFailure | null = null;
@@ -227,7 +225,7 @@ export class LiveLog {
       ...(this.#isReadOnly && { readOnly: true }),
       ...(withheld !== undefined && { withheld }),
       ...(isPooled(this.sql) && { hazard: poolerHazard(target) }),
-      ...(this.#isBalanced && { hazard: balancedAddress(target) }),
+      ...(request.config.connection.connections.seemsBalanced && { hazard: balancedAddress(target) }),
     };
   }
 
@@ -343,14 +341,6 @@ export class LiveLog {
     this.#statusTimer = setInterval(() => {
       this.#heartbeat(interval);
     }, interval);
-    // The next connection finds the new primary, as it does after a crash.
-    const onMoved = (): void => {
-      this.fail(new Error(`Connection terminated: ${request.connector.target} now leads to another primary`));
-    };
-    const onChecked = (isBalanced: boolean): void => {
-      this.#isBalanced = isBalanced;
-    };
-    watchPrimary(request.config, this.session.server, { onMoved, onChecked, signal: this.#closed.signal });
   }
 
   /** Polls the end of the WAL and applies retention. Keepalives report the end too, but none is read during a backlog. */

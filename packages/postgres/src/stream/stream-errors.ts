@@ -1,6 +1,6 @@
 import { StrandlineError } from '@strandline/core';
 import { codeOf, postgresErrorKind } from '@strandline/sql';
-import { isTransient, isWaitedOut, statementError } from '../connection/connect-errors.js';
+import { connectError, isTransient, isWaitedOut, statementError } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { hasLostItsLog } from '../continuity/copied-slot.js';
 import type { SessionRequest } from '../continuity/session-request.js';
@@ -19,6 +19,7 @@ export async function explainStreamFailure(error: unknown, request: SessionReque
   // Errors that already have a code, such as those of the offset store, pass through.
   if (error instanceof StrandlineError || !(error instanceof Error)) return error;
   if (isTransient(error)) return statementError(error, connector.target);
+  if (['login', 'tls'].includes(postgresErrorKind(error))) return connectError(error, connector.target);
   if (postgresErrorKind(error) === 'object-state') {
     const isGone = await withSession(connector, (sql) => hasLostItsLog(sql, request)).catch(() => false);
     if (isGone) return slotLost(slot, error.message, error);

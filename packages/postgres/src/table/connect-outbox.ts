@@ -3,7 +3,7 @@ import {
   listTables,
   mappingsOf,
   type Avoided,
-  type OutboxSession,
+  type ConnectedOutbox,
 } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
@@ -12,8 +12,8 @@ import { logEnd } from '../prune/log-end.js';
 import { PostgresOutboxSession } from './outbox-session.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
-/** Opens a connection for queries of the outbox tables. */
-export async function connectOutbox(request: SessionRequest, avoided: Avoided): Promise<OutboxSession> {
+/** Borrows a connection for queries of the outbox tables. */
+export async function connectOutbox(request: SessionRequest, avoided: Avoided): Promise<ConnectedOutbox> {
   const { connector, config } = request;
   const sql = await connector.sql();
   const findTables = async (): ReturnType<typeof findAllTables> => {
@@ -25,11 +25,12 @@ export async function connectOutbox(request: SessionRequest, avoided: Avoided): 
     );
     return tables;
   };
+  const close = (isIdle: boolean): Promise<void> => (isIdle ? connector.release(sql) : endClient(sql));
   try {
     const [first] = await findTables();
     if (first !== undefined && config.outboxes.length === 0)
-      return new PostgresOutboxSession(sql, first, request, avoided);
-    return new CombinedSession({
+      return { session: new PostgresOutboxSession(sql, first, request, avoided), close };
+    const session = new CombinedSession({
       table: listTables(mappingsOf(config).map(({ table }) => table)),
       tables: async () =>
         new Map(
@@ -39,8 +40,8 @@ export async function connectOutbox(request: SessionRequest, avoided: Avoided): 
           ]),
         ),
       logEnd: () => logEnd(sql),
-      close: () => endClient(sql),
     });
+    return { session, close };
   } catch (error) {
     await endClient(sql);
     throw error;

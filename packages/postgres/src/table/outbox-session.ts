@@ -24,7 +24,7 @@ import {
   type OutboxSession,
   type OutboxTable,
 } from '@strandline/source-kit';
-import { codeOf, endClient, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
+import { codeOf, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
 import { isTransactionStart, readColumnSupport } from '../catalog/insert-order.js';
@@ -192,10 +192,6 @@ export class PostgresOutboxSession implements OutboxSession {
 
   logEnd(): Promise<Position> {
     return logEnd(this.#sql);
-  }
-
-  close(): Promise<void> {
-    return endClient(this.#sql);
   }
 
   async #orderProblem(

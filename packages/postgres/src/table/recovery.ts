@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GapKind, OffsetSeed } from '@strandline/core';
 import { START_OVER_DELAY } from '@strandline/source-kit';
-import { codeOf, endClient, postgresLiteral } from '@strandline/sql';
+import { codeOf, postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
 import { createSlot, createSlotStatement } from '../catalog/create-slot.js';
 import { hasSlot, readSlot } from '../catalog/slot.js';
@@ -48,7 +48,7 @@ export async function restartLog(request: SessionRequest, signal: AbortSignal): 
       if (codeOf(error) !== '42710') throw error;
       await sleep(START_OVER_DELAY, undefined, { signal });
     } finally {
-      await endClient(sql);
+      await request.connector.release(sql);
     }
   }
 }
@@ -79,7 +79,7 @@ export async function dropSlot(
       { cause },
     );
   } finally {
-    await endClient(sql);
+    await connector.release(sql);
   }
 }
 

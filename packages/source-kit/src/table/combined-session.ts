@@ -20,7 +20,7 @@ export type TableQueries = Pick<
  */
 type TablesByPrefix = ReadonlyMap<string, () => TableQueries>;
 
-interface CombinedOptions extends Pick<OutboxSession, 'table' | 'hiddenTables' | 'logEnd' | 'close'> {
+interface CombinedOptions extends Pick<OutboxSession, 'table' | 'hiddenTables' | 'logEnd'> {
   tables(): Promise<TablesByPrefix>;
 }
 
@@ -109,10 +109,6 @@ export class CombinedSession implements OutboxSession {
 
   logEnd(): Promise<Position> {
     return this.#options.logEnd();
-  }
-
-  close(): Promise<void> {
-    return this.#options.close();
   }
 
   async *#byTable(

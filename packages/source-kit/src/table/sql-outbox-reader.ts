@@ -36,12 +36,16 @@ export interface OutboxSession {
   readonly scan: OutboxReader['scan'];
   readonly hiddenTables?: OutboxReader['hiddenTables'];
   logEnd(): Promise<Position>;
-  /** Makes a running query fail. Never rejects. */
-  close(): Promise<void>;
+}
+
+export interface ConnectedOutbox {
+  readonly session: OutboxSession;
+  /** Returns an idle connection to its pool, and otherwise makes the running query fail. Never rejects. */
+  close(isIdle: boolean): Promise<void>;
 }
 
 interface OutboxDriver {
-  connect(avoided: Avoided): Promise<OutboxSession>;
+  connect(avoided: Avoided): Promise<ConnectedOutbox>;
   /** Turns a client library's error into the source's. */
   explain(error: unknown): unknown;
   readonly signal: AbortSignal;
@@ -57,17 +61,19 @@ export class SqlOutboxReader implements OutboxReader {
   readonly #closing = new AbortController();
   /** Aborts with the caller's signal, and on `close`. */
   readonly #signal: AbortSignal;
-  #session: OutboxSession | null;
+  #connection: ConnectedOutbox | null;
+  /** Queries and scans in progress. */
+  #running = 0;
 
   static async open(driver: OutboxDriver): Promise<OutboxReader> {
     return new SqlOutboxReader(driver, await driver.connect(new Map()));
   }
 
-  private constructor(driver: OutboxDriver, session: OutboxSession) {
-    this.table = session.table;
-    this.order = session.order;
+  private constructor(driver: OutboxDriver, connection: ConnectedOutbox) {
+    this.table = connection.session.table;
+    this.order = connection.session.order;
     this.#driver = driver;
-    this.#session = session;
+    this.#connection = connection;
     this.#signal = AbortSignal.any([driver.signal, this.#closing.signal]);
     this.#signal.addEventListener('abort', this.#abort, { once: true });
   }
@@ -121,13 +127,17 @@ export class SqlOutboxReader implements OutboxReader {
   }
 
   async *scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
+    let isDone = false;
+    this.#running += 1;
     try {
       yield* (await this.#connected()).scan(rows);
+      isDone = true;
     } catch (error) {
       throw this.#explain(error);
     } finally {
+      this.#running -= 1;
       // A scan that was left early still occupies its connection.
-      await this.#disconnect();
+      await this.#disconnect(isDone);
     }
   }
 
@@ -147,27 +157,31 @@ export class SqlOutboxReader implements OutboxReader {
 
   /** The server or a proxy may have closed an idle connection, so a transient failure is tried once more. */
   async #query<T>(query: (session: OutboxSession) => Promise<T>, retry = true): Promise<T> {
+    this.#running += 1;
     try {
       return await query(await this.#connected());
     } catch (cause) {
       await this.#disconnect();
       const error = this.#explain(cause);
-      if (retry && error instanceof StrandlineError && error.transient) return this.#query(query, false);
+      if (retry && error instanceof StrandlineError && error.transient)
+        return await this.#query(query, false);
       throw error;
+    } finally {
+      this.#running -= 1;
     }
   }
 
   async #connected(): Promise<OutboxSession> {
     this.#signal.throwIfAborted();
-    this.#session ??= await this.#driver.connect(this.#avoided);
+    this.#connection ??= await this.#driver.connect(this.#avoided);
     this.#signal.throwIfAborted();
-    return this.#session;
+    return this.#connection.session;
   }
 
-  async #disconnect(): Promise<void> {
-    const session = this.#session;
-    this.#session = null;
-    await session?.close();
+  async #disconnect(isDone = true): Promise<void> {
+    const connection = this.#connection;
+    this.#connection = null;
+    await connection?.close(isDone && this.#running === 0);
   }
 
   #explain(error: unknown): unknown {

@@ -1,4 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { isReloadable, reloadable, reloadableOptions } from '@strandline/core';
+import { unlessAborted } from '@strandline/core/timing';
+import { Connections } from '../owner/connections.js';
+import type { Connected, Session } from '../owner/session.js';
 import type { SqlErrorKind } from '../errors/kinds.js';
 import { ConnectionError } from '../errors/connection-error.js';
 import { withoutEmpty } from '../url/tls.js';
@@ -10,18 +14,28 @@ interface Login {
   readonly ssl?: unknown;
 }
 
+const known = new Set<WeakRef<Endpoint<{ readonly options: Login }>>>();
+
 /** A configured database. Its address is fixed; its credentials and certificates are read again for each connection. */
 export abstract class Endpoint<Settings extends { readonly options: Login }> {
   /** The settings at the time the endpoint was configured. */
   readonly settings: Settings;
+  readonly connections = new Connections(
+    () => this.address,
+    (signal) => this.probe(signal),
+  );
+  /** Milliseconds that a probe may take: the most that any login was allowed. */
+  protected probeTimeout = 5_000;
   protected hasConnected = false;
   protected abstract readonly tlsRemedies: Readonly<Record<TlsFailure, string>>;
   protected abstract readonly errorKind: (error: unknown) => SqlErrorKind;
-  readonly #current: () => Settings['options'];
+  readonly #url: string | undefined;
+  #current: () => Settings['options'];
   readonly #canRotate: boolean;
   #latest: Settings['options'];
 
   protected constructor(url: string | undefined, parse: (url: string | undefined) => Settings) {
+    this.#url = url;
     this.settings = parse(url);
     const { options } = this.settings;
     this.#latest = options;
@@ -37,6 +51,44 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
       const tls = typeof ssl === 'object' && ssl !== null ? reloadableOptions(ssl)() : ssl;
       return { ...options, ...withoutEmpty({ user, password, ssl: tls }) };
     };
+  }
+
+  abstract get address(): string;
+
+  /** The process's one endpoint with these settings and credentials. Its users share its connections. */
+  shared(): this {
+    for (const reference of known) {
+      const other = reference.deref();
+      if (other === undefined) known.delete(reference);
+      else if (isDeepStrictEqual(other.#key, this.#key)) {
+        // As in `registerReloadable`, the latest file that had these credentials applies.
+        other.#current = this.#current;
+        return other as this;
+      }
+    }
+    known.add(new WeakRef(this));
+    return this;
+  }
+
+  get #key(): unknown {
+    return [this.constructor, this.#url, this.#canRotate, this.settings];
+  }
+
+  protected abstract probe(signal: AbortSignal): Promise<Session>;
+
+  protected async register<T extends Connected>(opened: T, signal: AbortSignal | undefined): Promise<T> {
+    const added = this.connections.add(opened.session);
+    await (signal === undefined ? added : unlessAborted(added, signal)).catch((error: unknown) => {
+      void opened.session.end();
+      throw error;
+    });
+    return opened;
+  }
+
+  /** For one more login like an earlier one. A session from a pool can be older than the latest rotation. */
+  withCurrentSecrets<Options extends Login>(earlier: Options): Options {
+    const { user, password, ssl } = this.currentOptions();
+    return { ...earlier, ...withoutEmpty({ user, password, ssl: earlier.ssl ? ssl : undefined }) };
   }
 
   /** While a file is missing or half written, the last complete options are used. */

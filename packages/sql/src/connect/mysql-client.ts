@@ -3,7 +3,15 @@ import { withDeadline, within } from '@strandline/core/timing';
 import type { Connection, ConnectionOptions, Query, QueryOptions, QueryResult } from 'mysql2';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import type { MysqlEndpoint } from './mysql-endpoint.js';
+import type { Session } from '../owner/session.js';
+import { MYSQL_SERVER, reachedMysql } from './mysql-server.js';
+
+/** See `MysqlEndpoint`, which opens the clients. */
+interface Endpoint {
+  connect<T>(open: (options: ConnectionOptions) => Promise<T>): Promise<T>;
+  withCurrentSecrets(earlier: ConnectionOptions): ConnectionOptions;
+  track(kill: Promise<void>): void;
+}
 
 export interface MysqlClientSettings {
   /** Driver options that override the endpoint's. */
@@ -20,6 +28,8 @@ export interface MysqlClientSettings {
 const KILL_TIMEOUT = 2_000;
 /** The characters by which a statement is recognized in the process list. */
 const KILL_PREFIX = 64;
+/** Statements that leave something behind in their session. */
+const STATEFUL = /^(set|start|lock|prepare|select get_lock)\b/;
 
 /**
  * One connection to MySQL or MariaDB. Queries have a timeout, because a connection can die silently at any time, and a
@@ -32,7 +42,11 @@ export class MysqlClient {
   /** The statements without a result, oldest first. The server runs one at a time. */
   readonly #sent = new Set<{ readonly sql: string }>();
   /** Null until the session is set up, so that a failed attempt to connect leads to no further one. */
-  #endpoint: MysqlEndpoint | null = null;
+  #endpoint: Endpoint | null = null;
+  readonly #listeners = new Set<(error: unknown) => void>();
+  #hasState = false;
+  /** Set by `connect`. */
+  session!: Session;
 
   private constructor(
     connection: Connection,
@@ -42,11 +56,14 @@ export class MysqlClient {
   ) {
     this.#connection = connection;
     // An idle connection that breaks emits an error. Its user sees the next query fail.
-    connection.on('error', () => undefined);
+    connection.on('error', this.#ended);
+    connection.on('end', () => {
+      this.#ended(new Error('Connection lost: the server ended it'));
+    });
   }
 
   /** Loads the driver and connects. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
-  static async connect(endpoint: MysqlEndpoint, settings: MysqlClientSettings): Promise<MysqlClient> {
+  static async connect(endpoint: Endpoint, settings: MysqlClientSettings): Promise<MysqlClient> {
     const { signal, queryTimeout, prepare } = settings;
     const { default: driver } = await import('mysql2');
     return endpoint.connect(async (current) => {
@@ -60,7 +77,9 @@ export class MysqlClient {
       signal?.addEventListener('abort', abort, { once: true });
       try {
         await prepare(client);
+        await client.#describe();
         client.#endpoint = endpoint;
+        client.#hasState = false;
         return client;
       } catch (error) {
         client.destroy();
@@ -84,6 +103,11 @@ export class MysqlClient {
     return this.#connection;
   }
 
+  /** For a library that logs in by itself, with this connection's TLS mode. */
+  get loginOptions(): ConnectionOptions {
+    return this.#endpoint?.withCurrentSecrets(this.options) ?? this.options;
+  }
+
   /** Bytes received from the server so far. */
   get received(): number {
     return this.#socket.bytesRead;
@@ -91,10 +115,12 @@ export class MysqlClient {
 
   /** Calls the listener when the connection ends for any reason other than `destroy`. */
   onEnd(listener: (error: unknown) => void): void {
-    this.#connection.on('error', listener);
-    this.#connection.on('end', () => {
-      listener(new Error('Connection lost: the server ended it'));
-    });
+    this.#listeners.add(listener);
+  }
+
+  /** Whether it is idle, and as it was after the login, so that another user can have it. */
+  get isReusable(): boolean {
+    return this.#sent.size === 0 && this.#listeners.size === 0 && !this.#hasState;
   }
 
   /** Puts values in place of the `?` marks. It escapes with backslashes, so it is unsafe with NO_BACKSLASH_ESCAPES. */
@@ -123,6 +149,7 @@ export class MysqlClient {
     timeout = this.queryTimeout,
   ): Promise<{ readonly rows: unknown[]; readonly changed: number }> {
     const query = { values: null, ...options };
+    this.#hasState ||= STATEFUL.test(query.sql);
     this.#sent.add(query);
     const pending = this.#call<QueryResult>((done) => {
       // Without null, mysql2 searches the whole text for placeholders.
@@ -186,20 +213,16 @@ export class MysqlClient {
     }
   }
 
-  /** Sends COM_QUIT. MariaDB logs a warning for each connection that ends without it. Does not reject. */
-  quit(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#connection.end(() => {
-        resolve();
-      });
-    });
-  }
-
-  /** Sends COM_QUIT, waits at most a second for the server to close the connection, and destroys it. */
+  /**
+   * Sends COM_QUIT, waits at most a second for the server to close the connection, and destroys it. MariaDB logs a warning for each
+   * connection that ends without it. A running statement is not waited for.
+   */
   async end(): Promise<void> {
-    const closed = new Promise((resolve) => this.#socket.once('close', resolve));
-    void this.quit();
-    if (!this.#socket.destroyed) await within(1_000, closed);
+    if (!this.#socket.destroyed && this.#sent.size === 0) {
+      const closed = new Promise((resolve) => this.#socket.once('close', resolve));
+      this.#connection.end(() => undefined);
+      await within(1_000, closed);
+    }
     this.destroy();
   }
 
@@ -221,7 +244,7 @@ export class MysqlClient {
    * The address may lead to another server by now, and a proxy has ids of its own. So the session is killed only if it runs
    * this very statement. A user needs no privilege for its own sessions.
    */
-  async #kill(endpoint: MysqlEndpoint, sql: string): Promise<void> {
+  async #kill(endpoint: Endpoint, sql: string): Promise<void> {
     const id = String(this.#connection.threadId);
     // The process list has only the three-byte characters.
     const prefix = Buffer.from(/^[\t\n -~]*/.exec(sql.trim().slice(0, KILL_PREFIX))?.[0] ?? '').toString(
@@ -238,6 +261,23 @@ export class MysqlClient {
     });
     await killer.end();
   }
+
+  async #describe(): Promise<void> {
+    this.session = {
+      ...reachedMysql(await this.query(MYSQL_SERVER, this.options.connectTimeout)),
+      socket: this.#socket,
+      end: () => this.end(),
+      fail: (reason) => {
+        this.destroy(reason);
+        this.#ended(reason);
+      },
+    };
+  }
+
+  readonly #ended = (error: unknown): void => {
+    this.#socket.destroy();
+    for (const listener of this.#listeners) listener(error);
+  };
 
   get #socket(): Socket {
     return (this.#connection as unknown as { readonly stream: Socket }).stream;

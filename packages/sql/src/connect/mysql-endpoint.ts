@@ -2,6 +2,8 @@ import { connect, isIP } from 'node:net';
 import type { ConnectionOptions } from 'mysql2';
 import { mysqlErrorKind } from '../errors/mysql.js';
 import { mysqlSettings, type MysqlSettings } from '../url/mysql-url.js';
+import type { Session } from '../owner/session.js';
+import { MysqlClient, type MysqlClientSettings } from './mysql-client.js';
 import { Endpoint } from './endpoint.js';
 import { tlsFailureOf } from '../errors/driver-error.js';
 
@@ -31,6 +33,18 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
   get address(): string {
     const { socketPath, host = 'localhost', port = 3306 } = this.settings.options;
     return socketPath ?? `${host}:${String(port)}`;
+  }
+
+  /** Opens a session. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
+  async open(settings: MysqlClientSettings): Promise<MysqlClient> {
+    this.probeTimeout = Math.max(this.probeTimeout, settings.options.connectTimeout ?? 0);
+    return this.register(await MysqlClient.connect(this, settings), settings.signal);
+  }
+
+  protected async probe(signal: AbortSignal): Promise<Session> {
+    const options = { connectTimeout: this.probeTimeout };
+    const prepare = (): Promise<void> => Promise.resolve();
+    return (await MysqlClient.connect(this, { options, queryTimeout: Infinity, signal, prepare })).session;
   }
 
   /** Notes an attempt to kill an abandoned statement. If it fails, the server's own timeouts remain. */

@@ -1,4 +1,4 @@
-import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
+import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import type pg from 'pg';
 import { postgresErrorKind } from '../errors/postgres.js';
 import { ConnectionError } from '../errors/connection-error.js';
@@ -8,15 +8,11 @@ import {
   type PostgresSettings,
   type ServerRole,
 } from '../url/postgres-url.js';
+import type { Session } from '../owner/session.js';
+import { describe, endClient, type PostgresConnection, type PostgresLogin } from './postgres-session.js';
 import { Endpoint } from './endpoint.js';
 import { codeOf, messageOf, tlsFailureOf } from '../errors/driver-error.js';
 import { withMethodCheck, withPasswordRetry } from './postgres-login.js';
-
-interface PostgresConnection {
-  readonly client: pg.Client;
-  /** Makes the config for one more client with the same host, TLS mode and credentials. */
-  readonly config: () => pg.ClientConfig;
-}
 
 interface HostConnection extends PostgresConnection {
   readonly host: Address;
@@ -84,8 +80,29 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     }));
   }
 
-  /** Opens a session. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
-  async connect(session: SessionSettings, signal?: AbortSignal): Promise<PostgresConnection> {
+  /**
+   * Opens a session. Rejects with a `ConnectionError`, the driver's error or the signal's reason.
+   *
+   * @param columns are added to its first query, and returned as `facts`
+   */
+  async open(settings: SessionSettings, signal?: AbortSignal, columns = 'null'): Promise<PostgresLogin> {
+    const timeout = settings.connectionTimeoutMillis;
+    this.probeTimeout = Math.max(this.probeTimeout, timeout);
+    return this.register(
+      await describe(await this.#connect(settings, signal), columns, timeout, signal),
+      signal,
+    );
+  }
+
+  protected async probe(signal: AbortSignal): Promise<Session> {
+    const settings = {
+      application_name: 'strandline address check',
+      connectionTimeoutMillis: this.probeTimeout,
+    };
+    return (await describe(await this.#connect(settings, signal), 'null', this.probeTimeout, signal)).session;
+  }
+
+  async #connect(session: SessionSettings, signal?: AbortSignal): Promise<PostgresConnection> {
     const opened = await this.#connectFirst(session, signal);
     const { hosts, role } = this.settings;
     const wantsPrimary = hosts.length > 1 && (role === 'primary' || role === 'read-write');
@@ -195,9 +212,10 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     const { default: driver } = await import('pg');
     signal?.throwIfAborted();
     const { methods } = this.settings;
-    const config = (): pg.ClientConfig =>
-      methods === null ? settings : withMethodCheck(driver, settings, methods);
-    const client = new driver.Client(config());
+    const checked = (given: pg.ClientConfig): pg.ClientConfig =>
+      methods === null ? given : withMethodCheck(driver, given, methods);
+    const config = (): pg.ClientConfig => checked(withPasswordRetry(this.withCurrentSecrets(settings)));
+    const client = new driver.Client(checked(settings));
     // An idle connection that breaks emits an error; its user sees the next query fail.
     client.on('error', () => undefined);
     const destroy = (): void => void client.connection.stream.destroy();
@@ -250,24 +268,6 @@ function failureOfAll(failures: ReadonlyMap<string, unknown>, role: ServerRole):
       { cause: errors[0], transient: true },
     )
   );
-}
-
-/**
- * Whether a pooler may lie in between. It answers the login itself, with a cancel key of its own, and so do some proxies.
- *
- * @param pid the result of pg_backend_pid()
- */
-export function isRelayed(client: pg.Client, pid: number): boolean {
-  return (client as pg.Client & { readonly processID?: number }).processID !== pid;
-}
-
-/** Ends a session, waiting at most a second for a server that may be gone. */
-export async function endClient(client: pg.Client): Promise<void> {
-  await within(
-    1_000,
-    client.end().catch(() => undefined),
-  );
-  client.connection.stream.destroy();
 }
 
 /** The name of the current WAL file begins with the timeline, in eight hexadecimal digits. A standby returns no row. */

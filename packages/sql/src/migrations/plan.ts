@@ -36,11 +36,11 @@ export async function planMigrations(
   return { from, to, missingTables: schema.tables.filter((table) => !catalog.has(table)), pending };
 }
 
-const POSTGRES_COLUMNS = `select attname as name, pg_get_expr(adbin, adrelid) as expression
+const POSTGRES_COLUMNS = `attname as name, pg_get_expr(adbin, adrelid) as expression
   from pg_attribute left join pg_attrdef on adrelid = attrelid and adnum = attnum
   where attrelid = to_regclass(?::text) and attnum > 0 and not attisdropped`;
 
-const MYSQL_COLUMNS = `select column_name as name, cast(column_default as char) as expression
+const MYSQL_COLUMNS = `column_name as name, cast(column_default as char) as expression
   from information_schema.columns where table_schema = coalesce(?, database()) and table_name = ?`;
 
 /** On MySQL, a table on which the user has no privilege appears to be missing. */
@@ -48,14 +48,20 @@ async function readCatalog(
   session: MigrationSession,
   { dialect, namespace, tables }: VersionedSchema,
 ): Promise<Catalog> {
-  const catalog = new Map<string, ReadonlyMap<string, string | null>>();
   // Another process may be creating them. In this order, a table that is found implies the earlier ones.
-  for (const name of tables.toReversed()) {
-    const { rows } = await (dialect === 'postgres'
-      ? session.run(POSTGRES_COLUMNS, [quoteTable({ schema: namespace, name })])
-      : session.run(MYSQL_COLUMNS, [namespace, name]));
-    if (rows.length === 0) continue;
-    catalog.set(name, new Map(rows.map((row) => [String(row['name']), row['expression'] as string | null])));
+  const names = tables.toReversed();
+  const columns = dialect === 'postgres' ? POSTGRES_COLUMNS : MYSQL_COLUMNS;
+  const { rows } = await session.run(
+    names.map((_, index) => `select ${String(index)} as branch, ${columns}`).join(' union all '),
+    names.flatMap((name) =>
+      dialect === 'postgres' ? [quoteTable({ schema: namespace, name })] : [namespace, name],
+    ),
+  );
+  const catalog = new Map<string, Map<string, string | null>>();
+  for (const { branch, name, expression } of rows) {
+    const table = names[Number(branch)] ?? '';
+    const found = catalog.get(table) ?? new Map<string, string | null>();
+    catalog.set(table, found.set(String(name), expression as string | null));
   }
   return catalog;
 }

@@ -55,20 +55,15 @@ export class SqlDeadLetters implements DeadLetterStore {
   readonly #calls: KeyCalls;
   readonly #openAdmin: () => DeadLetterStoreClient;
   #history: HistoryStore | undefined;
-  #state: StateStore | undefined;
+  #state: SqlState | undefined;
 
-  /** @param openAdmin creates an admin client with its own connection */
+  /** @param openAdmin creates an admin client with its own queue */
   constructor(database: Database, openAdmin: () => DeadLetterStoreClient) {
     this.#database = database;
     this.#transactions = database.transactions;
     this.#tables = tablesOf(database.namespace);
     this.#writes = new OwnerWrites(database.transactions, this.#tables);
-    this.checkpoints = new SqlCheckpoints(
-      database.transactions,
-      this.#tables,
-      this.#writes,
-      database.primary,
-    );
+    this.checkpoints = new SqlCheckpoints(database.transactions, this.#tables, this.#writes, database.links);
     this.#calls = keyCalls(database.transactions, this.#tables, this.#writes);
     this.#openAdmin = openAdmin;
   }
@@ -83,7 +78,7 @@ export class SqlDeadLetters implements DeadLetterStore {
   }
 
   get hazard(): Hazard | undefined {
-    return this.#database.primary.reached.isBalanced ? balancedAddress(this.name) : undefined;
+    return this.#database.links.connections.seemsBalanced ? balancedAddress(this.name) : undefined;
   }
 
   async claim(
@@ -206,9 +201,11 @@ export class SqlDeadLetters implements DeadLetterStore {
     return new SqlKeyMappings(this.#database.use(KEY_MAPPING_GROUP));
   }
 
-  /** With a connection of its own, so that a pause does not queue behind dead letters. */
+  /** With a queue of its own, so that a pause does not queue behind dead letters. */
   state(): StateStore {
-    return (this.#state ??= new SqlState(this.#database.use(STATE_GROUP, 'dedicated')));
+    const database = this.#database;
+    database.use(STATE_GROUP);
+    return (this.#state ??= new SqlState(database.open(STATE_GROUP), database.open(STATE_GROUP, 'fixed')));
   }
 
   desk(): DeadLetterStoreClient {
@@ -217,7 +214,8 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   async diagnose(pipelines: readonly string[], limits: DeadLetterLimits): Promise<readonly Finding[]> {
     const refusal = await tryWriting(this.#transactions, this.#tables);
-    const address = { address: this.name, isBalanced: await this.#database.primary.isBalanced() };
+    const { connections, closing } = this.#database.links;
+    const address = { address: this.name, isBalanced: await connections.isBalanced(closing) };
     const writable = [
       ...findingsOf([WRITABLE_CHECK], refusal),
       /** New connections reach the same server. */
@@ -229,8 +227,9 @@ export class SqlDeadLetters implements DeadLetterStore {
     return [...writable, ...findings, ...(await this.#database.diagnose())];
   }
 
-  close(): Promise<void> {
-    return this.#database.close();
+  async close(): Promise<void> {
+    if (this.#state?.heartbeats.hasLocks === true) await this.#state.heartbeats.endAll();
+    await this.#database.close();
   }
 }
 

@@ -1,74 +1,51 @@
-import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
-import { ConnectionError, errnoOf } from '@strandline/sql';
+import { unlessAborted, withDeadline } from '@strandline/core/timing';
+import { ConnectionError, errnoOf, type Pool } from '@strandline/sql';
 import type { Dialect, Link, SqlSession } from './dialect.js';
-import { blocked, closedError, LettersError } from './errors.js';
+import { blocked, LettersError } from './errors.js';
 import { explain, isUnavailable } from './failures.js';
+import type { Links } from './links.js';
 import { PACKET_TOO_LARGE } from './mysql-statements.js';
-import type { Timeouts } from './options.js';
-import type { PrimaryTracker } from './primary-tracker.js';
 
-/** Milliseconds that logging out may take. */
-const LOGOUT_TIMEOUT = 1_000;
+const used = new WeakSet<Link>();
 
 /**
- * A connection of a store or an admin client. It opens on first use and again after a loss, and runs one call
- * at a time. It is dropped when a statement times out or a transaction's outcome is unknown, so that later statements
- * do not queue behind them.
- *
- *     none ──► open ──► lost (broken, silent, read-only, or on a former primary) ──► open …
- *     any ──close()──► closed
+ * The connection of one call. It is taken from a pool on first use, and again after a loss. It is dropped when a statement times out
+ * or a transaction's outcome is unknown, so that later statements do not queue behind them.
  */
 export class Connection {
+  readonly #links: Links;
   readonly #dialect: Dialect;
-  readonly #timeouts: Timeouts;
-  /** The statements that create the tables, for error messages. */
-  readonly #ddl: readonly string[];
-  readonly #primary: PrimaryTracker;
-  readonly #closing = new AbortController();
+  readonly #pool: Pool<Link>;
   #link: Link | null = null;
-  #last: Promise<unknown> = Promise.resolve();
-  #closed: Promise<void> | undefined;
 
-  constructor(dialect: Dialect, timeouts: Timeouts, ddl: readonly string[], primary: PrimaryTracker) {
-    this.#primary = primary;
-    this.#dialect = dialect;
-    this.#timeouts = timeouts;
-    this.#ddl = ddl;
+  constructor(links: Links, pool: Pool<Link>) {
+    this.#links = links;
+    this.#dialect = links.dialect;
+    this.#pool = pool;
   }
 
   get name(): string {
     return this.#dialect.name;
   }
 
-  /** Runs `work` after all earlier calls have finished, with sole use of the connection. */
-  exclusively<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(() => {
-      this.#closing.signal.throwIfAborted();
-      return work();
-    });
-    this.#last = result.catch(() => undefined);
-    return result;
-  }
-
   /** Returns an open link. A reused one may have died while idle, so the caller may retry its first statement. */
   async link(): Promise<{ readonly link: Link; readonly isReused: boolean }> {
-    const { signal } = this.#closing;
-    if (this.#link !== null) await unlessAborted(this.#primary.checkIfDue(), signal);
-    if (this.#link !== null) return { link: this.#link, isReused: true };
-    const link = await this.#dialect.link(signal).catch((error: unknown) => {
-      signal.throwIfAborted();
+    if (this.#link !== null && !this.isOpen(this.#link)) {
+      // Whatever has ended this one may have ended the idle ones too.
+      void this.#pool.closeIdle();
+      this.release();
+    }
+    this.#link ??= await this.#links.take(this.#pool).catch((error: unknown) => {
       throw this.explain(error, true);
     });
-    const drop = (): void => {
-      this.drop(link);
-    };
-    this.#link = link;
-    link.onLost(drop);
-    await unlessAborted(this.#primary.add(link, drop), signal).catch((error: unknown) => {
-      drop();
-      throw error;
-    });
-    return { link, isReused: false };
+    const isReused = used.has(this.#link);
+    used.add(this.#link);
+    return { link: this.#link, isReused };
+  }
+
+  release(): void {
+    if (this.#link !== null) void this.#pool.release(this.#link);
+    this.#link = null;
   }
 
   /** Adds the statement timeout to a link. A failed statement may drop the link; see `isOpen`. */
@@ -77,7 +54,7 @@ export class Connection {
       maxValueBytes: link.maxValueBytes,
       run: async (sql, values = []) => {
         try {
-          return await this.#withTimeout(link.run(sql, values), this.#timeouts.statementTimeout);
+          return await this.#withTimeout(link.run(sql, values), this.#links.statementTimeout);
         } catch (error) {
           if (error instanceof LettersError || this.#needsReconnect(error)) this.drop(link);
           throw error;
@@ -87,13 +64,11 @@ export class Connection {
   }
 
   isOpen(link: Link): boolean {
-    return this.#link === link;
+    return !link.session.socket.destroyed;
   }
 
   drop(link: Link): void {
-    if (this.#link === link) this.#link = null;
-    this.#primary.remove(link);
-    link.destroy();
+    link.session.fail(new Error('the connection was lost'));
   }
 
   /** Whether a failed transaction has left nothing behind and can be run again at once. */
@@ -101,23 +76,9 @@ export class Connection {
     return !(error instanceof LettersError) && this.#dialect.errorKind(error) === 'conflict';
   }
 
-  /** Idempotent. Aborts the call in progress. */
-  close(): Promise<void> {
-    return (this.#closed ??= this.#close());
-  }
-
-  async #close(): Promise<void> {
-    this.#closing.abort(closedError(this.name));
-    await this.#last;
-    const link = this.#link;
-    if (link === null) return;
-    this.#link = null;
-    await within(LOGOUT_TIMEOUT, link.end());
-    this.drop(link);
-  }
-
   #withTimeout<T>(work: Promise<T>, milliseconds: number): Promise<T> {
-    return withDeadline(milliseconds, unlessAborted(work, this.#closing.signal), () =>
+    const { fixed, closing } = this.#links;
+    return withDeadline(milliseconds, this.#pool === fixed ? work : unlessAborted(work, closing), () =>
       blocked(this.name, `no response within ${String(milliseconds)} ms`),
     );
   }
@@ -140,6 +101,6 @@ export class Connection {
         { cause: error.cause, transient: error.transient },
       );
     }
-    return explain(this.name, this.#dialect.errorKind(error), error, this.#ddl, isConnecting);
+    return explain(this.name, this.#dialect.errorKind(error), error, this.#links.ddl, isConnecting);
   }
 }

@@ -1,15 +1,13 @@
 import type { Finding, MigrationReport } from '@strandline/core';
 import { MysqlEndpoint } from '@strandline/sql';
-import { Connection } from './connection.js';
 import type { Dialect } from './dialect.js';
 import { GroupAccess, type FeatureGroup } from './group-access.js';
+import { Links } from './links.js';
 import { migrate, pendingMigrations } from './migrate.js';
 import { Mysql } from './mysql.js';
 import type { ValidOptions } from './options.js';
 import { pipelineRows } from './pipeline-rows.js';
-import { Pool } from './pool.js';
 import { Postgres } from './postgres.js';
-import { PrimaryTracker } from './primary-tracker.js';
 import type { BaseGroup, Namespace } from './table-group.js';
 import { Transactions } from './transactions.js';
 
@@ -18,13 +16,11 @@ export class Database {
   readonly namespace: Namespace;
   /** The calls of the base group, in which the other groups queue by default. */
   readonly transactions: Transactions;
-  readonly primary: PrimaryTracker;
+  readonly links: Links;
   readonly #options: ValidOptions;
   readonly #base: BaseGroup;
   readonly #groups: readonly FeatureGroup[];
   readonly #used = new Map<FeatureGroup, GroupAccess>();
-  readonly #shared: Pool;
-  readonly #pools: Pool[] = [];
 
   /** @param groups every other group that may hold rows, whether or not this process uses it */
   constructor(options: ValidOptions, base: BaseGroup, groups: readonly FeatureGroup[] = []) {
@@ -34,24 +30,20 @@ export class Database {
     const dialect = dialectOf(options);
     const { schema, prefix, createsSchema = false } = options;
     this.namespace = { name: dialect.name, schema, prefix, dialect, createsSchema };
-    this.primary = new PrimaryTracker(dialect, options.statementTimeout);
-    this.#shared = this.#newPool();
-    this.transactions = new Transactions(this.#shared, dialect);
+    this.links = new Links(dialect, options, base.ddl(this.namespace));
+    this.transactions = new Transactions(this.links);
   }
 
-  /**
-   * Declares that a group is used, so that `migrate` and `diagnose` cover it. A group that holds locks in its session
-   * asks for a `dedicated` connection, which is closed with the database.
-   */
-  use(group: FeatureGroup, connection: 'shared' | 'dedicated' = 'shared'): GroupAccess {
-    const shared = this.#used.get(group) ?? new GroupAccess(group, this.namespace, this.transactions);
-    this.#used.set(group, shared);
-    return connection === 'shared' ? shared : this.open(group, this.#newPool());
+  /** Declares that a group is used, so that `migrate` and `diagnose` cover it. */
+  use(group: FeatureGroup): GroupAccess {
+    const access = this.#used.get(group) ?? new GroupAccess(group, this.namespace, this.transactions);
+    this.#used.set(group, access);
+    return access;
   }
 
   /** A group whose calls do not queue behind those of others, without declaring that it is used. */
-  open(group: FeatureGroup, pool = this.#shared): GroupAccess {
-    return new GroupAccess(group, this.namespace, new Transactions(pool, this.namespace.dialect));
+  open(group: FeatureGroup, pool: 'shared' | 'fixed' = 'shared'): GroupAccess {
+    return new GroupAccess(group, this.namespace, new Transactions(this.links, this.links[pool]));
   }
 
   /** Migrates the base group and every group in use. */
@@ -80,18 +72,8 @@ export class Database {
   }
 
   async close(): Promise<void> {
-    const closed = this.#pools.map((pool) => pool.close());
-    this.primary.close();
-    await Promise.all(closed);
+    await this.links.close();
     if (this.#options.endpoint instanceof MysqlEndpoint) await this.#options.endpoint.killed();
-  }
-
-  #newPool(): Pool {
-    const { dialect } = this.namespace;
-    const ddl = this.#base.ddl(this.namespace);
-    const pool = new Pool(() => new Connection(dialect, this.#options, ddl, this.primary));
-    this.#pools.push(pool);
-    return pool;
   }
 }
 

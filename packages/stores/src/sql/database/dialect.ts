@@ -1,4 +1,4 @@
-import type { SqlErrorKind } from '@strandline/sql';
+import type { Connected, SqlErrorKind } from '@strandline/sql';
 
 /** A parameter of a statement. */
 export type Value = string | number | Buffer | null;
@@ -23,15 +23,9 @@ export interface SqlSession {
 }
 
 /** One connection of a driver. Its statements have no timeout, and reject with the driver's errors. */
-export interface Link extends SqlSession {
+export interface Link extends SqlSession, Connected {
   /** Begins the transaction that even a single statement needs, if its session cannot keep the server's timeouts. */
   readonly beginSingle?: string;
-  /** Calls the listener when the connection ends for any reason. */
-  onLost(listener: () => void): void;
-  /** Logs out. Does not reject. */
-  end(): Promise<void>;
-  /** Closes the socket at once. */
-  destroy(): void;
 }
 
 /** The SQL and connection handling that differ between Postgres and MySQL. */
@@ -50,7 +44,7 @@ export interface Dialect {
   /** A condition that is false on a replica. */
   readonly isPrimary: string;
   /** A link has gone through what may be a pooler, so no state may outlast a transaction. */
-  readonly mayBePooled: boolean;
+  mayBePooled: boolean;
   quoteName(name: string): string;
   /** The column type for text of any length. */
   readonly textType: string;

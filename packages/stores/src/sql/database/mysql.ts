@@ -5,7 +5,7 @@ import {
   lockSeconds,
   MYSQL_INSTANCE,
   MYSQL_START_TIME,
-  MysqlClient,
+  type MysqlClient,
   mysqlErrorKind,
   type MysqlEndpoint,
 } from '@strandline/sql';
@@ -35,7 +35,7 @@ export class Mysql implements Dialect {
   /** Newer versions of MariaDB report `read_only` as a name instead of a number. An Aurora reader has only the second set. */
   readonly isPrimary = "(concat(@@read_only) in ('0', 'OFF') and not @@innodb_read_only)";
   /** ProxySQL and RDS Proxy stop sharing a connection that has a lock. */
-  readonly mayBePooled = false;
+  mayBePooled = false;
   readonly kind = 'mysql';
   readonly textType = TEXT;
   readonly quoteName = backquoteName;
@@ -61,11 +61,10 @@ export class Mysql implements Dialect {
       // Repeatable read would take gap locks, which block the inserts of other sessions.
       'set session transaction isolation level read committed',
       // The timeouts release the locks of a client that has vanished. The sql_mode must allow backslash escapes, which
-      // the driver uses.
-      `set session autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
+      // the driver uses. From 200 values on, a list is planned by statistics unless the dive limit is 0. After a burst those are
+      // stale, and the table is scanned.
+      `set session autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', eq_range_index_dive_limit = 0,
         lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)}`,
-      // From 200 values on, a list is planned by statistics. After a burst those are stale, and the table is scanned.
-      'set session eq_range_index_dive_limit = 0',
     ];
   }
 
@@ -82,7 +81,7 @@ export class Mysql implements Dialect {
       const [row] = (await client.query({ sql: 'select @@max_allowed_packet as longest' })) as Row[];
       maxPacket = Number(row?.['longest']);
     };
-    const client = await MysqlClient.connect(this.#endpoint, {
+    const client = await this.#endpoint.open({
       options: this.#config,
       queryTimeout: Infinity,
       signal,
@@ -91,7 +90,12 @@ export class Mysql implements Dialect {
           unavailable(this.name, `no response within ${String(timeout)} ms`),
         ),
     });
-    return linkOf(client, maxPacket);
+    const statements = new MysqlStatements(client, maxPacket);
+    return {
+      session: client.session,
+      maxValueBytes: maxPacket,
+      run: (text, values) => statements.run(text, values),
+    };
   }
 
   insertNew(table: string, columns: readonly string[], rows: number): string {
@@ -116,19 +120,4 @@ export class Mysql implements Dialect {
   checkDatabase(): Promise<null> {
     return Promise.resolve(null);
   }
-}
-
-function linkOf(client: MysqlClient, maxPacket: number): Link {
-  const statements = new MysqlStatements(client, maxPacket);
-  return {
-    maxValueBytes: maxPacket,
-    run: (text, values) => statements.run(text, values),
-    onLost(listener) {
-      client.onEnd(listener);
-    },
-    end: () => client.quit(),
-    destroy() {
-      client.destroy(new Error('the connection was lost'));
-    },
-  };
 }

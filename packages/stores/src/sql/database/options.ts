@@ -102,7 +102,7 @@ export function validate(options: DeadLettersOptions): ValidOptions {
       mysql === undefined
         ? new PostgresEndpoint(postgres?.connection ?? postgres?.url ?? '')
         : new MysqlEndpoint(mysql.connection ?? mysql.url ?? '');
-    return Object.freeze({ ...rest, endpoint });
+    return Object.freeze({ ...rest, endpoint: endpoint.shared() });
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
     const field = mysql === undefined ? 'postgres' : 'mysql';

@@ -1,6 +1,5 @@
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import {
-  isRelayed,
   lockTimeout,
   POSTGRES_INSTANCE,
   POSTGRES_RECOVERY_IF_KNOWN,
@@ -8,6 +7,7 @@ import {
   quoteName,
   watchSocket,
   type PostgresEndpoint,
+  type PostgresLogin,
   type SessionSettings,
 } from '@strandline/sql';
 import type pg from 'pg';
@@ -55,26 +55,22 @@ export class Postgres implements Dialect {
   }
 
   async link(signal: AbortSignal): Promise<Link> {
-    const { client } = await this.#endpoint.connect(this.#session, signal);
-    const link = linkOf(client);
+    const login = await this.#endpoint.open(this.#session, signal);
+    const link = linkOf(login);
+    // A session that may be pooled gets no settings, because they would pass to other clients.
+    if (login.isRelayed) return { ...link, beginSingle: `begin; ${this.#setLimits('local')}` };
     try {
       const timeout = this.#session.connectionTimeoutMillis;
-      return await withDeadline(timeout, unlessAborted(this.#setUp(client, link), signal), () =>
+      return await withDeadline(timeout, unlessAborted(this.#setUp(login.client, link), signal), () =>
         unavailable(this.name, `no response within ${String(timeout)} ms`),
       );
     } catch (error) {
-      link.destroy();
+      void link.session.end();
       throw error;
     }
   }
 
-  /** A session that may be pooled gets no settings, because they would pass to other clients. */
   async #setUp(client: pg.Client, link: Link): Promise<Link> {
-    const { rows } = await link.run('select pg_backend_pid() as pid');
-    if (isRelayed(client, Number(rows[0]?.['pid']))) {
-      this.mayBePooled = true;
-      return { ...link, beginSingle: `begin; ${this.#setLimits('local')}` };
-    }
     await link.run(this.#setLimits('session'));
     await watchSocket(client, 'session');
     return link;
@@ -108,8 +104,9 @@ export class Postgres implements Dialect {
   }
 }
 
-function linkOf(client: pg.Client): Link {
+function linkOf({ client, session }: PostgresLogin): Link {
   return {
+    session,
     async run(sql, values = []) {
       let n = 0;
       const text = sql.replaceAll('?', () => `$${String((n += 1))}`);
@@ -122,14 +119,6 @@ function linkOf(client: pg.Client): Link {
         });
       });
       return { rows: result.rows, changed: result.rowCount ?? 0 };
-    },
-    onLost(listener) {
-      client.on('error', listener);
-      client.on('end', listener);
-    },
-    end: () => client.end().catch(() => undefined),
-    destroy() {
-      client.connection.stream.destroy();
     },
   };
 }

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Connection } from './connection.js';
+import type { Pool } from '@strandline/sql';
+import { Connection } from './connection.js';
 import type { Dialect, Link, Result, SqlSession, Value } from './dialect.js';
-import type { Pool } from './pool.js';
+import type { Links } from './links.js';
 
 /** Attempts at a transaction that the server rolls back for a deadlock or a serialization failure. */
 const ATTEMPTS = 5;
@@ -10,17 +11,17 @@ const RETRY_DELAY = 20;
 
 /** Runs transactions and single queries, one call at a time and in the order of the calls. */
 export class Transactions {
-  readonly #pool: Pool;
-  readonly #dialect: Dialect;
+  readonly #links: Links;
+  readonly #pool: Pool<Link>;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(pool: Pool, dialect: Dialect) {
+  constructor(links: Links, pool = links.shared) {
+    this.#links = links;
     this.#pool = pool;
-    this.#dialect = dialect;
   }
 
   get name(): string {
-    return this.#dialect.name;
+    return this.#links.dialect.name;
   }
 
   /** Also rejects with `LETTERS_UNAVAILABLE` if the outcome of the commit is unknown. */
@@ -38,21 +39,22 @@ export class Transactions {
     return this.read(async (session) => (await session.run(sql, values)).rows);
   }
 
-  /** Closes the pool, also for its other callers. */
+  /** Closes the store's links, also for its other callers. */
   close(): Promise<void> {
-    return this.#pool.close();
+    return this.#links.close();
   }
 
   #inTurn<T>(work: (call: Call) => Promise<T>): Promise<T> {
-    const result = this.#last.then(() =>
-      this.#pool.use(async (connection) => {
-        try {
-          return await work(new Call(connection, this.#dialect));
-        } catch (error) {
-          throw connection.explain(error);
-        }
-      }),
-    );
+    const result = this.#last.then(async () => {
+      const connection = new Connection(this.#links, this.#pool);
+      try {
+        return await work(new Call(connection, this.#links.dialect));
+      } catch (error) {
+        throw connection.explain(error);
+      } finally {
+        connection.release();
+      }
+    });
     this.#last = result.then(
       () => undefined,
       () => undefined,

@@ -1,34 +1,40 @@
-import type { CheckpointStore, DeadLetterFence, StoredCheckpoint, StoredOwner } from '@strandline/core';
+import type {
+  CheckpointStore,
+  DeadLetterFence,
+  OperationCheckpoints,
+  StoredCheckpoint,
+  StoredOwner,
+} from '@strandline/core';
 import type { Value } from '../database/dialect.js';
 import { LettersError } from '../database/errors.js';
 import { existingTables } from '../database/migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
 import { progressOf } from './owner-progress.js';
 import type { OwnerWrites } from './owner-writes.js';
-import type { PrimaryTracker } from '../database/primary-tracker.js';
+import type { Links } from '../database/links.js';
 import { integerOf, textOf } from '../database/row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from '../database/text.js';
 import type { Transactions } from '../database/transactions.js';
 
 /** The checkpoints in the owners' rows. The columns that it reads exist in every version of the table. */
-export class SqlCheckpoints implements CheckpointStore {
+export class SqlCheckpoints implements CheckpointStore, OperationCheckpoints {
   readonly #transactions: Transactions;
   readonly #tables: Tables;
   readonly #writes: OwnerWrites;
-  readonly #primary: PrimaryTracker;
+  readonly #links: Links;
   #hasTable = false;
 
-  constructor(transactions: Transactions, tables: Tables, writes: OwnerWrites, primary: PrimaryTracker) {
-    this.#primary = primary;
+  constructor(transactions: Transactions, tables: Tables, writes: OwnerWrites, links: Links) {
+    this.#links = links;
     this.#transactions = transactions;
     this.#tables = tables;
     this.#writes = writes;
   }
 
   /** A session begins with this call, and must not resume from a former primary's checkpoint. */
-  async load(pipeline: string): Promise<StoredOwner | null> {
-    await this.#primary.check();
+  async load(pipeline: string, operation?: AbortSignal | 'any server'): Promise<StoredOwner | null> {
+    if (operation !== 'any server') await this.#links.check(operation);
     return (await this.#select('where pipeline_hash = ?', [hashOf(pipeline)]))[0] ?? null;
   }
 
@@ -36,8 +42,8 @@ export class SqlCheckpoints implements CheckpointStore {
     return this.#select('', []);
   }
 
-  async server(): Promise<string> {
-    await this.#primary.check();
+  async server(operation?: AbortSignal | null): Promise<string> {
+    await this.#links.check(operation ?? undefined);
     const [row] = await this.#transactions.rows(`select ${this.#tables.dialect.server} as server`, []);
     return String(row?.['server']);
   }

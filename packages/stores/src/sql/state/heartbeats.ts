@@ -1,9 +1,12 @@
+import { within } from '@strandline/core/timing';
 import type { Statement } from '../database/dialect.js';
 import type { GroupAccess } from '../database/group-access.js';
 import { hashOf } from '../database/text.js';
 
 /** Milliseconds without heartbeats after the server has refused one, as a Galera cluster does. */
 const RETRY_AFTER = 60_000;
+/** Milliseconds that a report or a stop waits for the session of the locks, which may be silent while the others work. */
+const LONGEST_WAIT = 1_000;
 
 /** A lock that this process holds, and the server session that holds it. */
 interface Beat {
@@ -64,11 +67,15 @@ const MYSQL: LockStatements = {
  */
 export class Heartbeats {
   readonly #access: GroupAccess;
+  readonly #locks: GroupAccess;
+  readonly #moving = new Map<string, Promise<boolean>>();
   readonly #statements: LockStatements;
   readonly #beats = new Map<string, Beat>();
   #retryAt = 0;
 
-  constructor(access: GroupAccess) {
+  /** @param locks one session, which all pipelines of the process share */
+  constructor(access: GroupAccess, locks: GroupAccess) {
+    this.#locks = locks;
     this.#access = access;
     this.#statements = access.namespace.dialect.kind === 'postgres' ? POSTGRES : MYSQL;
   }
@@ -80,10 +87,17 @@ export class Heartbeats {
   async beat(id: string, second: number): Promise<boolean> {
     // The lock would stay in the pool, on a connection that the application gets next.
     if (this.#access.namespace.dialect.mayBePooled || performance.now() < this.#retryAt) return false;
+    if (this.#moving.has(id)) return false;
+    const moved = this.#move(id, second).finally(() => this.#moving.delete(id));
+    this.#moving.set(id, moved);
+    return (await within(LONGEST_WAIT, moved)) && moved;
+  }
+
+  async #move(id: string, second: number): Promise<boolean> {
     try {
       const last = this.#beats.get(id) ?? { second: 0, session: 0 };
       const { sql, values } = this.#statements.move(id, second, last);
-      const [row] = await this.#access.rows(sql, values);
+      const [row] = await this.#locks.rows(sql, values);
       if (row?.['held'] === null) return false;
       const isHeld = Number(row?.['held']) === 1;
       const session = Number(row?.['session']);
@@ -95,12 +109,27 @@ export class Heartbeats {
     }
   }
 
+  get hasLocks(): boolean {
+    return this.#beats.size + this.#moving.size > 0;
+  }
+
+  /** The session outlasts this store if another pipeline runs. */
+  async endAll(): Promise<void> {
+    await Promise.all([...this.#beats.keys(), ...this.#moving.keys()].map((id) => this.end(id)));
+  }
+
+  /** Never rejects: a lock that stays behind grows old. */
   async end(id: string): Promise<void> {
+    await within(LONGEST_WAIT, this.#release(id)).catch(() => undefined);
+  }
+
+  async #release(id: string): Promise<void> {
+    await this.#moving.get(id);
     const last = this.#beats.get(id);
     if (last === undefined) return;
     this.#beats.delete(id);
     const { sql, values } = this.#statements.release(id, last);
-    await this.#access.rows(sql, values);
+    await this.#locks.rows(sql, values);
   }
 
   /** The second of a process's last heartbeat, if that is from `from` on. Null if its connection has ended. */

@@ -5,7 +5,7 @@ import type { GroupAccess } from '../database/group-access.js';
 import { integerOf } from '../database/row.js';
 import { hashOf } from '../database/text.js';
 import { NOW } from './clock.js';
-import { Heartbeats } from './heartbeats.js';
+import type { Heartbeats } from './heartbeats.js';
 
 /** Milliseconds between writes of an unchanged report. */
 const REWRITE_INTERVAL = 60_000;
@@ -39,10 +39,10 @@ export class SqlInstances implements RenewingInstanceStore {
   /** By pipeline and lease: since when this reader has found no heartbeat. */
   readonly #silent = new Map<string, ReadonlyMap<string, number>>();
 
-  constructor(access: GroupAccess) {
+  constructor(access: GroupAccess, heartbeats: Heartbeats) {
     const { kind, server, isPrimary } = access.namespace.dialect;
     this.#access = access;
-    this.#heartbeats = new Heartbeats(access);
+    this.#heartbeats = heartbeats;
     this.#table = access.table('instances');
     this.#now = NOW[kind];
     this.#facts = `${this.#now} as now, ${server} as server, case when ${isPrimary} then 1 else 0 end as is_primary`;

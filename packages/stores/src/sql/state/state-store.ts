@@ -5,6 +5,7 @@ import { LettersError } from '../database/errors.js';
 import type { GroupAccess } from '../database/group-access.js';
 import { integerOf } from '../database/row.js';
 import { hashOf, toStored } from '../database/text.js';
+import { Heartbeats } from './heartbeats.js';
 import { SqlInstances } from './instances.js';
 
 const digests = z.array(z.string());
@@ -16,15 +17,18 @@ const recordSchema = z.object({
 /** One row of controls for each pipeline, as JSON with the revision beside it, so that a poll has a short answer. */
 export class SqlState implements StateStore {
   readonly instances: RenewingInstanceStore;
+  readonly heartbeats: Heartbeats;
   readonly #access: GroupAccess;
   readonly #table: string;
   /** A rebuild holds thousands of keys, and reads the same text several times for each change. */
   #last: { readonly text: string; readonly decoded: Omit<ControlRecord, 'revision'> } | undefined;
 
-  constructor(access: GroupAccess) {
+  /** @param locks the session that holds the heartbeats */
+  constructor(access: GroupAccess, locks: GroupAccess) {
     this.#access = access;
     this.#table = access.table('controls');
-    this.instances = new SqlInstances(access);
+    this.heartbeats = new Heartbeats(access, locks);
+    this.instances = new SqlInstances(access, this.heartbeats);
   }
 
   async open({ create }: { readonly create: boolean }): Promise<Error | null> {

@@ -1,5 +1,4 @@
 import { fail, pass, type Check, type Hazard } from '@strandline/core';
-import { pause } from '@strandline/core/timing';
 
 /** Milliseconds between checks of an address. Each check costs one login. */
 export const ADDRESS_CHECK_INTERVAL = 5_000;
@@ -58,7 +57,7 @@ export class ReachedServers {
       return reached;
     };
     this.probe = async () => {
-      const before = this.#latest.at(-1);
+      const before = this.latest;
       const reached = await noting();
       // One probe for each check would take half a minute to tell a change from balancing.
       const hasChanged = before !== undefined && before !== reached.server;
@@ -68,35 +67,12 @@ export class ReachedServers {
     };
   }
 
+  get latest(): string | undefined {
+    return this.#latest.at(-1);
+  }
+
   get isBalanced(): boolean {
     return alternates(this.#latest);
-  }
-}
-
-interface AddressWatch {
-  readonly probe: AddressProbe;
-  readonly isInUse: (server: string) => boolean;
-  readonly onMoved: (server: string) => void;
-  /** Called after each check. */
-  readonly onChecked?: (isBalanced: boolean) => void;
-  readonly signal: AbortSignal;
-}
-
-/** Calls `findNewPrimary` periodically until the signal aborts. */
-export async function watchAddress({
-  probe,
-  isInUse,
-  onMoved,
-  onChecked,
-  signal,
-}: AddressWatch): Promise<void> {
-  const reached = new ReachedServers(probe);
-  for (;;) {
-    await pause(ADDRESS_CHECK_INTERVAL, signal);
-    const primary = signal.aborted ? null : await findNewPrimary(reached.probe, isInUse);
-    if (signal.aborted) return;
-    onChecked?.(reached.isBalanced);
-    if (primary !== null) onMoved(primary);
   }
 }
 

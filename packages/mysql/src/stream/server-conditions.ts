@@ -1,0 +1,91 @@
+import type { Hazard, SourceStatus } from '@strandline/core';
+import { pause, unlessAborted } from '@strandline/core/timing';
+import {
+  ADDRESS_CHECK_INTERVAL,
+  balancedAddress,
+  findNewPrimary,
+  type MysqlClient,
+  type ReachedServer,
+} from '@strandline/sql';
+import { findReordering, readChannels, receivesWrites } from '../catalog/replication.js';
+import { readFacts, type ServerFacts } from '../catalog/server.js';
+import { readService } from '../catalog/service.js';
+import { reorderingHazard } from '../config/advice.js';
+import type { MysqlConfig } from '../config/config.js';
+import { createConnector, withSession } from '../connection/connection.js';
+
+interface ServerConditionsOptions {
+  readonly config: MysqlConfig;
+  /** The server that is being read, and an open session with it if there is one. */
+  readonly current: () => { readonly facts: ServerFacts; readonly sql: MysqlClient | null };
+  readonly onMoved: (reason: string) => void;
+}
+
+/** Notices when the server that is being read receives no transactions, or applies them out of order. */
+export class ServerConditions {
+  readonly #options: ServerConditionsOptions;
+  readonly #closing = new AbortController();
+  /** The server that is being read accepts no writes and replicates none. */
+  #isReadOnly = false;
+  #reordering: Hazard | undefined;
+
+  constructor(options: ServerConditionsOptions) {
+    this.#options = options;
+    void this.#watch();
+  }
+
+  get conditions(): Pick<SourceStatus, 'readOnly' | 'hazard'> {
+    const { connections, address } = this.#options.config.connection;
+    const hazard = connections.seemsBalanced ? balancedAddress(address) : this.#reordering;
+    return { ...(this.#isReadOnly && { readOnly: true }), ...(hazard && { hazard }) };
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  /** Looks at the server that is being read. After a failure, the last findings stand. */
+  async #inspect(): Promise<void> {
+    const { config, current } = this.#options;
+    const { facts, sql } = current();
+    if (sql === null) return;
+    try {
+      this.#isReadOnly = !(await receivesWrites(sql, facts));
+      const setting = await findReordering(sql, config.outboxes.length === 0);
+      if (setting === null || (await readChannels(sql, facts))?.length === 0) this.#reordering = undefined;
+      else
+        this.#reordering ??= reorderingHazard(
+          { ...facts, service: await readService(sql, config.connection.address) },
+          setting,
+        );
+    } catch {
+      // The session's owner notices a lost connection.
+    }
+  }
+
+  async #watch(): Promise<void> {
+    const { config, current, onMoved } = this.#options;
+    const { connections, address } = config.connection;
+    const { signal } = this.#closing;
+    const isInUse = (server: string): boolean => server === (current().sql?.session.server ?? server);
+    for (; !signal.aborted; await pause(ADDRESS_CHECK_INTERVAL, signal)) {
+      await this.#inspect();
+      if (!this.#isReadOnly || connections.reached === undefined || isInUse(connections.reached)) continue;
+      // The address's owner follows only to a primary, but a working replica is better than a server that receives nothing.
+      const replica = await findNewPrimary(() => this.#probe(), isInUse);
+      if (replica !== null) onMoved(`${address} now leads to the server ${replica}.`);
+    }
+  }
+
+  #probe(): Promise<ReachedServer> {
+    const { config } = this.#options;
+    const { signal } = this.#closing;
+    return withSession(createConnector(config.connection, config, signal), async (sql) => ({
+      server: sql.session.server,
+      isPrimary: await unlessAborted(
+        readFacts(sql).then((facts) => receivesWrites(sql, facts)),
+        signal,
+      ),
+    }));
+  }
+}
