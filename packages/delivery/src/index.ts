@@ -60,8 +60,15 @@ export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { TypeList } from './config/type-list.js';
 export { MAX_TIMEOUT, validated } from './config/validation.js';
 export { configure } from './configure.js';
-export { discardedAmong, discardMarksOf, mayBeOf } from './dead-letters/discard-marks.js';
-export { checksumOf } from './support/checksum.js';
+export { discardedAmong, discardMarksOf } from './dead-letters/discard-marks.js';
+export {
+  areOfSeveralRows,
+  checksumOf,
+  identify,
+  identifyByContent,
+  identifyByKey,
+  identifyLetter,
+} from './support/identity.js';
 export { deadLetterError } from './dead-letters/failure.js';
 export { previewKeyMapping } from './dead-letters/key-mapping-guard.js';
 export { BatchCallContext, succeededIn } from './engine/batch-context.js';

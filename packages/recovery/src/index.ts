@@ -1,6 +1,5 @@
 export { verdictOf } from './coverage/coverage.js';
 export { distinct, type OpenGap } from './coverage/gaps.js';
-export { hasChecksum } from './history/entries.js';
 export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
 export { recordedRows } from './history/recorded-rows.js';

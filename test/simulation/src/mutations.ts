@@ -780,7 +780,7 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'an expired id matches a row of any key',
-    file: 'recovery/history/row-matcher.js',
+    file: 'delivery/support/identity.js',
     line: 'recorded === keyChecksumOf(key)',
     becomes: 'true',
   },

@@ -1,12 +1,14 @@
 import {
   invariant,
   isUndeliverable,
+  UNDELIVERABLE_CHECKSUM,
   type OutboxEvent,
   type OutboxReader,
   type Position,
   type RowReference,
 } from '@strandline/core';
-import { parkable, UNKNOWN_KEY } from './undeliverable.js';
+import { identify } from './identity.js';
+import { parkable } from './undeliverable.js';
 import { repairPosition } from './position.js';
 
 /** The most rows that are read per query. */
@@ -72,11 +74,9 @@ export async function currentRows(
   return page.map((event, index) => {
     const [kept, row] = [remapped[index], rows[index]].map((one) => one && parkable(one));
     if (kept && !isUndeliverable(kept)) return kept;
-    return row && mayBeCorrectionOf(kept ?? event, row) ? row : (kept ?? null);
+    const content = kept ?? event;
+    const record = { key: content.key, content, checksum: UNDELIVERABLE_CHECKSUM };
+    // Another row may have taken the id. Unknown counts as the corrected row, since no correction can be proven.
+    return row && identify(record, row) !== 'other' ? row : (kept ?? null);
   });
-}
-
-/** Another row may have taken the id. A correction keeps the key and the type, as far as they could be read. */
-function mayBeCorrectionOf({ key, type }: OutboxEvent, row: OutboxEvent): boolean {
-  return (key === UNKNOWN_KEY || key === row.key) && (type === null || type === row.type);
 }

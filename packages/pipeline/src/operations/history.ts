@@ -1,7 +1,7 @@
 import type { HistoryEntry, DeadLetter, DeadLetterState, OutboxEvent, Position } from '@strandline/core';
 import {
   discardedAmong,
-  mayBeOf,
+  identifyLetter,
   pages,
   payloadViewOf,
   PipelineError,
@@ -133,7 +133,8 @@ export class HistoryOperations implements HistoryClient {
         stored.set(entry, STATES[state]);
         if (describe) described.set(entry, this.#describe(event));
       }
-      const discarded = new Set(await discardedAmong(store, name, entries));
+      // Unknown counts as discarded, so that the list claims no delivery that it cannot show.
+      const discarded = await discardedAmong(store, name, entries);
       const unknown = describe ? entries.filter((entry) => !described.has(entry)) : [];
       for await (const [entry, event] of this.#content.of(name, unknown))
         described.set(entry, this.#describe(event));
@@ -200,6 +201,8 @@ export class HistoryOperations implements HistoryClient {
     for (const entry of entries) byId.set(entry.id, [...(byId.get(entry.id) ?? []), entry]);
     for await (const page of pages((after) => this.#deadLetters?.list({ key }, { after, limit: 1_000 })))
       for (const letter of page)
-        for (const entry of byId.get(letter.event.id)?.filter(mayBeOf(letter)) ?? []) yield [entry, letter];
+        for (const entry of byId.get(letter.event.id) ?? [])
+          // Unknown counts as the letter's event, which is then not listed as delivered.
+          if (identifyLetter(letter, entry) !== 'other') yield [entry, letter];
   }
 }

@@ -1,6 +1,5 @@
 import { crc32 } from 'node:zlib';
 import {
-  hasSpelling,
   isUndeliverable,
   UNDELIVERABLE_CHECKSUM,
   type EventContent,
@@ -28,19 +27,6 @@ export function contentOf(event: EventContent): EventContent {
 
 export function wasUndeliverable({ checksum }: Pick<HistoryEntry, 'checksum'>): boolean {
   return checksum === UNDELIVERABLE_CHECKSUM;
-}
-
-/** Whether an entry with this checksum may be of this event, in any spelling of its JSON. Earlier releases left the type out. */
-export function hasChecksum(event: OutboxEvent, checksum: number): boolean {
-  return (
-    checksum === UNDELIVERABLE_CHECKSUM ||
-    checksumOf(event) === checksum ||
-    crc32(event.payloadText ?? '') === checksum ||
-    hasSpelling(
-      event.payloadText,
-      (payloadText) => checksumOf({ payloadText, type: event.type }) === checksum,
-    )
-  );
 }
 
 /** What is stored for an accepted row. It fits neither another event with that id, nor a later content of the row. */

@@ -101,7 +101,8 @@ export class ExpiredKeysWriter {
     const unsure = entries.filter(
       ({ key, transaction }) => key === UNKNOWN_KEY || transaction.commitTime < notes.keysChangedAt,
     );
-    const discarded = new Set(await discardedAmong(store, pipeline, unsure));
+    // Unknown counts as discarded.
+    const discarded = await discardedAmong(store, pipeline, unsure);
     const present = await this.#presentKeys(
       unsure.filter((entry) => !discarded.has(entry)),
       notes,

@@ -1,18 +1,12 @@
-import {
-  UNDELIVERABLE_CHECKSUM,
-  type ExpiredSegment,
-  type OutboxReader,
-  type RememberedId,
-} from '@strandline/core';
+import type { ExpiredSegment, OutboxReader, RememberedId } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { errorFields, type SessionContext } from '@strandline/delivery';
+import { areOfSeveralRows, errorFields, type SessionContext } from '@strandline/delivery';
 import { isUnexpired } from './expired-keys.js';
 import { ExpiredKeysWriter } from './expired-keys-writer.js';
 import { isVoid } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
-import { recordedKeyOf } from './row-matcher.js';
 import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
@@ -179,18 +173,9 @@ export class Expiry {
   }
 }
 
-/** An id is remembered once, so an earlier row that had it would leave no trace. */
+/** An id is remembered once, so an earlier row that had it would leave no trace. Unknown counts as one row. */
 function hasReusedId(records: readonly RememberedId[], keysChangedAt = ''): boolean {
-  const changedAt = Date.parse(keysChangedAt);
-  const isRemapped = ({ stamp }: RememberedId): boolean => (stamp?.committedAt ?? 0) <= changedAt;
-  const differIn = (traitOf: (record: RememberedId) => number | undefined): boolean => {
-    const known = records.filter((record) => traitOf(record) !== undefined);
-    const latest = new Map(known.map((record) => [record.id, traitOf(record)]));
-    return known.some((record) => latest.get(record.id) !== traitOf(record));
-  };
-  return (
-    differIn(({ checksum }) =>
-      checksum === null || checksum === UNDELIVERABLE_CHECKSUM ? undefined : checksum,
-    ) || differIn((record) => (isRemapped(record) ? undefined : recordedKeyOf(record)))
-  );
+  const byId = new Map<string, RememberedId[]>();
+  for (const record of records) byId.set(record.id, [...(byId.get(record.id) ?? []), record]);
+  return [...byId.values()].some((ofId) => ofId.length > 1 && areOfSeveralRows(ofId, { keysChangedAt }));
 }

@@ -1,5 +1,5 @@
 import type { HistorySpan, Position, RecordedEntry } from '@strandline/core';
-import type { Compare } from '@strandline/delivery';
+import { identify, type Compare } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -114,13 +114,14 @@ export class LogWriter {
     const recorded = await store.lookUp(fence.pipeline, ids, { entries: true });
     const isValid = ({ span, position }: RecordedEntry): boolean =>
       spans.some(({ id, through }) => id === span && this.#compare(position, through) <= 0);
-    return read.every(
-      ({ id, checksum, transaction: { commitTime } }) =>
-        recorded
-          .get(id)
-          ?.entries?.some(
-            (one) => one.checksum === checksum && one.transaction?.commitTime === commitTime && isValid(one),
-          ) === true,
+    // Unknown counts as a fork. The keys are left out, because their mapping may have changed.
+    return read.every((entry) =>
+      (recorded.get(entry.id)?.entries ?? [])
+        .filter(isValid)
+        .some(
+          ({ checksum, transaction }) =>
+            identify({ checksum, transaction }, entry, { sameCommit: true, exactText: true }) === 'same',
+        ),
     );
   }
 

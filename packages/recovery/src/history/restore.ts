@@ -13,14 +13,14 @@ import {
 import {
   currentRows,
   firstRows,
+  identify,
   parkable,
   PipelineError,
   ROWS_PER_QUERY,
-  UNKNOWN_KEY,
   withError,
   withFields,
 } from '@strandline/delivery';
-import { contentOf, hasChecksum, wasUndeliverable, withAccepted } from './entries.js';
+import { contentOf, wasUndeliverable, withAccepted } from './entries.js';
 
 /** The advice for a row that does not have its checksum. */
 export const REFORMATTED =
@@ -45,31 +45,6 @@ export interface Restored {
   readonly failed: readonly Unrestorable[];
   /** The number of entries in both. */
   readonly count: number;
-}
-
-/**
- * Whether the row with an entry's id is still the one that was recorded. The id alone does not show it: it can be reused.
- *
- * @param keysChangedAt keys that were recorded before this time are of another mapping
- * @param contentsChangedAt the same for checksums. A replay omits it, because it must deliver the recorded content.
- */
-export function isRowOf(
-  entry: HistoryEntry,
-  row: OutboxEvent,
-  keysChangedAt: string,
-  contentsChangedAt = '',
-): boolean {
-  return (
-    (row.key === entry.key || entry.key === UNKNOWN_KEY || entry.transaction.commitTime < keysChangedAt) &&
-    (entry.transaction.commitTime < contentsChangedAt ||
-      (hasChecksum(row, entry.checksum) && hasType(row, entry)))
-  );
-}
-
-/** An undeliverable row has no checksum, because it may be corrected. A correction keeps the type, if that could be read. */
-function hasType(row: OutboxEvent, entry: HistoryEntry): boolean {
-  const type = wasUndeliverable(entry) ? (entry.content?.type ?? null) : null;
-  return type === null || type === row.type || (row.type === null && isUndeliverable(row));
 }
 
 interface RecordedBy {
@@ -132,6 +107,7 @@ export class Restorer {
     const { store, pipeline = '' } = this.#history ?? {};
     const checked = [...(await withAccepted(store, pipeline, bare, rows))];
     const current = partial.length === 0 ? [] : await currentRows(outbox, partial);
+    const rules = { keysChangedAt: this.#keysChangedAt };
     const events: OutboxEvent[] = [];
     const failed: Unrestorable[] = [];
     for (const entry of entries) {
@@ -141,8 +117,9 @@ export class Restorer {
         continue;
       }
       const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
+      // Unknown counts as the recorded row: only its key is in doubt, and the entry supplies that.
       const content =
-        row !== null && hasContent(row) && isRowOf(recorded, row, this.#keysChangedAt) ? row : entry.content;
+        row !== null && hasContent(row) && identify(recorded, row, rules) !== 'other' ? row : entry.content;
       if (content !== null) events.push(eventOf(entry, content));
       else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
     }

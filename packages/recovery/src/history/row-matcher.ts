@@ -9,15 +9,14 @@ import {
   type RecordedId,
   type RememberedId,
 } from '@strandline/core';
-import { hasChecksum } from './entries.js';
+import { identify, identifyByKey } from '@strandline/delivery';
 import { readKeyFilter, type KeyFilter, type ListAddress } from './expired-keys.js';
 import { HistoryNotes } from './notes.js';
 
 type Address = Omit<ListAddress, 'lists'> & { readonly lists: ListAddress['lists'] | undefined };
 
 /**
- * Tells the row of an expired event from a new row that has taken its id. The checksum of type and payload is not enough, because many
- * applications say everything by the key, so the key must match too.
+ * Tells the row of an expired event from a new row that has taken its id.
  *
  * An id that expired before 0.6.0 has no key stamp, and one from before a change of the key mapping has a useless one. Its row counts
  * as the old one, so that no repair repeats it. The list of expired keys can still show that ids were reused: if the events of the keys
@@ -27,9 +26,7 @@ export class RowMatcher {
   /** Whether `lookForReuse` has found a row whose key has had no event expire. */
   hasFoundReuse = false;
   readonly #address: Address;
-  /** Unix milliseconds; -Infinity if that mapping has never changed. */
-  readonly #keysChangedAt: number;
-  readonly #contentsChangedAt: number;
+  readonly #rules: Readonly<Record<'keysChangedAt' | 'contentsChangedAt', string>>;
   #mayHaveExpired: KeyFilter | undefined;
 
   static async read(address: Address, mapping: KeyMapping | undefined): Promise<RowMatcher> {
@@ -39,24 +36,21 @@ export class RowMatcher {
   /** @param mapping the one by which the rows are read */
   constructor(address: Address, notes: HistoryNotes, mapping: KeyMapping | undefined) {
     this.#address = address;
-    this.#keysChangedAt = Date.parse(notes.keysChangedAt) || -Infinity;
-    this.#contentsChangedAt = Date.parse(notes.contentsChangedAt(mapping)) || -Infinity;
+    this.#rules = { keysChangedAt: notes.keysChangedAt, contentsChangedAt: notes.contentsChangedAt(mapping) };
   }
 
-  /** False if the row is another one than the recorded one, or was updated. */
-  matches(record: RememberedId, row: OutboxEvent): boolean {
-    const { checksum, stamp } = record;
-    const isRemapped = (stamp?.committedAt ?? 0) <= this.#contentsChangedAt;
-    return this.matchesKey(record, row) && (checksum === null || isRemapped || hasChecksum(row, checksum));
+  /** False if the row is another one than the recorded one, or was updated. Unknown counts as a match. */
+  matches({ checksum, stamp }: RememberedId, row: OutboxEvent): boolean {
+    return identify({ checksum, stamp }, row, this.#rules) !== 'other';
   }
 
   matchesKey(record: RememberedId, { key }: OutboxEvent): boolean {
-    return !this.#hasStamp(record) || mayHaveKey(record, key);
+    return identifyByKey(record, key, this.#rules) !== 'other';
   }
 
   /** Whether a new row of another key would match the record. */
-  lacksKey(record: RememberedId): boolean {
-    return !this.#hasStamp(record) && isReusableId(record.id);
+  lacksKey({ id, stamp }: RememberedId): boolean {
+    return identifyByKey({ stamp }, '', this.#rules) === 'unknown' && isReusableId(id);
   }
 
   /** Takes an expired id with its present row, and returns `hasFoundReuse`. */
@@ -71,21 +65,6 @@ export class RowMatcher {
     this.#mayHaveExpired = await readKeyFilter({ ...this.#address, lists });
     return (this.hasFoundReuse = !this.#mayHaveExpired(row.key));
   }
-
-  #hasStamp({ stamp }: RememberedId): boolean {
-    return stamp !== undefined && stamp.committedAt > this.#keysChangedAt;
-  }
-}
-
-/** Undefined if it is not stored, or if the event was undeliverable and its key could not be read. */
-export function recordedKeyOf({ checksum, stamp }: RememberedId): number | undefined {
-  return checksum === UNDELIVERABLE_CHECKSUM && stamp?.keyChecksum === 0 ? undefined : stamp?.keyChecksum;
-}
-
-/** It takes no account of a change of the mapping. */
-export function mayHaveKey(record: RememberedId, key: string): boolean {
-  const recorded = recordedKeyOf(record);
-  return recorded === undefined || recorded === keyChecksumOf(key);
 }
 
 /** The latest expired event with an id, from a look-up with `entries`. */

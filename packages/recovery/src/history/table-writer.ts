@@ -1,10 +1,10 @@
 import type { HistoryEntry, HistorySpan, OutboxEvent, Position, RecordedEntry } from '@strandline/core';
-import { repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { identify, repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { expiredRecordOf, mayHaveKey } from './row-matcher.js';
+import { expiredRecordOf } from './row-matcher.js';
 import { isLogSpan, planOf, reachesLog } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
@@ -87,12 +87,7 @@ export async function withoutRecorded(
   const lastRow = own !== undefined && reachesLog(own) ? Infinity : (repairOf(own?.through)?.row ?? 0);
   const fresh: HistoryEntry[] = [];
   for (const entry of entries) {
-    const {
-      spans = [],
-      entries: stored = [],
-      expiredChecksum = null,
-      pending,
-    } = recorded.get(entry.id) ?? {};
+    const { spans = [], entries: stored = [], pending } = recorded.get(entry.id) ?? {};
     // A row that was read without a key has been corrected since. Only an unsettled one is surely no earlier row with this id.
     const known = stored.map((one) =>
       pending && one.key === UNKNOWN_KEY ? { ...one, key: entry.key } : one,
@@ -101,16 +96,21 @@ export async function withoutRecorded(
     const isPassed = (repairOf(entry.position)?.row ?? NaN) <= lastRow;
     if (isPassed && known.some(({ key }) => key === entry.key)) continue;
     // A new entry for a row whose first one has expired would follow those of the later events of its key.
-    const isAlike = expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry);
-    if (isAlike && mayHaveKey(expiredRecordOf(entry.id, recorded.get(entry.id)), entry.key)) continue;
+    // So unknown counts as recorded, unless not even a checksum is left.
+    const expired = expiredRecordOf(entry.id, recorded.get(entry.id));
+    if (expired.checksum !== null && identify(expired, entry) !== 'other') continue;
     if (
       !spans.some((id) => id === span) &&
-      !(isRepair && (await isInLog(history, entriesOfKey, entry, types.get(entry.id) ?? null, known)))
+      !(isRepair && (await isInLog(history, entriesOfKey, entry, types.get(entry.id) ?? undefined, known)))
     )
       fresh.push(entry);
   }
   return fresh;
 }
+
+type StoredRow = Pick<HistoryEntry, 'id' | 'checksum'> & {
+  readonly content: Pick<OutboxEvent, 'type'> | null;
+};
 
 /** By position. */
 type EntriesOfKey = (span: number, key: string) => Promise<ReadonlyMap<Position, StoredRow>>;
@@ -124,7 +124,7 @@ function readingOnce({ store, pipeline }: Recorded, ids: ReadonlyMap<string, unk
     if (!read.has(name))
       for await (const page of store.read(pipeline, { span, key, content: true }))
         for (const { id, position, checksum, content } of page)
-          if (ids.has(id)) found.set(position, { id, checksum, type: content?.type ?? null });
+          if (ids.has(id)) found.set(position, { id, checksum, content: content && { type: content.type } });
     read.set(name, found);
     return found;
   };
@@ -135,7 +135,7 @@ async function isInLog(
   { spans, compare }: Recorded,
   entriesOfKey: EntriesOfKey,
   entry: HistoryEntry,
-  type: string | null,
+  type: string | undefined,
   recorded: readonly RecordedEntry[],
 ): Promise<boolean> {
   const { id, key } = entry;
@@ -147,16 +147,8 @@ async function isInLog(
     const indexed = checksum === undefined ? undefined : { id, checksum };
     const needsEntry = indexed === undefined || wasUndeliverable(indexed);
     const stored = needsEntry ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed) : indexed;
-    if (stored !== undefined && isSameRow(stored, entry, type)) return true;
+    // Unknown counts as recorded, because an undeliverable row may have been corrected in between.
+    if (stored?.id === id && identify(stored, { ...entry, type }) !== 'other') return true;
   }
   return false;
-}
-
-type StoredRow = Pick<HistoryEntry, 'id' | 'checksum'> & { readonly type?: string | null };
-
-/** An undeliverable row may have been corrected in between. That keeps its type, which a new row with its id may not have. */
-function isSameRow(recorded: StoredRow, entry: HistoryEntry, type: string | null = null): boolean {
-  if (recorded.id !== entry.id) return false;
-  if (!wasUndeliverable(recorded)) return recorded.checksum === entry.checksum;
-  return type === null || (recorded.type ?? type) === type;
 }

@@ -13,6 +13,7 @@ import { pause, within } from '@strandline/core/timing';
 import {
   decodeProgress,
   errorFields,
+  identify,
   isRetryable,
   rowsWithIds,
   type Background,
@@ -20,7 +21,7 @@ import {
   type Progress,
 } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
-import { checksumOf, hasChecksum } from '../history/entries.js';
+import { checksumOf } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { type NoteOf } from '../ledger/kind.js';
 import { Ledger, PagedList, type ListOf } from '../ledger/ledger.js';
@@ -83,12 +84,12 @@ export async function hasReusedIds(
 ): Promise<boolean> {
   const records = Object.entries(sample).map(([id, checksum]) => ({ id, checksum }));
   const keys = new Map((takenAt ?? '') > keysChangedAt ? Object.entries(sampleKeys) : []);
-  for await (const [{ id, checksum }, row] of recordedRows(context, records))
-    if (
-      row !== null &&
-      (!hasChecksum(row, checksum) || (keys.has(id) && keys.get(id) !== keyChecksumOf(row.key)))
-    )
-      return true;
+  for await (const [{ id, checksum }, row] of recordedRows(context, records)) {
+    const keyChecksum = keys.get(id);
+    const stamp = keyChecksum === undefined ? undefined : { keyChecksum, committedAt: 0 };
+    // Unknown is no sign of reuse.
+    if (row !== null && identify({ checksum, stamp }, row) === 'other') return true;
+  }
   return false;
 }
 

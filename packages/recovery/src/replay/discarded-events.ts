@@ -9,6 +9,7 @@ import {
 import {
   discardedAmong,
   discardMarksOf,
+  identify,
   isLogPosition,
   recordedPosition,
   repairOf,
@@ -16,7 +17,7 @@ import {
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { entryOf, hasChecksum, pairOf } from '../history/entries.js';
+import { entryOf, pairOf } from '../history/entries.js';
 import { isSnapshotRow, SnapshotInserts } from './snapshot-inserts.js';
 
 /** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
@@ -55,7 +56,7 @@ export class DiscardedEvents {
       return [entry, ...records.map((record) => ({ ...entry, ...record, key }))];
     });
     const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
-    const discarded = new Set(found.map(({ event }) => event));
+    const discarded = new Set([...found.keys()].map(({ event }) => event));
     return events.filter((event) => !discarded.has(event));
   }
 
@@ -99,7 +100,8 @@ function recordsOf(
     checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
   };
   const { checksum = UNDELIVERABLE_CHECKSUM } = latest;
-  return hasChecksum(event, checksum) || accepted === pairOf(checksum, event) ? [latest] : [];
+  // Unknown counts as the corrected row.
+  return identify({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
 }
 
 /** Positions cannot be matched, because a row that is replayed from the table has a different one. */

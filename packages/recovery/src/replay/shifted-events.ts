@@ -1,6 +1,5 @@
 import type { OutboxEvent, RecordedEntry } from '@strandline/core';
-import { storedAs } from '@strandline/delivery';
-import { hasChecksum } from '../history/entries.js';
+import { identify, storedAs } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
 import type { Leg } from './route.js';
 
@@ -27,14 +26,12 @@ export async function withoutShifted(
       ({ step, after, through }) =>
         step?.span.id === span && compare(after, position) < 0 && compare(position, through) <= 0,
     );
+  // Unknown stays in the replay, because a repeat is better than a loss.
+  const rules = { sameStrand: true, sameCommit: true };
   return events.filter(
     (event) =>
-      recorded.get(event.id)?.entries?.some((entry) => isEntryOf(event, entry) && isReplayed(entry)) !== true,
+      recorded
+        .get(event.id)
+        ?.entries?.some((entry) => identify(entry, event, rules) === 'same' && isReplayed(entry)) !== true,
   );
-}
-
-/** The commit time tells the event from an equal one that has reused its id. */
-function isEntryOf(event: OutboxEvent, { key, checksum, transaction }: RecordedEntry): boolean {
-  const hasContent = key === event.key && checksum !== undefined && hasChecksum(event, checksum);
-  return hasContent && transaction?.commitTime === event.transaction.commitTime;
 }

@@ -12,6 +12,7 @@ import {
 } from '@strandline/core';
 import {
   decodeProgress,
+  identify,
   loadProgress,
   PipelineError,
   repairPosition,
@@ -21,7 +22,6 @@ import {
 } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { listsOf } from '../history/notes.js';
-import { isRowOf } from '../history/restore.js';
 import { LISTING_TTL } from '../prune/settlement.js';
 import { StartPlan } from '../repair/start-plan.js';
 import { LogSlice } from '../replay/log-slice.js';
@@ -161,7 +161,8 @@ async function* entriesUpTo(
       signal.throwIfAborted();
       yield events.slice(from, from + rows.length).map((event, index) => {
         const [entry, row] = [entryOf(event, false), rows[index] ?? null];
-        return row !== null && !isUndeliverable(row) && isRowOf(entry, row, '')
+        // Unknown counts as the event's row: the entry of an undeliverable event has its content anyway.
+        return row !== null && !isUndeliverable(row) && identify(entry, row) !== 'other'
           ? entry
           : entryOf(event, true);
       });

@@ -10,8 +10,10 @@ import {
 } from '@strandline/core';
 import {
   AlreadySettled,
-  checksumOf,
   errorFields,
+  identify,
+  identifyByContent,
+  identifyByKey,
   inLog,
   isLogPosition,
   loadProgress,
@@ -20,8 +22,8 @@ import {
   repairOf,
   type SavedProgress,
 } from '@strandline/delivery';
-import { hasChecksum, wasUndeliverable } from '../history/entries.js';
-import { mayHaveKey, recordsOfId } from '../history/row-matcher.js';
+import { wasUndeliverable } from '../history/entries.js';
+import { recordsOfId } from '../history/row-matcher.js';
 import { hasExpired, planOf } from '../history/spans.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
@@ -239,10 +241,11 @@ async function findShifted(
   // A dead letter can be stored before its event is recorded.
   for (const { event: stored, checksum } of await waitingLetters(context)) {
     const event = events.get(stored.id);
-    if (event?.key !== stored.key) continue;
-    // An undeliverable row has no checksum. Its transaction tells it from a new row with its id.
+    if (event === undefined) continue;
+    const verdict = identify({ key: stored.key, checksum }, event, { sameStrand: true });
+    // Unknown is an undeliverable row. Its transaction tells it from a new row with its id.
     const isSame =
-      checksum === null ? event.transaction.id === stored.transaction.id : hasChecksum(event, checksum);
+      verdict === 'unknown' ? event.transaction.id === stored.transaction.id : verdict === 'same';
     if (isSame && isLogPosition(stored.position) && compare(event.position, stored.position) !== 0)
       return event.id;
   }
@@ -276,23 +279,21 @@ async function findShifted(
     (step) =>
       step.generation === 0 && step.isTable && planOf(step.span) !== null && compare(step.start, start) <= 0,
   );
+  // From here on, unknown does not refute the log.
   const isRepeated = (event: OutboxEvent): boolean =>
     recorded
       .get(event.id)
       ?.entries?.some(
         (entry) =>
-          entry.key === event.key &&
-          entry.checksum !== undefined &&
-          !wasUndeliverable({ checksum: entry.checksum }) &&
-          hasChecksum(event, entry.checksum) &&
+          identify(entry, event) === 'same' &&
           (repairs.some(({ span }) => span.id === entry.span) ||
             steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0)),
       ) === true;
   // An expired entry leaves no position. Its event precedes the offset if it committed before a part of the history that does.
   const emptied = steps.filter(({ span }) => hasExpired(span) && compare(span.after, start) <= 0);
   const isExpiredRepeat = (event: OutboxEvent): boolean =>
-    recorded.get(event.id)?.expiredChecksum === checksumOf(event) &&
-    emptied.some(({ span }) => event.transaction.commitTime < (span.since ?? ''));
+    identifyByContent({ checksum: recorded.get(event.id)?.expiredChecksum }, event, { exactText: true }) ===
+      'same' && emptied.some(({ span }) => event.transaction.commitTime < (span.since ?? ''));
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
   const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));
@@ -300,7 +301,8 @@ async function findShifted(
     const known = recorded.get(id);
     const isRemapped = transaction.commitTime < timeline.notes.keysChangedAt;
     return (
-      known !== undefined && (isRemapped || recordsOfId(id, known).some((record) => mayHaveKey(record, key)))
+      known !== undefined &&
+      (isRemapped || recordsOfId(id, known).some((record) => identifyByKey(record, key) !== 'other'))
     );
   };
   const isPassedOver = (event: OutboxEvent): boolean =>

@@ -1,15 +1,27 @@
-import type { DeadLetter, OutboxEvent, Position, PositionRange } from '@strandline/core';
-import { deadLetterPages, isLogPosition, repairPosition, type RepairPosition } from '@strandline/delivery';
+import {
+  UNDELIVERABLE_CHECKSUM,
+  type DeadLetter,
+  type OutboxEvent,
+  type Position,
+  type PositionRange,
+} from '@strandline/core';
+import {
+  deadLetterPages,
+  identify,
+  isLogPosition,
+  repairPosition,
+  type RepairPosition,
+} from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
-import { checksumOf, hasChecksum } from '../history/entries.js';
+import { checksumOf } from '../history/entries.js';
 import type { VerifyContext } from './context.js';
 import type { MissingRow } from './report.js';
 
 /** The part of a waiting dead letter that a repair needs. */
 export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'place' | 'reason'> {
   readonly event: Pick<OutboxEvent, 'id' | 'key' | 'type' | 'position' | 'transaction'>;
-  /** Null for an undeliverable row, which may be corrected. */
-  readonly checksum: number | null;
+  /** As in an entry of the history. */
+  readonly checksum: number;
 }
 
 /** Each key's in their order. After a crash or restore, an event can have several. */
@@ -22,7 +34,7 @@ export async function waitingLetters({
   for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
     for (const { id, place, reason, event } of letters.filter(({ state }) => state === 'waiting')) {
       const { key, type, position, transaction } = event;
-      const checksum = reason === 'undeliverable' ? null : checksumOf(event);
+      const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
       waiting.push({
         id,
         place,
@@ -196,9 +208,11 @@ async function isRecordedWithKey(
   { event }: WaitingLetter,
 ): Promise<boolean> {
   const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
+  const row = { key: event.key, transaction: event.transaction };
+  // Unknown counts as recorded: a store of an earlier release gives no transactions.
   return (recorded.get(event.id)?.entries ?? []).some(
-    ({ key, transaction = event.transaction }) =>
-      key === event.key && transaction.commitTime === event.transaction.commitTime,
+    ({ key, transaction }) =>
+      identify({ key, transaction }, row, { sameStrand: true, sameCommit: true }) !== 'other',
   );
 }
 
@@ -222,14 +236,15 @@ async function inTable(
   context: VerifyContext,
   letters: readonly WaitingLetter[],
 ): Promise<readonly WaitingLetter[]> {
-  const records = letters.map((letter) => ({ ...letter, id: letter.event.id, letter }));
+  const records = letters.map((letter) => ({
+    ...letter.event,
+    checksum: letter.checksum,
+    content: letter.event,
+    letter,
+  }));
   const found: WaitingLetter[] = [];
+  // Unknown counts as the letter's row, which a retry would read too.
   for await (const [record, row] of recordedRows(context, records))
-    if (hasRow(record, row)) found.push(record.letter);
+    if (row !== null && identify(record, row, { sameStrand: true }) !== 'other') found.push(record.letter);
   return found;
-}
-
-function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent | null): boolean {
-  if (row?.key !== key) return false;
-  return checksum === null ? type === null || type === row.type : hasChecksum(row, checksum);
 }

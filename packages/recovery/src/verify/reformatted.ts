@@ -1,7 +1,7 @@
 import { hasSpelling, isUndeliverable, type IdChecksum } from '@strandline/core';
-import { inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
+import { identifyByContent, inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
-import { entryOf, hasChecksum, pairOf } from '../history/entries.js';
+import { entryOf, pairOf } from '../history/entries.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -59,7 +59,8 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
   for await (const [page, isUnbroken] of recordsOf(context, timeline))
     for await (const [{ id, checksum }, row] of recordedRows(context, page)) {
       signal.throwIfAborted();
-      if (row === null || checksum === null || hasChecksum(row, checksum)) continue;
+      // Unknown has no checksum to replace.
+      if (row === null || checksum === null || identifyByContent({ checksum }, row) !== 'other') continue;
       // Only JSON has spellings. An application may have emptied the payloads of old rows.
       if (isUnbroken && !isUndeliverable(row) && hasSpelling(row.payloadText, () => true))
         changed.push({ id, recorded: checksum, checksum: pairOf(checksum, row) });
@@ -89,9 +90,11 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
     await using reader = await source.reader({ pipeline, signal, log, from: { after, identity } });
     for await (const events of eventsUntil(reader, await outbox.logEnd(), signal))
       for await (const [rows, from] of rowPages(outbox, events))
-        for (const [index, row] of rows.entries())
-          if (row !== null && !hasChecksum(row, entryOf(events[from + index] ?? row, false).checksum))
-            count += 1;
+        for (const [index, row] of rows.entries()) {
+          const checksum = row && entryOf(events[from + index] ?? row, false).checksum;
+          // Unknown counts as unchanged.
+          if (row !== null && identifyByContent({ checksum }, row) === 'other') count += 1;
+        }
   } catch (error) {
     // A running owner has released the log, or there is a gap, which `unreadAmong` reports.
     if (recovery.gapOf(error) === null) throw error;

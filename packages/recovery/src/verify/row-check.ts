@@ -10,6 +10,7 @@ import {
 import { readAhead } from '@strandline/core/timing';
 import {
   AlreadySettled,
+  identify,
   inLog,
   isSameLog,
   rowPages,
@@ -17,8 +18,7 @@ import {
   UNKNOWN_KEY,
 } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
-import { checksumOf, wasUndeliverable, withAccepted } from '../history/entries.js';
-import { isRowOf } from '../history/restore.js';
+import { wasUndeliverable, withAccepted } from '../history/entries.js';
 import { RowMatcher } from '../history/row-matcher.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
@@ -247,17 +247,23 @@ export class RowCheck {
       (entry, index) =>
         rows[index] === null && (owed.has(entry) || Date.parse(entry.transaction.commitTime) > prunedBefore),
     ).length;
-    const { keysChangedAt } = this.#timeline.notes;
+    const rules = {
+      keysChangedAt: this.#timeline.notes.keysChangedAt,
+      contentsChangedAt: this.#contentsChangedAt,
+    };
     // Null for a row that is exactly as it was recorded, so that its checksum is computed only once.
-    const changed = rows.map((row, index) => (row !== null && isExactly(entries[index], row) ? null : row));
+    const changed = rows.map((row, index) =>
+      row && identify(entries[index] ?? {}, row, { exactText: true }) === 'same' ? null : row,
+    );
     const checked = await withAccepted(history, pipeline, entries, changed);
+    // Unknown counts as delivered, so that no repair repeats the row.
     return entries.filter((entry, index) =>
       this.#judge(
         entry,
         rows[index] ?? null,
         (row) =>
           changed[index] === null ||
-          isRowOf(checked[index] ?? entry, row, keysChangedAt, this.#contentsChangedAt),
+          identify(checked[index] ?? entry, row, { ...rules, mayLackType: isUndeliverable(row) }) !== 'other',
       ),
     );
   }
@@ -293,10 +299,6 @@ export class RowCheck {
     this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
     return isSame;
   }
-}
-
-function isExactly(entry: HistoryEntry | undefined, row: OutboxEvent): boolean {
-  return row.key === entry?.key && checksumOf(row) === entry.checksum && !wasUndeliverable(entry);
 }
 
 /** The position stands in for the id of an undeliverable row that has none. Failing to find that row shows nothing. */

@@ -11,8 +11,10 @@ import {
 import {
   checksumOf,
   discardedAmong,
+  identifyByContent,
+  identifyByKey,
+  identifyLetter,
   isLogPosition,
-  mayBeOf,
   pages,
   UNKNOWN_KEY,
   unlessStopped,
@@ -21,15 +23,7 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import {
-  expiredRecordOf,
-  hasChecksum,
-  isCut,
-  isVoid,
-  listsOf,
-  recordedRows,
-  RowMatcher,
-} from '@strandline/recovery';
+import { expiredRecordOf, isCut, isVoid, listsOf, recordedRows, RowMatcher } from '@strandline/recovery';
 import { inspect } from '../locate.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
@@ -103,8 +97,10 @@ export class EventStates {
         (await this.#isSkipped(found, entries))
       )
         outcomes.set(nameOf(found), found.outcome);
+    // Unknown counts as skipped, here and in `#isSkipped`, because `delivered` is a promise.
     const marked = await discardedAmong(this.#store, name, withUnknownKey(entries));
-    for (const event of marked) if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
+    for (const event of marked.keys())
+      if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
     for (const event of events) {
       const outcome = outcomes.get(nameOf(event)) ?? outcomes.get(nameOf({ ...event, key: UNKNOWN_KEY }));
       if (outcome === 'released') states.delete(event);
@@ -123,7 +119,7 @@ export class EventStates {
         this.#deadLetters.list({ key, state }, { after, limit: 1_000 }),
       ))
         for (const letter of page.filter(({ event }) => event.id === id)) {
-          if (own.some(mayBeOf(letter))) return true;
+          if (own.some((entry) => identifyLetter(letter, entry) !== 'other')) return true;
           hasOther = true;
         }
     return !hasOther;
@@ -137,8 +133,8 @@ export class EventStates {
   ): Promise<RecordedEntry | undefined> {
     for (const entry of entries) {
       const span = spans.find(({ id }) => id === entry.span);
-      if ((entry.key !== key && entry.key !== UNKNOWN_KEY) || span === undefined || isVoid(span, spans))
-        continue;
+      // Unknown counts as the event, whose row has got its key since.
+      if (identifyByKey(entry, key) === 'other' || span === undefined || isVoid(span, spans)) continue;
       if (!isCut(span) || !isLogPosition(entry.position)) return entry;
       this.#log ??= await inspect(this.#context);
       if (this.#log.compare(entry.position, span.through) <= 0) return entry;
@@ -162,8 +158,9 @@ export class EventStates {
     const context = { outbox, history: this.#store, pipeline };
     try {
       for await (const [record, row] of recordedRows(context, records)) {
-        const { event, checksum } = record;
-        if (row?.key !== event.key || (checksum !== null && !hasChecksum(row, checksum))) continue;
+        const { event } = record;
+        // Unknown counts as the recorded row, unless ids were reused.
+        if (row?.key !== event.key || identifyByContent(record, row) === 'other') continue;
         const isNew = matcher.lacksKey(record)
           ? await matcher.lookForReuse(record, row)
           : !matcher.matchesKey(record, row);
