@@ -19,6 +19,7 @@ import {
 } from '@strandline/delivery';
 import { entryOf, pairOf } from '../history/entries.js';
 import { isSnapshotRow, SnapshotInserts } from './snapshot-inserts.js';
+import { hasPredecessor } from './unclear-discards.js';
 
 /** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
 export class DiscardedEvents {
@@ -38,7 +39,15 @@ export class DiscardedEvents {
     if (isSnapshotRow(letter.event)) this.#ofSnapshot.set(nameOf(letter.event), entryOf(letter.event, false));
   }
 
-  async without(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
+  /**
+   * Unknown counts as discarded. A rebuild, which would lose such an event, makes an exception of one that has a predecessor.
+   *
+   * @param backlog in a rebuild: the events that the live pipeline has yet to deliver
+   */
+  async without(
+    events: readonly OutboxEvent[],
+    backlog?: { has(event: OutboxEvent): boolean },
+  ): Promise<readonly OutboxEvent[]> {
     const [{ history }, name] = [this.#config, storedAs(this.#config)];
     // A row may have been corrected after it was discarded without a key.
     const asked = events.flatMap((event) =>
@@ -53,10 +62,16 @@ export class DiscardedEvents {
       const entry = { ...entryOf(event, false), key, event };
       const own = recordsOf(event, recorded?.get(id), accepted?.get(id));
       const records = own.length > 0 ? own : this.#snapshotRowsOf(event, key, recorded?.get(id));
-      return [entry, ...records.map((record) => ({ ...entry, ...record, key }))];
+      const stored = recorded?.get(id)?.entries?.find((one) => records.includes(one));
+      const isLater =
+        backlog !== undefined &&
+        hasPredecessor({ id, key }, stored ?? entry, recorded?.get(id), !stored && !backlog.has(event));
+      return [entry, ...records].map((record) => ({ ...entry, ...record, key, isLater }));
     });
     const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
-    const discarded = new Set([...found.keys()].map(({ event }) => event));
+    const discarded = new Set(
+      [...found].flatMap(([{ event, isLater }, verdict]) => (verdict === 'unknown' && isLater ? [] : event)),
+    );
     return events.filter((event) => !discarded.has(event));
   }
 

@@ -101,7 +101,7 @@ export class Handover {
 
   /** Leaves out the events that were discarded, and those that the rebuild has had. */
   readonly narrow = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> => {
-    const kept = new Set(await this.#backlog.discarded.without(events));
+    const kept = new Set(await this.#backlog.discarded.without(events, this.#backlog));
     // A repair can repeat a discarded event, which would then follow the later events of its key.
     for (const event of kept.size === events.length || this.#options.request.dryRun ? [] : events)
       if (!kept.has(event) && this.#standingOf(event) !== 'done') this.#mark(event);

@@ -1,3 +1,4 @@
+import type { HistoryEntry } from '@strandline/core';
 import { PipelineError, problemOf, recordedPosition } from '@strandline/delivery';
 import { REFORMATTED, type Unrestorable } from '../history/restore.js';
 import type { Stretch } from '../history/stretches.js';
@@ -146,6 +147,21 @@ export function unrestorableError(
       // A replay of several keys shows only the problem.
       (why === 'changed' ? ` ${REFORMATTED}` : ''),
     `Restore the row if you can. ${future} ${lastAdvice(mode)}`,
+    { key, position },
+  );
+}
+
+export function unclearDiscardError({
+  id,
+  key,
+  position,
+}: Pick<HistoryEntry, 'id' | 'key' | 'position'>): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Several events of one key have the id ${id}. One was discarded before version 0.5.0, and its mark does not say which. ` +
+      // A replay of several keys shows only the problem.
+      'If it was the first, as when its row was replaced with a corrected one, strandline replay --key <key> --from earliest --from-table --allow-incomplete rebuilds the key without that one.',
+    'Otherwise correct the key by hand: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.',
     { key, position },
   );
 }

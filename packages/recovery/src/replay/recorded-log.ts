@@ -1,4 +1,11 @@
-import type { LogReader, LogReaderRequest, LogStart, LogState, Position } from '@strandline/core';
+import type {
+  HistoryEntry,
+  LogReader,
+  LogReaderRequest,
+  LogStart,
+  LogState,
+  Position,
+} from '@strandline/core';
 import {
   decodePosition,
   olderRowPosition,
@@ -11,18 +18,27 @@ import {
 import { Pin } from '../history/pin.js';
 import { Restorer } from '../history/restore.js';
 import { hasFinished } from '../history/spans.js';
-import type { Stretch } from '../history/stretches.js';
+import { entriesOf, type Stretch } from '../history/stretches.js';
 import { Timeline, type TimelineRequest } from '../history/timeline.js';
 import { coverage } from '../coverage/coverage.js';
+import { entriesUpTo } from '../coverage/deleted-rows.js';
 import { stretchesOf } from '../coverage/divide.js';
-import { inSnapshotError, isMissing, omissionError, Omissions, unrestorableError } from './incomplete.js';
-import { isStrict, type ReplayMode } from './mode.js';
+import {
+  inSnapshotError,
+  isMissing,
+  omissionError,
+  Omissions,
+  unclearDiscardError,
+  unrestorableError,
+} from './incomplete.js';
+import { isRebuild, isStrict, type ReplayMode } from './mode.js';
 import type { ReplayRequest } from './options.js';
 import { isReleased, keepLog, RangeLog, skippingTo } from './released-log.js';
 import { earliestOf, positionAt, timelinePosition, type FirstPosition } from './replay-start.js';
 import { openStart, type RangeStart } from './range-start.js';
 import { RouteReader } from './route-reader.js';
-import { planRoute } from './route.js';
+import { planRoute, type Leg } from './route.js';
+import { unclearDiscards } from './unclear-discards.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 type Config = Pick<
@@ -176,6 +192,9 @@ async function openRange(
     const tail = covered.stretches.at(-1);
     if (group !== undefined && kept === null && tail?.step === null && timeline.isInLog(tail.after))
       await rangeLog.openAhead(tail.after);
+    const refuseKey = (key: string, error: PipelineError): void => {
+      if (group?.onIncomplete(key, error) === false) keys?.delete(key);
+    };
     const legs = await planRoute(covered.stretches, {
       ...route,
       prefersLog: prefersLog && keys === undefined,
@@ -183,10 +202,13 @@ async function openRange(
       onUnrestorable:
         group &&
         ((failed): void => {
-          if (!group.onIncomplete(failed.entry.key, unrestorableError(failed)))
-            keys?.delete(failed.entry.key);
+          refuseKey(failed.entry.key, unrestorableError(failed));
         }),
     });
+    if (isRebuild(mode) && timeline.request.partition === undefined)
+      for (const event of await unclearDiscards(history.store, name, recordedIn(timeline, row, legs, keys)))
+        if (group === undefined || event.key === UNKNOWN_KEY) omissions.add(unclearDiscardError(event));
+        else refuseKey(event.key, unclearDiscardError(event));
     const firstInLog = legs.find((leg) => leg.source === 'log');
     let log: LogReader | null = null;
     if (firstInLog === undefined) await kept?.close();
@@ -220,6 +242,17 @@ async function openRange(
     await close();
     throw error;
   }
+}
+
+/** The events of a range that have entries, including those that it takes from the table. */
+async function* recordedIn(
+  timeline: Timeline,
+  table: { readonly history: Position } | null,
+  legs: readonly Leg[],
+  keys: ReadonlySet<string> | undefined,
+): AsyncGenerator<readonly Pick<HistoryEntry, 'id' | 'key' | 'position'>[]> {
+  if (table !== null) yield* entriesUpTo(timeline, table.history, keys);
+  for (const leg of legs) yield* leg.restored ?? entriesOf(timeline, leg, { keys, content: false });
 }
 
 export async function startIn(timeline: Timeline, from: LogStart): Promise<FirstPosition> {
