@@ -15,6 +15,12 @@ const HOOK = `  onReplayStart({ key = '*', handler }) { appendFileSync(FOLDER + 
     appendFileSync(FOLDER + 'handled', 'second' + event.key + ' ' + event.id + '\\n');
   } },\n`;
 
+const OLD_MARKS = `function withOldMarks(store) {
+  const prune = store.prune.bind(store);
+  store.prune = (fence, isSettled, limit, mark) => prune(fence, isSettled, limit, (events) => mark(events));
+  return store;
+}`;
+
 /** The config of init with a handler that has no inbox. A call with `ctx.replay` false is also recorded under the key `first`. */
 async function project(kind: DatabaseKind, ...flags: string[]): Promise<VerifyProject> {
   const app = await VerifyProject.create(kind, servers);
@@ -97,6 +103,49 @@ describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
       ).toEqual([1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 15]);
     },
   );
+});
+
+describe.each(sourceKinds)('on %s, with discard marks as 0.4.0 wrote them, a rebuild', (kind) => {
+  test('refuses a key with two events for one mark, and delivers a successor that is unread', async () => {
+    await using app = await project(kind);
+    // A store that does not pass the dead letters on gets marks without traits.
+    app.edit(/deadLetters: (deadLetters\(.*\)),/, 'deadLetters: withOldMarks($1),');
+    app.edit('export default', `${OLD_MARKS}\n$&`);
+    const replace = async (id: number, key: string): Promise<void> => {
+      await app.sql(`delete from outbox where id = ${String(id)}`);
+      await app.insert([id], key);
+    };
+    const owner = await app.start();
+    app.fail(2, 5);
+    await app.insert([1, 2], 'twice');
+    await app.insert([4, 5], 'unread');
+    await untilParked(owner, 2);
+    for (const key of ['twice', 'unread']) await owner.deadLetters.discard(key);
+    app.fail();
+    await app.insert([3], 'twice');
+    await replace(2, 'twice');
+    await app.untilHandled(2);
+    await waitUntil(
+      'marks have replaced the dead letters',
+      async () => (await app.sql(`select 1 from ${app.table('dead_letters')}`)).length === 0,
+    );
+    await app.stop();
+    await replace(5, 'unread');
+
+    const remedy = 'replay --key <key> --from earliest --from-table --allow-incomplete';
+    for (const [scope, code] of [
+      ['', 1],
+      [' --key twice --key unread', 5],
+    ] as const) {
+      const refused = await run(app, `rebuild${scope}`);
+      expect([refused.code, JSON.stringify(refused)]).toEqual([code, expect.stringContaining(remedy)]);
+    }
+    expect(app.handled('twice').join()).toBe('1,3,2');
+    expect(app.handled('unread').join()).toBe('4,0,4,5');
+
+    expect(await run(app, remedy.replace('<key>', 'twice'))).toMatchObject({ complete: false });
+    expect(app.handled('twice').join()).toBe('1,3,2,0,1,3,2');
+  });
 });
 
 describe.each(sourceKinds)('on %s, an unfinished rebuild whose log is lost', (kind) => {
