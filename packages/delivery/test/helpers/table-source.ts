@@ -69,7 +69,9 @@ export class TableSource extends ScriptedLog {
         Promise.resolve(
           references.map((reference) => {
             const row = rowOf(reference.id);
-            return row === undefined ? null : { ...row, ...reference };
+            return row === undefined
+              ? null
+              : { ...row, position: reference.position, transaction: reference.transaction };
           }),
         ),
       existing: (ids) => Promise.resolve(ids.filter(rowOf)),
