@@ -131,30 +131,16 @@ export { QUESTIONS, type KeyActions, type KeyWait } from './status/key-wait.js';
 export { NO_DETAILS } from './status/observer.js';
 export type { Problem, ProblemCode, Severity } from './status/problem-codes.js';
 export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
-export {
-  PruneTracker,
-  type PauseKind,
-  type PrunePause,
-  type PruneState,
-  type PruneStatus,
-} from './status/prune-status.js';
+export { type PauseKind, type PrunePause, type PruneState, type PruneStatus } from './status/prune-status.js';
 export { rootCausesOf, type RootCause } from './status/root-causes.js';
 export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
 export type { StrandView } from './status/strand-view.js';
 export { TrendMonitor } from './status/trends.js';
 export { inOwnContext } from './support/call-origin.js';
-export {
-  currentRows,
-  firstRows,
-  referenceOf,
-  rowPages,
-  ROWS_PER_QUERY,
-  rowsWithIds,
-} from './support/current-rows.js';
+export { currentRows, firstRows, referenceOf, rowPages, ROWS_PER_QUERY } from './support/current-rows.js';
 export { errorFields } from './support/error-fields.js';
 export {
-  addToProblem,
   isRetryable,
   PipelineError,
   problemOf,

@@ -9,7 +9,6 @@ import {
 } from '@strandline/core';
 import { identify } from './identity.js';
 import { parkable } from './undeliverable.js';
-import { repairPosition } from './position.js';
 
 /** The most rows that are read per query. */
 export const ROWS_PER_QUERY = 500;
@@ -46,17 +45,6 @@ export async function* rowPages(
     yield [rows, from];
     from += rows.length;
   }
-}
-
-/** `rowPages` for rows that are only looked at, so that their positions mean nothing. */
-export function rowsWithIds(
-  outbox: OutboxReader | null,
-  ids: readonly string[],
-): ReturnType<typeof rowPages> {
-  return rowPages(
-    outbox,
-    ids.map((id, index) => referenceOf(id, repairPosition({ plan: '', row: index + 1, log: '' }), index + 1)),
-  );
 }
 
 /**

@@ -241,9 +241,3 @@ export async function unlessStopped<T>(
 export function problemOf({ message, remedy }: Pick<StrandlineError, 'message' | 'remedy'>): string {
   return message.replace(remedy, '').trim();
 }
-
-/** Modifies the error in place, so that it keeps the class and code that programs and runbooks rely on. */
-export function addToProblem(error: StrandlineError, sentences: string): StrandlineError {
-  if (sentences !== '') error.message = `${problemOf(error)} ${sentences} ${error.remedy}`;
-  return error;
-}

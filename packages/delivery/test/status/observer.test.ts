@@ -11,7 +11,7 @@ import { Session } from '../../src/session/session.js';
 import { readInstanceDetails, type InstanceDetails } from '../../src/status/instance-details.js';
 import { MAX_SCANNED, notableKeys } from '../../src/status/notable-keys.js';
 import { CallAges, Observer, pruneDetailsOf } from '../../src/status/observer.js';
-import { PruneTracker } from '../../src/status/prune-status.js';
+import type { PruneStatus } from '../../src/status/prune-status.js';
 import { RateMeter } from '../../src/status/rates.js';
 import { TopN } from '../../src/support/top-n.js';
 import {
@@ -38,16 +38,27 @@ function read(details: unknown): InstanceDetails {
 
 describe('the pruning status in a report', () => {
   it('is bounded, survives JSON, and may be absent in a report of an older release', () => {
-    const figures = new PruneTracker();
     const heldBack = Array.from({ length: 50 }, (_, n) => ({
       who: `slot ${String(n)} ${'x'.repeat(1_000)}`,
       at: null,
       why: 'y'.repeat(10_000),
     }));
-    figures.setState('waiting', { outbox: 'public.outbox', candidates: 9, heldBack });
-    const details = new Observer().snapshot(null, null, figures.status);
+    const status: PruneStatus = {
+      outbox: 'public.outbox',
+      state: 'waiting',
+      rowsDeleted: 0,
+      partitionsDropped: 0,
+      candidates: 9,
+      oldest: null,
+      heldBack,
+      paused: null,
+      pauses: { replicas: 0, busy: 0, locked: 0 },
+      error: null,
+      finishedAt: null,
+    };
+    const details = new Observer().snapshot(null, null, status);
     expect(details.prune).toBeNull();
-    const reported = read({ ...details, prune: pruneDetailsOf(figures.status) });
+    const reported = read({ ...details, prune: pruneDetailsOf(status) });
     expect(reported.prune).toMatchObject({
       outbox: 'public.outbox',
       state: 'waiting',

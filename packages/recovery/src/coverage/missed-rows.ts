@@ -1,5 +1,6 @@
-import { ROWS_PER_QUERY, rowsWithIds } from '@strandline/delivery';
+import { ROWS_PER_QUERY } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import type { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
 import { baselineLists, idsOf } from '../repair/baseline.js';

@@ -6,8 +6,9 @@ import {
   type Position,
   type Source,
 } from '@strandline/core';
-import { isLogPosition, overlay, PipelineError, ROWS_PER_QUERY, rowsWithIds } from '@strandline/delivery';
+import { isLogPosition, overlay, PipelineError, ROWS_PER_QUERY } from '@strandline/delivery';
 import { openUpTo } from '../history/open-log.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';

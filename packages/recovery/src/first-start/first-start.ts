@@ -6,7 +6,6 @@ import {
   type StrandlineError,
 } from '@strandline/core';
 import {
-  addToProblem,
   checkpointsOf,
   requireProgress,
   type PipelineConfig,
@@ -14,6 +13,7 @@ import {
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { planFirstStart } from '../start-from/first-start.js';
+import { addToProblem } from '../support/add-to-problem.js';
 import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
 import { readSetup } from './setup-record.js';

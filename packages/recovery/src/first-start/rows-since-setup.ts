@@ -5,15 +5,10 @@ import {
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
-import {
-  loadProgress,
-  PipelineError,
-  repairPosition,
-  rowsWithIds,
-  type PipelineConfig,
-} from '@strandline/delivery';
+import { loadProgress, PipelineError, repairPosition, type PipelineConfig } from '@strandline/delivery';
 import { RowOrder } from '../coverage/row-order.js';
 import { HistoryNotes } from '../history/notes.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import { Ledger } from '../ledger/ledger.js';
 import { SET_UP } from '../ledger/records.js';
 import { recordEmptyBaseline } from '../repair/baseline.js';

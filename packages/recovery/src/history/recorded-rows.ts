@@ -1,5 +1,5 @@
 import type { HistoryStore, OutboxEvent, OutboxReader } from '@strandline/core';
-import { rowsWithIds } from '@strandline/delivery';
+import { referenceOf, repairPosition, rowPages } from '@strandline/delivery';
 import { withAccepted } from './entries.js';
 
 /** Each record, as `withAccepted` returns it, with the row that has its id now, or null. Only a page of rows is in memory. */
@@ -12,4 +12,15 @@ export async function* recordedRows<Record extends { readonly id: string; readon
     const checked = await withAccepted(history, pipeline, records.slice(from, from + rows.length), rows);
     for (const [index, record] of checked.entries()) yield [record, rows[index] ?? null];
   }
+}
+
+/** `rowPages` for rows that are only looked at, so that their positions mean nothing. */
+export function rowsWithIds(
+  outbox: OutboxReader | null,
+  ids: readonly string[],
+): ReturnType<typeof rowPages> {
+  return rowPages(
+    outbox,
+    ids.map((id, index) => referenceOf(id, repairPosition({ plan: '', row: index + 1, log: '' }), index + 1)),
+  );
 }

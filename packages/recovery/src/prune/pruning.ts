@@ -11,7 +11,6 @@ import { pause } from '@strandline/core/timing';
 import {
   errorFields,
   PipelineError,
-  PruneTracker,
   type PipelineConfig,
   type PruneConfig,
   type PruneStatus,
@@ -23,6 +22,7 @@ import { PartitionBackoff } from './throttle.js';
 import { PipelineRegistry } from './registry.js';
 import { PruneRound } from './round.js';
 import { Settlement } from './settlement.js';
+import { PruneTracker } from './tracker.js';
 
 interface PruningOptions extends Partial<Pick<PipelineConfig, 'deadLetters' | 'history'>> {
   readonly pipeline: string;

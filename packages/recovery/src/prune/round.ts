@@ -1,10 +1,11 @@
 import type { HeldBack, Logger, OutboxPruner, Position, RowKey } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import type { PruneConfig, PruneTracker } from '@strandline/delivery';
+import type { PruneConfig } from '@strandline/delivery';
 import type { Candidates } from './candidates.js';
 import type { HistoryGuard } from './history-guard.js';
 import { nextChunk, pauseFor, sleepAfter, type PartitionBackoff } from './throttle.js';
 import type { Settlement } from './settlement.js';
+import type { PruneTracker } from './tracker.js';
 
 /** Milliseconds between checks of the server's load, and of whether the rows are still settled. */
 const CHECK_INTERVAL = 1_000;

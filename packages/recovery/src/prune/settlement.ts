@@ -1,8 +1,8 @@
 import type { HeldBack, OutboxPruner, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import type { PruneTracker } from '@strandline/delivery';
 import { blockers, leftBehind } from './blockers.js';
 import type { KnownPipeline, PipelineRegistry } from './registry.js';
+import type { PruneTracker } from './tracker.js';
 
 /** Milliseconds between polls of the offsets. */
 const MIN_POLL_INTERVAL = 100;

@@ -15,12 +15,11 @@ import {
   errorFields,
   identify,
   isRetryable,
-  rowsWithIds,
   type Background,
   type PipelineConfig,
   type Progress,
 } from '@strandline/delivery';
-import { recordedRows } from '../history/recorded-rows.js';
+import { recordedRows, rowsWithIds } from '../history/recorded-rows.js';
 import { checksumOf } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { type NoteOf } from '../ledger/kind.js';

@@ -1,12 +1,5 @@
 import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
-import {
-  deadLetterPages,
-  inLog,
-  isSameServer,
-  repairOf,
-  ROWS_PER_QUERY,
-  rowsWithIds,
-} from '@strandline/delivery';
+import { deadLetterPages, inLog, isSameServer, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
@@ -17,6 +10,7 @@ import { searchRows } from '../support/search-rows.js';
 import { distinct, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
 import { RowOrder } from '../coverage/row-order.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, unsureRows, type Findings } from './findings.js';

@@ -1,6 +1,5 @@
 import { StrandlineError, type GapKind, type Logger, type LogRecovery, type Offset } from '@strandline/core';
 import {
-  addToProblem,
   decodeProgress,
   errorFields,
   loadProgress,
@@ -10,6 +9,7 @@ import {
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
+import { addToProblem } from '../support/add-to-problem.js';
 import { asGap, isUnproven, refuteLog } from './change-of-server.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from './context.js';
 import {

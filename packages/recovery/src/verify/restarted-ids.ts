@@ -1,5 +1,5 @@
 import { isReusableId, isUndeliverable } from '@strandline/core';
-import { rowsWithIds } from '@strandline/delivery';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import { expiredRecordOf, recordsOfId, RowMatcher } from '../history/row-matcher.js';
 import type { VerifyContext } from './context.js';
 

@@ -2,7 +2,7 @@ import type { OffsetStore } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { Candidates } from '../../src/prune/candidates.js';
-import { PruneTracker } from '../../../delivery/src/status/prune-status.js';
+import { PruneTracker } from '../../src/prune/tracker.js';
 import { PartitionBackoff } from '../../src/prune/throttle.js';
 import { pruneSchema } from '../../../delivery/src/config/prune.js';
 import { HistoryGuard } from '../../src/prune/history-guard.js';
