@@ -120,7 +120,7 @@ describe.each(sourceKinds)('on %s, with discard marks as 0.4.0 wrote them, a reb
     await app.insert([1, 2], 'twice');
     await app.insert([4, 5], 'unread');
     await untilParked(owner, 2);
-    for (const key of ['twice', 'unread']) await owner.deadLetters.discard(key);
+    for (const key of ['twice', 'unread']) await owner.deadLetters?.discard(key);
     app.fail();
     await app.insert([3], 'twice');
     await replace(2, 'twice');

@@ -7,24 +7,29 @@ import { ParkedKeys } from '../../src/verify/parked-keys.js';
 import { commits, PLAN, starts } from '../coverage/story.js';
 import { contextAfter } from './context.js';
 
-// A repair plans the rows 1 to 3 of one key, and a dead letter has the id 2.
-test.each<[string, boolean, DeadLetter['reason'], Partial<OutboxEvent>]>([
-  ['is of row 2', true, 'failed', {}],
-  ['had another payload', false, 'failed', { payloadText: '1' }],
-  ['was corrected since', true, 'undeliverable', { payloadText: '{' }],
-  ['was undeliverable, and of another type', false, 'undeliverable', { type: 'paid' }],
-  ['has no key', false, 'undeliverable', { key: UNKNOWN_KEY }],
-])('a dead letter that %s takes the place of that row: %s', async (_, takesPlace, reason, changes) => {
+const letterOf = (id: number, reason: DeadLetter['reason'], changes: Partial<OutboxEvent> = {}): unknown => ({
+  id: `letter ${String(id)}`,
+  place: id,
+  state: 'waiting',
+  reason,
+  event: { ...event('a', id), ...changes },
+});
+
+// A repair plans the rows 1 to 3 of one key. A row that is a dead letter counts as settled, and the key as parked from there.
+test.each<[string, number[], unknown[]]>([
+  ['is of row 2', [2], [letterOf(2, 'failed')]],
+  ['had another payload', [], [letterOf(2, 'failed', { payloadText: '1' })]],
+  ['was corrected since', [2], [letterOf(2, 'undeliverable', { payloadText: '{' })]],
+  ['was undeliverable, and of another type', [], [letterOf(2, 'undeliverable', { type: 'paid' })]],
+  [
+    'has no key, and row 3 is parked',
+    [3],
+    [letterOf(2, 'undeliverable', { key: UNKNOWN_KEY }), letterOf(3, 'failed')],
+  ],
+])('if a dead letter with the id 2 %s, a repair only records the rows %j', async (_, stored, letters) => {
   const context = await contextAfter([starts, commits('aaa')]);
-  const letter = {
-    id: 'letter',
-    place: 1,
-    state: 'waiting',
-    reason,
-    event: { ...event('a', 2), ...changes },
-  };
   const moved: unknown[] = [];
-  const pages = [[letter]];
+  const pages = [letters];
   const list = (): Promise<unknown> => Promise.resolve(pages.shift() ?? []);
   const deadLetters = {
     desk: () => ({ list, close: () => Promise.resolve() }),
@@ -36,6 +41,6 @@ test.each<[string, boolean, DeadLetter['reason'], Partial<OutboxEvent>]>([
   const parked = await ParkedKeys.read({ ...context, deadLetters }, plan.log, Readable.from([rows]));
   await parked.add(rows);
   await parked.place(plan, () => context.outbox.scan('insertion'));
-  expect(parked.settled(plan).map(({ first }) => repairOf(first)?.row)).toEqual(takesPlace ? [2] : []);
-  expect(moved).toEqual(takesPlace ? [2] : []);
+  expect(parked.settled(plan).map(({ first }) => repairOf(first)?.row)).toEqual(stored);
+  expect(moved).toEqual(stored);
 });
