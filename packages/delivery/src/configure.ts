@@ -12,6 +12,7 @@ import { warnIfStub } from './config/stub-handler.js';
 import { UserCode } from './config/user-code.js';
 import { inEnvironment } from './environment/environment.js';
 import { AggregateLog } from './partitions/aggregate-log.js';
+import { completeHistory, completeSource, completeStore } from './support/complete-ports.js';
 import { ThreadPool } from './threads/pool.js';
 import { CallOrigin } from './support/call-origin.js';
 import { withOwnEvents } from './support/own-events.js';
@@ -54,11 +55,15 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     offsets: parsed.offsets,
     deadLetters,
   };
+  const ports =
+    parsed.defaults === undefined
+      ? parts
+      : inEnvironment(parsed.name, parts, options.deadLetters === undefined);
   return Object.freeze({
     ...parsed,
-    ...(parsed.defaults === undefined
-      ? parts
-      : inEnvironment(parsed.name, parts, options.deadLetters === undefined)),
+    ...ports,
+    source: completeSource(ports.source),
+    deadLetters: ports.deadLetters && completeStore(ports.deadLetters),
     partitioned: isPartitioned(source) ? source : undefined,
     threads: pool,
     dispatchSlice: 10,
@@ -74,7 +79,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     mistakes,
     batch,
     log,
-    history: store && parsed.history && Object.freeze({ ...parsed.history, store }),
+    history: store && parsed.history && Object.freeze({ ...parsed.history, store: completeHistory(store) }),
     prune: prune && Object.freeze(prune),
   });
 }

@@ -138,6 +138,15 @@ export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.j
 export type { StrandView } from './status/strand-view.js';
 export { TrendMonitor } from './status/trends.js';
 export { inOwnContext } from './support/call-origin.js';
+export {
+  completeHistory,
+  completeSource,
+  completeStore,
+  type CompleteHistory,
+  type CompleteOutbox,
+  type CompleteRecovery,
+  type CompleteSource,
+} from './support/complete-ports.js';
 export { currentRows, firstRows, referenceOf, rowPages, ROWS_PER_QUERY } from './support/current-rows.js';
 export { errorFields } from './support/error-fields.js';
 export {

@@ -123,7 +123,7 @@ export class LivePipeline {
   }
 
   get source(): Source {
-    return this.#config.source;
+    return this.#config.source.given;
   }
 
   get offsets(): OffsetStore {

@@ -40,7 +40,7 @@ export async function releaseFinally(
 ): Promise<void> {
   const store = checkpointsOf(config);
   try {
-    if (store === undefined || (await config.source.needsFinalRelease?.()) !== true) return;
+    if (store === undefined || !(await config.source.needsFinalRelease())) return;
     await withDeadline(
       TIMEOUT,
       (signal) => new FinalRelease(config, store, signal).run(marker, log),

@@ -1,4 +1,4 @@
-import type { Logger, OffsetStore, Source } from '@strandline/core';
+import type { Logger, OffsetStore } from '@strandline/core';
 import type { Intent } from '../checkpoint/environment-guard.js';
 import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
@@ -6,12 +6,13 @@ import type { Session } from '../session/session.js';
 import type { SessionView } from '../session/view.js';
 import type { SqlControls } from '../state/sql-controls.js';
 import type { SqlInstances } from '../state/sql-instances.js';
+import type { CompleteSource } from '../support/complete-ports.js';
 import { PipelineError } from '../support/errors.js';
 import type { Happenings } from '../telemetry/happenings.js';
 
 export interface OperationsContext {
   readonly name: string;
-  readonly source: Source;
+  readonly source: CompleteSource;
   readonly offsets: OffsetStore;
   readonly signal: AbortSignal;
   readonly log: Logger;

@@ -5,7 +5,6 @@ import {
   shortError,
   type DeadLetter,
   type DeadLetterStoreClient,
-  type DeadLetterStore,
   type Duration,
   type Finding,
   type DeadLetterCounts,
@@ -19,6 +18,7 @@ import {
 } from '@strandline/core';
 import type { GroupsConfig } from '../config/groups.js';
 import { LISTED_KEYS } from '../status/notable-keys.js';
+import type { CompleteStore } from '../support/complete-ports.js';
 import { PipelineError } from '../support/errors.js';
 import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
@@ -98,14 +98,14 @@ export class DeadLetterOperations implements DeadLetterClient {
   readonly discardGroup: DeadLetterClient['discardGroup'];
   readonly #groups: GroupsConfig | undefined;
   readonly #context: OperationsContext;
-  readonly #store: DeadLetterStore;
+  readonly #store: CompleteStore;
   readonly #limits: DeadLetterLimits;
   #client: DeadLetterStoreClient | null = null;
   #closed = false;
 
   constructor(
     context: OperationsContext,
-    store: DeadLetterStore,
+    store: CompleteStore,
     limits: DeadLetterLimits,
     groups?: GroupsConfig,
   ) {
@@ -202,7 +202,7 @@ export class DeadLetterOperations implements DeadLetterClient {
   }
 
   async diagnose(): Promise<readonly Finding[]> {
-    return (await this.#store.diagnose?.(await this.#context.runner.storedNames(), this.#limits)) ?? [];
+    return this.#store.diagnose(await this.#context.runner.storedNames(), this.#limits);
   }
 
   async migrate({ apply = false }: { readonly apply?: boolean } = {}): Promise<MigrationReport | null> {

@@ -4,9 +4,9 @@ import {
   type RateLimiter,
   type RegisteredPipeline,
   type ReplayRun,
-  type Source,
 } from '@strandline/core';
 import type { CallOrigin } from '../support/call-origin.js';
+import type { CompleteSource, CompleteStore } from '../support/complete-ports.js';
 import type { PipelineFilter } from './filter.js';
 import type { GroupsConfig } from './groups.js';
 import type { HistoryConfig } from './history.js';
@@ -28,7 +28,8 @@ export type PipelineConfig = Readonly<
 /** The fields that are built from the options, and replace any option of the same name. */
 interface BuiltConfig {
   /** For a partitioned source: the aggregate of all partitions, or the one that `partition` names. */
-  readonly source: Source;
+  readonly source: CompleteSource;
+  readonly deadLetters?: CompleteStore | undefined;
   readonly partitioned: PartitionedSource | undefined;
   /** Set in the copy of the config that runs one partition. */
   readonly partition?: number | undefined;

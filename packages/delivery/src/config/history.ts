@@ -1,6 +1,7 @@
-import type { Duration, HistorySettings, HistoryStore } from '@strandline/core';
+import type { Duration, HistorySettings } from '@strandline/core';
 import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
+import type { CompleteHistory } from '../support/complete-ports.js';
 
 /** Records every event in the `deadLetters` database, so that it can be replayed after the log is gone. */
 export interface HistoryOptions {
@@ -14,7 +15,7 @@ export interface HistoryOptions {
 }
 
 export interface HistoryConfig extends HistorySettings {
-  readonly store: HistoryStore;
+  readonly store: CompleteHistory;
 }
 
 const DAY = 86_400_000;

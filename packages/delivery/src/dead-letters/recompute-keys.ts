@@ -34,9 +34,9 @@ export async function* recomputeKeys(request: RecomputeRequest): AsyncGenerator<
     log.info({ err: errorFields(error) }, 'cannot read the outbox rows of dead letters');
     return null;
   };
-  const outbox = await config.source.outbox?.({ pipeline: config.name, signal, log }).catch(unreadable);
+  const outbox = await config.source.outbox({ pipeline: config.name, signal, log }).catch(unreadable);
   const client = store.desk();
-  let reader: OutboxReader | null = outbox ?? null;
+  let reader: OutboxReader | null = outbox;
   try {
     for (let after: string | null = null; ;) {
       const page = await client.list(storedAs(config), { state: 'waiting' }, { after, limit: PAGE });

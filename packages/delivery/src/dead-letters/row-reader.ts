@@ -1,16 +1,17 @@
-import type { Logger, OutboxEvent, OutboxReader } from '@strandline/core';
+import type { Logger, OutboxEvent } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import type { CompleteOutbox } from '../support/complete-ports.js';
 import { currentRows } from '../support/current-rows.js';
 
 /** Reads the rows of undeliverable events for any number of keys, on one connection that is open only while they wait. */
 export class RowReader {
-  readonly #open: () => Promise<OutboxReader | undefined>;
-  #outbox: OutboxReader | undefined;
+  readonly #open: () => Promise<CompleteOutbox | null>;
+  #outbox: CompleteOutbox | null = null;
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
   constructor({ name, source }: PipelineConfig, log: Logger, signal: AbortSignal) {
-    this.#open = async () => (await source.outbox?.({ pipeline: name, signal, log })) ?? undefined;
+    this.#open = () => source.outbox({ pipeline: name, signal, log });
   }
 
   /** See `currentRows`. Every result is null for a source without a table. */
@@ -19,7 +20,7 @@ export class RowReader {
     const rows = this.#last.then(async () => {
       try {
         this.#outbox ??= await this.#open();
-        return await currentRows(this.#outbox ?? null, events);
+        return await currentRows(this.#outbox, events);
       } finally {
         this.#waiting -= 1;
         if (this.#waiting === 0) await this.#close();
@@ -31,7 +32,7 @@ export class RowReader {
 
   async #close(): Promise<void> {
     const outbox = this.#outbox;
-    this.#outbox = undefined;
+    this.#outbox = null;
     await outbox?.close();
   }
 }

@@ -4,7 +4,6 @@ import {
   StrandlineError,
   type CrashRecord,
   type DeadLetter,
-  type DeadLetterStore,
   type DeadLetterFence,
   type DeadLetterResult,
   type NewDeadLetter,
@@ -16,6 +15,7 @@ import {
 import { pause, within } from '@strandline/core/timing';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SessionContext } from '../engine/session-context.js';
+import type { CompleteStore } from '../support/complete-ports.js';
 import { errorFields } from '../support/error-fields.js';
 import { parkedError, UNKNOWN_KEY } from '../support/undeliverable.js';
 import { emit } from '../telemetry/channels.js';
@@ -39,7 +39,7 @@ export const WRITE_CHUNK = 500;
 
 /** A dead-letter store, with its contents at the time this owner claimed it. */
 export interface ClaimedTable {
-  readonly store: DeadLetterStore;
+  readonly store: CompleteStore;
   readonly fence: DeadLetterFence;
   readonly keys: readonly ParkedKey[];
   readonly crashes: CrashRecord;
@@ -67,7 +67,7 @@ export async function claimTable(
   return { store, fence, ...claimed };
 }
 
-type Query<T> = (store: DeadLetterStore, fence: DeadLetterFence) => Promise<T>;
+type Query<T> = (store: CompleteStore, fence: DeadLetterFence) => Promise<T>;
 
 /** The owner's access to the dead-letter store. Every store call is idempotent, so transient errors are retried. */
 export class DeadLetterTable {
@@ -146,8 +146,7 @@ export class DeadLetterTable {
     const { ids, removed } = displaced;
     // Their events are unsettled until they are stored again, so a crash in between loses nothing.
     return this.write(async (store, fence) => {
-      if ((await (store.remove?.(fence, removed) ?? store.handled(fence, removed))) === 'fenced')
-        return 'fenced';
+      if ((await store.remove(fence, removed)) === 'fenced') return 'fenced';
       // Some stay, and a store may keep the others as handled. It would take the new ones for their repetitions.
       await store.reposition?.(fence.pipeline, ids, EARLIER_LOG);
       return park(store, fence);
@@ -161,9 +160,8 @@ export class DeadLetterTable {
 
   handled(letters: readonly DeadLetter[]): Promise<DeadLetterResult | null> {
     const removes = letters.length >= BULK && letters.every(({ event }) => this.#isSettled(event.position));
-    return this.write(
-      (store, fence) =>
-        (removes ? store.remove?.(fence, letters) : undefined) ?? store.handled(fence, letters),
+    return this.write((store, fence) =>
+      removes ? store.remove(fence, letters) : store.handled(fence, letters),
     );
   }
 

@@ -15,7 +15,10 @@ import { SILENT_LOG } from '../telemetry/logger.js';
 import { OffsetNames } from './offset-names.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
 
-type Parts = Pick<PipelineConfig, 'source' | 'offsets' | 'deadLetters' | 'environment'>;
+interface Parts extends Pick<PipelineConfig, 'offsets' | 'environment'> {
+  readonly source: Source;
+  readonly deadLetters: DeadLetterStore | undefined;
+}
 
 /**
  * Binds the source and the stores of a pipeline with `defaults` to the database that its URL names. All other code then works as

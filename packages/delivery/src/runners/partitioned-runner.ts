@@ -15,6 +15,7 @@ import type { Session } from '../session/session.js';
 import { aggregateStatus, mergeDetails } from '../status/aggregate.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import type { RunnerStatus } from '../status/status.js';
+import { completeSource } from '../support/complete-ports.js';
 import { raceWithAbort, withResolvers } from '../support/promises.js';
 import { addTotals, Counters, type Totals } from '../telemetry/counters.js';
 import { Lifecycle } from './lifecycle.js';
@@ -144,7 +145,7 @@ export class PartitionedRunner implements Runner {
 
   #start(partition: number): void {
     const { happenings, handled, recovery, lifecycle: parent } = this.#options;
-    const source = this.#source.partition(partition);
+    const source = completeSource(this.#source.partition(partition));
     const config = { ...this.#options.config, source, partition, offsets: this.offsets.store };
     const log = this.#options.log.child({ partition });
     const changed = (): void => {

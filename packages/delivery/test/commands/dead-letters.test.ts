@@ -2,6 +2,7 @@ import { MemoryDeadLetters } from '@strandline/test-kit';
 import { describe, expect, it, vi } from 'vitest';
 import type { OperationsContext } from '../../src/commands/context.js';
 import { DeadLetterOperations } from '../../src/commands/dead-letters.js';
+import { completeStore } from '../../src/support/complete-ports.js';
 import { pages } from '../../src/support/pages.js';
 import { livePipeline } from '../helpers/live-pipeline.js';
 import { event, FakeStore, recordingLog, noSource } from '../helpers/fixtures.js';
@@ -102,7 +103,7 @@ it.each([1, 7, 100])(
       await store.park({ pipeline: names[(n % 7) % 3] ?? '', epoch: 1 }, 'k', [letter], 'behind', limits);
     }
     const context = { runner: { storedNames: () => names } } as unknown as OperationsContext;
-    const client = new DeadLetterOperations(context, store, limits);
+    const client = new DeadLetterOperations(context, completeStore(store), limits);
     expect(await client.list({}, { limit })).toHaveLength(limit);
     const ids: number[] = [];
     for await (const page of pages((after) => client.list({}, { after, limit }))) {

@@ -117,7 +117,7 @@ describe('defaults', () => {
       batch: undefined,
       log: undefined,
     });
-    expect(config.source).toBe(good.source);
+    expect(config.source.given).toBe(good.source);
     expect(config.offsets).toBe(good.offsets);
     expect(Object.isFrozen(config)).toBe(true);
   });

@@ -198,7 +198,7 @@ export class BookmarkOperations implements BookmarkClient {
       this.list().catch(() => []),
     ]);
     const outbox =
-      history && (await source.outbox?.({ pipeline: name, signal, log }).catch(() => 'unknown' as const));
+      history && (await source.outbox({ pipeline: name, signal, log }).catch(() => 'unknown' as const));
     if (typeof outbox === 'object') await outbox?.close();
     return diagnoseBookmarks({
       history,

@@ -13,7 +13,7 @@ export async function checkRepairCost(
   request: Pick<LogReaderRequest, 'signal' | 'log'>,
 ): Promise<Verdict | null> {
   if (listsOf(config) === undefined) return null;
-  const outbox = await config.source.outbox?.({ ...request, pipeline: config.name });
+  const outbox = await config.source.outbox({ ...request, pipeline: config.name });
   let tables: readonly TableSize[] | undefined;
   try {
     tables = await outbox?.sizes?.();

@@ -37,7 +37,7 @@ export async function diagnoseSource(
 ): Promise<readonly Finding[]> {
   const { name: pipeline, source } = config;
   const request = { pipeline, signal, log, lag, offset: saved && inLog(saved) };
-  if (config.partitioned !== undefined) return (await source.diagnose?.(request)) ?? [];
+  if (config.partitioned !== undefined) return source.diagnose(request);
   const repairsGaps = config.onGap === 'repair';
   const onGap = new OnGap(config, signal, log);
   const claim = new OffsetClaim(config);
@@ -69,7 +69,7 @@ export async function diagnoseSource(
         );
   const prunes = config.prune !== undefined;
   const readsTable = config.history !== undefined || prunes;
-  return (await source.diagnose?.({ ...request, ...resumption, repairsGaps, readsTable, prunes })) ?? [];
+  return source.diagnose({ ...request, ...resumption, repairsGaps, readsTable, prunes });
 }
 
 /** The checks that a start makes of the offset store and the SQL store. */

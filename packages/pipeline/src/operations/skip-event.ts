@@ -5,14 +5,15 @@ import {
   type Offset,
   type OffsetChange,
   type Position,
-  type Source,
   type UndeliverableEvent,
 } from '@strandline/core';
 import {
+  completeSource,
   deadLetterError,
   partitionOf,
   PipelineError,
   requireProgress,
+  type CompleteSource,
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -81,11 +82,11 @@ function logOf(
   { name, source }: OperationsContext,
   { partitioned }: SkipConfig,
   position: Position,
-): { name: string; source: Source } {
+): { name: string; source: CompleteSource } {
   if (partitioned === undefined) return { name, source };
   const partition = partitionOf(position);
   if (partition === null) throw cannotSkip(position, 'it is not a partition and offset, such as 3:1042');
-  return { name: partOf(name, partition), source: partitioned.partition(partition) };
+  return { name: partOf(name, partition), source: completeSource(partitioned.partition(partition)) };
 }
 
 async function keep(

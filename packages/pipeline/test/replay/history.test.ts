@@ -1,4 +1,5 @@
 import { StrandlineError, type HistorySpan, type HistoryStore } from '@strandline/core';
+import { completeHistory, completeSource } from '@strandline/delivery';
 import { expect, test, vi } from 'vitest';
 import type { PipelineConfig } from '../../../delivery/src/config/config.js';
 import type { HistoryConfig } from '../../../delivery/src/config/history.js';
@@ -31,10 +32,10 @@ function configOf(
     read: (_: string, { span: id }: { span: number }) =>
       id === 1 && span.after === 'snapshot:start' ? [[row]] : [],
   } as unknown as HistoryStore;
-  const history: HistoryConfig = { store, retention: 60_000, payloads: false };
+  const history: HistoryConfig = { store: completeHistory(store), retention: 60_000, payloads: false };
   const config = {
     name: 'shop',
-    source: harness.log,
+    source: completeSource(harness.log),
     offsets: harness.offsets,
     code: { current: { handle: harness.handle } },
     history,

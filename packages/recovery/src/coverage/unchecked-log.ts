@@ -28,7 +28,7 @@ export async function isUnchecked(timeline: Timeline, { after }: Stretch): Promi
   if (isLogPosition(since) && timeline.compare(after, since) >= 0) return false;
   const recovery = await request.source.recovery?.(request.opening);
   for (const identity of former)
-    if (notes.hasMoved || (await recovery?.isUnproven?.({ identity, watermark: state.head })) === true)
+    if (notes.hasMoved || (await recovery?.isUnproven({ identity, watermark: state.head })) === true)
       return true;
   return false;
 }

@@ -191,5 +191,5 @@ export function listsOf({
   deadLetters,
   history,
 }: Pick<PipelineConfig, 'source' | 'deadLetters' | 'history'>): IdListStore | undefined {
-  return history === undefined || source.outbox === undefined ? undefined : deadLetters?.idLists?.();
+  return history === undefined || source.given.outbox === undefined ? undefined : deadLetters?.idLists?.();
 }

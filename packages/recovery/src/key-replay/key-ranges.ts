@@ -146,6 +146,6 @@ export class KeyRanges {
   }
 }
 
-async function openOutbox({ config, signal, log }: OpenReplayRequest): Promise<OutboxReader | null> {
-  return (await config.source.outbox?.({ pipeline: config.name, signal, log })) ?? null;
+function openOutbox({ config, signal, log }: OpenReplayRequest): Promise<OutboxReader | null> {
+  return config.source.outbox({ pipeline: config.name, signal, log });
 }

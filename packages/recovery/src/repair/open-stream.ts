@@ -43,7 +43,7 @@ export async function openStream(
     if (lists === undefined) throw planLost(after);
     const plan = new RepairPlan(lists, pipeline, after.plan);
     const size = await plan.size(after);
-    const outbox = (await config.source.outbox?.({ pipeline, signal, log })) ?? null;
+    const outbox = await config.source.outbox({ pipeline, signal, log });
     const remaining = size - after.row;
     if (plan.start !== null) log.info({ remaining, from: plan.start.note.pipeline }, 'catching up');
     else if (outbox === null) throw planLost(after);

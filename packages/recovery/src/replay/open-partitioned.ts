@@ -1,6 +1,7 @@
 import { invariant, type OffsetStore, type PartitionedSource, type Position } from '@strandline/core';
 import {
   AggregateReader,
+  completeSource,
   identityIn,
   joinPositions,
   mapValues,
@@ -38,7 +39,7 @@ export function partitionedOpener(source: PartitionedSource, offsets: OffsetStor
     const shared = sharedLimits(config, log);
     const open = (partition: number): Promise<OpenedWork> =>
       openWork({
-        config: { ...config, source: source.partition(partition), partition },
+        config: { ...config, source: completeSource(source.partition(partition)), partition },
         request: { ...request, from: from.in(partition), to: to.in(partition) },
         signal,
         log: log.child({ partition }),

@@ -44,7 +44,7 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
   const { source, opening } = timeline.request;
   const fromTable = row !== null;
   const needsTable = fromTable || (!isOrigin && key !== undefined);
-  const outbox = (needsTable ? await source.outbox?.(opening) : null) ?? null;
+  const outbox = needsTable ? await source.outbox(opening) : null;
   if (fromTable && outbox === null) throw noTable();
   let older: OlderEvents | undefined;
   const close = (): Promise<unknown> => Promise.all([outbox?.close(), older?.rows?.join.close()]);

@@ -85,23 +85,23 @@ export async function planFirstStart(
   if (lists === undefined || recovery === undefined) return;
   const origin = await Origin.find(config, options, opening);
   await lists.prepare();
-  const lock = await recovery.lock?.();
+  const lock = await recovery.lock();
   try {
     if (!(await isNew(config))) return;
     const prepared = await preparedLog(config, recovery, opening);
     const seed = prepared ?? (await recovery.restart());
     opening.log.info({ from: options.pipeline }, 'listing the events to catch up on');
-    const confirm = async (): Promise<boolean> => (await lock?.isHeld()) !== false;
+    const confirm = (): Promise<boolean> => lock.isHeld();
     await storePlan({ config, origin, lists, opening }, options, seed, confirm).catch(
       async (error: unknown) => {
         // A slot that nobody reads would retain the log. The offset may have been saved in spite of the error.
         const isUnused = prepared === null && (await confirm()) && (await isNew(config).catch(() => false));
-        if (isUnused) await recovery.undoRestart?.().catch(() => undefined);
+        if (isUnused) await recovery.undoRestart().catch(() => undefined);
         throw origin.explain(error);
       },
     );
   } finally {
-    await lock?.release();
+    await lock.release();
   }
 }
 
@@ -130,7 +130,7 @@ async function storePlan(
   let outbox: OutboxReader | null = null;
   try {
     if (!origin.keepsPayloads && config.history?.payloads !== true)
-      outbox = (await config.source.outbox?.(opening)) ?? null;
+      outbox = await config.source.outbox(opening);
     const entries = entriesUpTo(reader, seed, outbox, opening.signal);
     const plan = await StartPlan.write(lists, config.name, { pipeline, omissions }, entries);
     if (plan === null || !(await confirmLock())) throw interrupted();

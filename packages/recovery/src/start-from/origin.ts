@@ -50,7 +50,7 @@ export class Origin {
         `The ${recorded ? 'offset store has no offset' : 'SQL store has no history'} of the pipeline ${name}.`,
         `Give both pipelines the same offsets and deadLetters, and run ${name} with history first. ${OTHERWISE}`,
       );
-    const source = (await own.source.sibling?.({ ...opening, identity: offset.identity })) ?? own.source;
+    const source = await own.source.sibling({ ...opening, identity: offset.identity });
     const { retention, payloads } = recorded;
     const config = { ...own, name, source, history: { store: own.history.store, retention, payloads } };
     const state = await source.inspect(opening);

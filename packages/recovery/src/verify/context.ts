@@ -7,13 +7,13 @@ import type {
   Offset,
   OffsetStore,
   OutboxReader,
-  Source,
 } from '@strandline/core';
 import {
   decodeProgress,
   PipelineError,
   recordsOf,
   requireProgress,
+  type CompleteSource,
   type HistoryConfig,
   type PipelineConfig,
   type Progress,
@@ -29,7 +29,7 @@ export interface VerifyContext {
   readonly pipeline: string;
   readonly signal: AbortSignal;
   readonly log: Logger;
-  readonly source: Source;
+  readonly source: CompleteSource;
   readonly offsets: OffsetStore;
   readonly history: HistoryStore;
   readonly deadLetters: DeadLetterStore;
@@ -58,7 +58,7 @@ export async function openContext(
       'its source has no outbox table',
       'verify needs a Postgres, MySQL or MariaDB source with outbox: { … }.',
     );
-  if (source.outbox === undefined || source.recovery === undefined) throw noTable();
+  if (source.given.outbox === undefined || source.recovery === undefined) throw noTable();
   const [{ history }, lists] = [config, listsOf(config)];
   if (history === undefined || deadLetters === undefined || lists === undefined)
     throw unavailable(

@@ -1,4 +1,5 @@
 import type { Offset, OutboxEvent, SourceStream } from '@strandline/core';
+import { completeSource } from '@strandline/delivery';
 import { memoryOffsets } from '@strandline/stores/local';
 import { onTestFinished, vi } from 'vitest';
 import { MemorySqlStore } from '../../../../test/kit/src/memory-sql-store.js';
@@ -32,7 +33,7 @@ export class Stage {
   readonly store = new MemorySqlStore(() => Date.now()).store({ state: false });
   readonly config = {
     name: 'shop',
-    source: this.source,
+    source: completeSource(this.source),
     offsets: memoryOffsets(),
     deadLetters: { ...this.store, checkpoints: undefined },
     history: { store: this.store.history?.('required'), retention: RETENTION, payloads: false },

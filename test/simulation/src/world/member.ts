@@ -1,5 +1,12 @@
 import type { Logger, OffsetStore } from '@strandline/core';
-import { configure, LivePipeline, type PipelineConfig, type PipelineOptions } from '@strandline/delivery';
+import {
+  completeSource,
+  completeStore,
+  configure,
+  LivePipeline,
+  type PipelineConfig,
+  type PipelineOptions,
+} from '@strandline/delivery';
 import type { Machine, Scheduled } from '../clock.js';
 import { Handlers } from './handlers.js';
 import { simulatedLetters } from './dead-letters.js';
@@ -114,9 +121,9 @@ function partsOf(
   const handlers = new Handlers(world, member);
   const { batch, hasLetters } = world.scenario.options;
   return {
-    source: new SimulatedSource(world, member),
+    source: completeSource(new SimulatedSource(world, member)),
     offsets: new SimulatedOffsets(world, member) as unknown as OffsetStore,
-    deadLetters: hasLetters ? simulatedLetters(world, member) : undefined,
+    deadLetters: hasLetters ? completeStore(simulatedLetters(world, member)) : undefined,
     handle: batch === 1 ? handlers.handle : handlers.handleBatch,
   };
 }

@@ -153,7 +153,7 @@ export class EventStates {
       { store: this.#store, lists: listsOf(this.#config), pipeline },
       source.keyMapping,
     );
-    const outbox = (await source.outbox?.({ pipeline, signal, log })) ?? null;
+    const outbox = await source.outbox({ pipeline, signal, log });
     const records = events.map((event) => ({ ...expiredRecordOf(event.id, known.get(event.id)), event }));
     const context = { outbox, history: this.#store, pipeline };
     try {
