@@ -1,8 +1,9 @@
-import type { HistorySpan } from '@strandline/core';
+import type { HistorySpan, Source } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { memoryOffsets } from 'strandline';
 import { expect, test } from 'vitest';
 import type { SessionContext } from '../../../packages/delivery/src/engine/session-context.js';
+import { completeHistory, completeSource } from '../../../packages/delivery/src/support/complete-ports.js';
 import { Expiry } from '../../../packages/recovery/src/history/expiry.js';
 import { checksumOf } from '../../../packages/recovery/src/history/entries.js';
 import { OwnedHistory } from '../../../packages/recovery/src/history/owned-history.js';
@@ -15,7 +16,7 @@ test.each(databaseKinds)(
     const database = stage.store();
     // The stage stops this pipeline, which closes the store.
     stage.define({ deadLetters: database });
-    const store = database.history?.('required') ?? expect.fail('The store has no history.');
+    const store = completeHistory(database.history?.('required') ?? expect.fail('The store has no history.'));
     const fence = { pipeline: 'shop', epoch: 1 };
     const history = { retention: 4, payloads: false };
     const state = await store.claim(fence, history);
@@ -30,7 +31,8 @@ test.each(databaseKinds)(
     const span = await record(owned.newSpan('0'), '1');
     await owned.save([owned.newSpan('snapshot:["repair"]')]);
 
-    const config = { name: 'shop', history: { ...history, store }, offsets: memoryOffsets(), source: {} };
+    const source = completeSource({} as Source);
+    const config = { name: 'shop', history: { ...history, store }, offsets: memoryOffsets(), source };
     const context = { config, stream, log: stage.log };
     const stopping = new AbortController();
     const expiring = new Expiry(context as unknown as SessionContext, owned, stopping.signal).run();

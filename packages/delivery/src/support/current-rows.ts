@@ -7,6 +7,7 @@ import {
   type Position,
   type RowReference,
 } from '@strandline/core';
+import type { CompleteOutbox } from './complete-ports.js';
 import { identify } from './identity.js';
 import { parkable } from './undeliverable.js';
 
@@ -53,12 +54,12 @@ export async function* rowPages(
  * As with `firstRows`, only the first events may get a result.
  */
 export async function currentRows(
-  outbox: OutboxReader | null,
+  outbox: CompleteOutbox | null,
   events: readonly OutboxEvent[],
 ): Promise<(OutboxEvent | null)[]> {
   const rows = await firstRows(outbox, events);
   const page = events.slice(0, rows.length);
-  const remapped = (await outbox?.remap?.(page)) ?? [];
+  const remapped = (await outbox?.remap(page)) ?? [];
   return page.map((event, index) => {
     const [kept, row] = [remapped[index], rows[index]].map((one) => one && parkable(one));
     if (kept && !isUndeliverable(kept)) return kept;

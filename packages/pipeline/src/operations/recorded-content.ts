@@ -1,7 +1,8 @@
-import type { HistoryEntry, HistoryStore, OutboxEvent } from '@strandline/core';
+import type { HistoryEntry, OutboxEvent } from '@strandline/core';
 import {
   errorFields,
   ROWS_PER_QUERY,
+  type CompleteHistory,
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -19,9 +20,9 @@ type Found = readonly [HistoryEntry, OutboxEvent | MissingContent];
 export class RecordedContent {
   readonly #context: OperationsContext;
   readonly #config: PipelineConfig;
-  readonly #store: HistoryStore;
+  readonly #store: CompleteHistory;
 
-  constructor(context: OperationsContext, config: PipelineConfig, store: HistoryStore) {
+  constructor(context: OperationsContext, config: PipelineConfig, store: CompleteHistory) {
     this.#context = context;
     this.#config = config;
     this.#store = store;

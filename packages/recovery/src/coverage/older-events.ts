@@ -1,5 +1,5 @@
-import type { OutboxReader, Position } from '@strandline/core';
-import { UNKNOWN_KEY } from '@strandline/delivery';
+import type { Position } from '@strandline/core';
+import { UNKNOWN_KEY, type CompleteOutbox } from '@strandline/delivery';
 import { expiredAmong } from '../history/expired-keys.js';
 import { listsOf } from '../history/notes.js';
 import type { Timeline } from '../history/timeline.js';
@@ -23,7 +23,7 @@ export interface OlderRange {
   /** False if the range is meant to begin with the pipeline's first event, and the history begins later. */
   readonly isOrigin: boolean;
   /** Null if the table may not be looked at. */
-  readonly outbox: OutboxReader | null;
+  readonly outbox: CompleteOutbox | null;
   /** Its older rows are part of the range. Otherwise a key that has one is incomplete. */
   readonly fromTable: boolean;
   readonly isStrict: boolean;

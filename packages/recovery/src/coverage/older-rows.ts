@@ -2,11 +2,16 @@ import {
   isUndeliverable,
   type HistoryEntry,
   type OutboxEvent,
-  type OutboxReader,
   type Position,
   type Source,
 } from '@strandline/core';
-import { isLogPosition, overlay, PipelineError, ROWS_PER_QUERY } from '@strandline/delivery';
+import {
+  isLogPosition,
+  overlay,
+  PipelineError,
+  ROWS_PER_QUERY,
+  type CompleteOutbox,
+} from '@strandline/delivery';
 import { openUpTo } from '../history/open-log.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { entriesOf } from '../history/stretches.js';
@@ -22,7 +27,7 @@ import { excludedIds } from './first-rows.js';
 const MAX_OLDER_ROWS = 2_000_000;
 
 export interface RowSearch {
-  readonly outbox: OutboxReader;
+  readonly outbox: CompleteOutbox;
   readonly after: Position;
   /** Without them, the rows of all keys count. */
   readonly keys: ReadonlySet<string> | undefined;
@@ -83,7 +88,7 @@ export async function orderProblems(
     const pairs = ids.slice(1).map((id, index) => ({ id, previous: ids[index] ?? null }));
     let found = pairs.length === 0 ? null : columnProblem;
     for (let from = 0; found === null && from < pairs.length; from += ROWS_PER_QUERY)
-      found = (await outbox.orderProblem?.(pairs.slice(from, from + ROWS_PER_QUERY), isStrict)) ?? null;
+      found = await outbox.orderProblem(pairs.slice(from, from + ROWS_PER_QUERY), isStrict);
     if (found !== null) problems.set(key, found);
   }
   return problems;
@@ -138,7 +143,7 @@ async function readRows(
   order: RowOrder,
   recent: readonly HistoryEntry[],
 ): Promise<FoundRows> {
-  if (recent.length > 0) order.learn(recent, (await outbox.orderValues?.(recent.map(({ id }) => id))) ?? []);
+  if (recent.length > 0) order.learn(recent, await outbox.orderValues(recent.map(({ id }) => id)));
   const ofKeys = new Map<string, string[]>();
   let [deleted, undeliverable]: (string | undefined)[] = [];
   let count = 0;

@@ -1,5 +1,5 @@
-import type { HistoryEntry, HistoryStore, OrderedRows, OutboxReader, RowSuccession } from '@strandline/core';
-import { UNKNOWN_KEY } from '@strandline/delivery';
+import type { HistoryEntry, HistoryStore, OrderedRows, RowSuccession } from '@strandline/core';
+import { UNKNOWN_KEY, type CompleteOutbox } from '@strandline/delivery';
 
 /** Keys whose last row is remembered, at about 200 bytes each. */
 const MAX_KEYS = 1_000_000;
@@ -25,7 +25,7 @@ export class RecentEntries {
 }
 
 interface OrderContext {
-  readonly outbox: OutboxReader;
+  readonly outbox: CompleteOutbox;
   readonly history: HistoryStore;
   readonly pipeline: string;
   readonly isStrict?: boolean;
@@ -100,9 +100,9 @@ export class RowOrder {
       this.#lastIds.set(key, id);
     }
     if (successions.length === 0) return;
-    this.#problem ??= (await outbox.orderProblem?.(successions, isStrict)) ?? null;
+    this.#problem ??= await outbox.orderProblem(successions, isStrict);
     const ids = [...new Set(successions.flatMap(({ id, previous }) => [previous ?? id, id]))];
-    const tables = (await outbox.orderValues?.(ids)) ?? [];
+    const tables = await outbox.orderValues(ids);
     const recorded = this.#followsHistory && tables.length > 0 ? await history.lookUp(pipeline, ids) : null;
     for (const table of tables) {
       const evidence = this.#evidenceOf(table);

@@ -60,7 +60,7 @@ async function firstOffset(context: VerifyContext, confirmLock: () => Promise<vo
     // A slot that nobody reads would retain the log.
     if (prepared === null)
       await confirmLock()
-        .then(() => recovery.undoRestart?.())
+        .then(() => recovery.undoRestart())
         .catch(() => undefined);
     throw error;
   });

@@ -4,10 +4,9 @@ import {
   UNDELIVERABLE_CHECKSUM,
   type EventContent,
   type HistoryEntry,
-  type HistoryStore,
   type OutboxEvent,
 } from '@strandline/core';
-import { checksumOf } from '@strandline/delivery';
+import { checksumOf, type CompleteHistory } from '@strandline/delivery';
 
 export { checksumOf };
 
@@ -36,7 +35,7 @@ export function pairOf(recorded: number, row: OutboxEvent): number {
 
 /** The records, with the present checksums of those of their rows that `verify --accept-reformatted` has accepted. */
 export async function withAccepted<Record extends { readonly id: string; readonly checksum: number | null }>(
-  store: HistoryStore | undefined,
+  store: CompleteHistory | undefined,
   pipeline: string,
   records: readonly Record[],
   rows: readonly (OutboxEvent | null)[],
@@ -44,7 +43,7 @@ export async function withAccepted<Record extends { readonly id: string; readonl
   const ids = rows.flatMap((row, index) =>
     row && checksumOf(row) !== records[index]?.checksum ? row.id : [],
   );
-  const accepted = ids.length === 0 ? undefined : await store?.accepted?.(pipeline, ids);
+  const accepted = ids.length === 0 ? undefined : await store?.accepted(pipeline, ids);
   if (accepted === undefined) return records;
   return records.map((record, index) => {
     const [{ id, checksum }, row] = [record, rows[index]];

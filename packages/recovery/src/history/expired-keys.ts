@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import type { HistorySpan, HistoryStore, IdListStore } from '@strandline/core';
-import { UNKNOWN_KEY } from '@strandline/delivery';
+import type { HistorySpan, IdListStore } from '@strandline/core';
+import { UNKNOWN_KEY, type CompleteHistory } from '@strandline/delivery';
 import type { ListOf } from '../ledger/ledger.js';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import { HistoryNotes } from './notes.js';
@@ -40,7 +40,7 @@ export function nextSeedPage(last: number): number {
 
 export interface ListAddress {
   readonly lists: IdListStore;
-  readonly store: HistoryStore;
+  readonly store: CompleteHistory;
   readonly pipeline: string;
 }
 

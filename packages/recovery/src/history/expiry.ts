@@ -28,7 +28,7 @@ export class Expiry {
   readonly #keys: ExpiredKeysWriter | undefined;
   readonly #signal: AbortSignal;
   /** Opened only in rounds that need it. */
-  #outbox: OutboxReader | null | undefined;
+  #outbox: OutboxReader | null = null;
   /** Where the sweep of remembered ids continues. */
   #sweptTo: string | null = null;
   /** Whether the list of keys may lag behind the spans. An earlier release may have expired entries before this session. */
@@ -72,7 +72,7 @@ export class Expiry {
           log.warn({ err: errorFields(error) }, 'cannot delete expired history; will retry');
       }
       await this.#outbox?.close();
-      this.#outbox = undefined;
+      this.#outbox = null;
       await pause(interval, this.#signal);
     }
   }
@@ -135,7 +135,7 @@ export class Expiry {
   async #compact(until: number): Promise<void> {
     const { store, fence } = this.#owned;
     for (let began = performance.now(); !this.#isStopped(); began = performance.now()) {
-      const isConverting = (await store.compact?.(fence)) === true;
+      const isConverting = await store.compact(fence);
       if (isConverting !== this.#isConverting)
         this.#context.log.info(
           {},
@@ -164,12 +164,12 @@ export class Expiry {
 
   async #openOutbox(): Promise<OutboxReader | null> {
     const { config, log } = this.#context;
-    this.#outbox ??= await config.source.outbox?.({
+    this.#outbox ??= await config.source.outbox({
       pipeline: config.name,
       signal: this.#signal,
       log,
     });
-    return this.#outbox ?? null;
+    return this.#outbox;
   }
 }
 

@@ -3,19 +3,18 @@ import {
   type HistoryFence,
   type HistorySpan,
   type HistoryState,
-  type HistoryStore,
   type HistoryWrite,
   type Position,
   type SourceStream,
 } from '@strandline/core';
-import { PipelineError } from '@strandline/delivery';
+import { PipelineError, type CompleteHistory } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { withSource } from './spans.js';
 import { UnsettledIds } from './unsettled-ids.js';
 
 /** The owner's copy of the spans and pending ids. All writes of them go through it. */
 export class OwnedHistory {
-  readonly store: HistoryStore;
+  readonly store: CompleteHistory;
   readonly fence: HistoryFence;
   spans: readonly HistorySpan[];
   /** The ids of the events that the session has not settled, as of `noteUnsettled`. */
@@ -30,7 +29,7 @@ export class OwnedHistory {
   readonly #ended = new Set<string>();
 
   constructor(
-    claimed: { readonly store: HistoryStore; readonly fence: HistoryFence; readonly state: HistoryState },
+    claimed: { readonly store: CompleteHistory; readonly fence: HistoryFence; readonly state: HistoryState },
     pending: readonly string[],
     stream: Pick<SourceStream, 'identity'>,
   ) {

@@ -1,10 +1,10 @@
-import type { HistoryStore, OutboxEvent, OutboxReader } from '@strandline/core';
-import { referenceOf, repairPosition, rowPages } from '@strandline/delivery';
+import type { OutboxEvent, OutboxReader } from '@strandline/core';
+import { referenceOf, repairPosition, rowPages, type CompleteHistory } from '@strandline/delivery';
 import { withAccepted } from './entries.js';
 
 /** Each record, as `withAccepted` returns it, with the row that has its id now, or null. Only a page of rows is in memory. */
 export async function* recordedRows<Record extends { readonly id: string; readonly checksum: number | null }>(
-  { outbox, history, pipeline }: { outbox: OutboxReader | null; history: HistoryStore; pipeline: string },
+  { outbox, history, pipeline }: { outbox: OutboxReader | null; history: CompleteHistory; pipeline: string },
   records: readonly Record[],
 ): AsyncGenerator<readonly [Record, OutboxEvent | null]> {
   const ids = records.map(({ id }) => id);

@@ -4,11 +4,8 @@ import {
   restoreEvent,
   type EventContent,
   type HistoryEntry,
-  type HistoryStore,
   type LogReaderRequest,
   type OutboxEvent,
-  type OutboxReader,
-  type Source,
 } from '@strandline/core';
 import {
   currentRows,
@@ -19,6 +16,9 @@ import {
   ROWS_PER_QUERY,
   withError,
   withFields,
+  type CompleteHistory,
+  type CompleteOutbox,
+  type CompleteSource,
 } from '@strandline/delivery';
 import { contentOf, wasUndeliverable, withAccepted } from './entries.js';
 
@@ -48,25 +48,25 @@ export interface Restored {
 }
 
 interface RecordedBy {
-  readonly store: HistoryStore | undefined;
+  readonly store: CompleteHistory | undefined;
   readonly pipeline: string;
 }
 
 /** Turns entries into the events that were recorded, with the content that was kept or else that of their outbox rows. */
 export class Restorer {
-  readonly #open: () => Promise<OutboxReader | null>;
+  readonly #open: () => Promise<CompleteOutbox | null>;
   readonly #keysChangedAt: string;
   readonly #history: RecordedBy | undefined;
-  #outbox: Promise<OutboxReader | null> | undefined;
+  #outbox: Promise<CompleteOutbox | null> | undefined;
 
   constructor(
-    source: Pick<Source, 'outbox'>,
+    source: Pick<CompleteSource, 'outbox'>,
     request: Omit<LogReaderRequest, 'from'>,
     keysChangedAt: string,
     history?: RecordedBy,
   ) {
     this.#history = history;
-    this.#open = async () => (await source.outbox?.(request)) ?? null;
+    this.#open = () => source.outbox(request);
     this.#keysChangedAt = keysChangedAt;
   }
 

@@ -1,9 +1,10 @@
-import type { LogReader, OutboxEvent, OutboxReader, Position } from '@strandline/core';
+import type { LogReader, OutboxEvent, Position } from '@strandline/core';
 import {
   decodePosition,
   firstRows,
   problemOf,
   ROWS_PER_QUERY,
+  type CompleteOutbox,
   type PipelineError,
 } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
@@ -146,6 +147,6 @@ export class KeyRanges {
   }
 }
 
-function openOutbox({ config, signal, log }: OpenReplayRequest): Promise<OutboxReader | null> {
+function openOutbox({ config, signal, log }: OpenReplayRequest): Promise<CompleteOutbox | null> {
   return config.source.outbox({ pipeline: config.name, signal, log });
 }

@@ -1,18 +1,13 @@
-import {
-  isReusableId,
-  type HistoryStore,
-  type IdListStore,
-  type LogReaderRequest,
-  type Source,
-} from '@strandline/core';
+import { isReusableId, type IdListStore, type LogReaderRequest } from '@strandline/core';
+import type { CompleteHistory, CompleteSource } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
 import { recordedRows } from '../history/recorded-rows.js';
 import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
 
 interface GapRowsOptions {
-  readonly source: Source;
+  readonly source: CompleteSource;
   readonly opening: Omit<LogReaderRequest, 'from'>;
-  readonly store: HistoryStore;
+  readonly store: CompleteHistory;
   readonly lists: IdListStore;
 }
 
@@ -48,7 +43,7 @@ export class GapRows {
     this.#matchers.set(pipeline, matcher);
     const found = new Set(records.map(({ id }) => id));
     const withoutKey: string[] = [];
-    const outbox = found.size === 0 ? null : ((await source.outbox?.(opening)) ?? null);
+    const outbox = found.size === 0 ? null : await source.outbox(opening);
     try {
       for await (const [record, row] of recordedRows({ outbox, history: store, pipeline }, records)) {
         if (row !== null && !matcher.matches(record, row)) continue;

@@ -5,12 +5,12 @@ import {
   type Logger,
   type OffsetStore,
   type OutboxPruner,
-  type Source,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
   PipelineError,
+  type CompleteSource,
   type PipelineConfig,
   type PruneConfig,
   type PruneStatus,
@@ -26,7 +26,7 @@ import { PruneTracker } from './tracker.js';
 
 interface PruningOptions extends Partial<Pick<PipelineConfig, 'deadLetters' | 'history'>> {
   readonly pipeline: string;
-  readonly source: Source;
+  readonly source: CompleteSource;
   readonly offsets: OffsetStore;
   readonly config: PruneConfig;
   readonly log: Logger;

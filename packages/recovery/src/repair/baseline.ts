@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import {
   isUndeliverable,
   keyChecksumOf,
-  type HistoryStore,
   type IdListStore,
   type Logger,
   type Offset,
@@ -16,6 +15,7 @@ import {
   identify,
   isRetryable,
   type Background,
+  type CompleteHistory,
   type PipelineConfig,
   type Progress,
 } from '@strandline/delivery';
@@ -77,7 +77,7 @@ export function recordEmptyBaseline(lists: IdListStore, pipeline: string): Promi
 
 /** Whether new rows have taken the ids of a list's first rows. */
 export async function hasReusedIds(
-  context: { outbox: OutboxReader; history: HistoryStore; pipeline: string },
+  context: { outbox: OutboxReader; history: CompleteHistory; pipeline: string },
   { sample = {}, sampleKeys = {}, takenAt }: BaselineList,
   keysChangedAt: string,
 ): Promise<boolean> {
@@ -182,7 +182,7 @@ export class Baseline {
   async #scan(list: StoredList, scope: ScannedScope, signal: AbortSignal): Promise<void> {
     const { config, pipeline, log } = this.#request;
     const takenAt = new Date().toISOString();
-    const outbox = await config.source.outbox?.({ pipeline, signal, log });
+    const outbox = await config.source.outbox({ pipeline, signal, log });
     const join = new IdJoin();
     try {
       let first: readonly string[] = [];

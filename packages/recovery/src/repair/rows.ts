@@ -1,10 +1,4 @@
-import {
-  isUndeliverable,
-  type HistoryStore,
-  type Logger,
-  type OutboxEvent,
-  type OutboxReader,
-} from '@strandline/core';
+import { isUndeliverable, type Logger, type OutboxEvent } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
@@ -12,6 +6,8 @@ import {
   isRetryable,
   referenceOf,
   repairPosition,
+  type CompleteHistory,
+  type CompleteOutbox,
   type RepairPosition,
 } from '@strandline/delivery';
 import { markOf, planLost, type RepairPlan } from './plan.js';
@@ -26,8 +22,8 @@ export interface RepairRows {
   readonly size: number;
   readonly reused: ReusedIds;
   /** Null only for a start from a history that has the payloads. */
-  readonly outbox: OutboxReader | null;
-  readonly history: HistoryStore | undefined;
+  readonly outbox: CompleteOutbox | null;
+  readonly history: CompleteHistory | undefined;
   /** The last row that is settled. */
   readonly after: RepairPosition;
   /** Whether the pipeline parks undeliverable rows. Otherwise they are left out. */

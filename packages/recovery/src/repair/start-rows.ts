@@ -1,5 +1,11 @@
-import type { HistoryEntry, HistoryStore, Logger, OutboxEvent, OutboxReader } from '@strandline/core';
-import { PipelineError, repairPosition, type RepairPosition } from '@strandline/delivery';
+import type { HistoryEntry, Logger, OutboxEvent } from '@strandline/core';
+import {
+  PipelineError,
+  repairPosition,
+  type CompleteHistory,
+  type CompleteOutbox,
+  type RepairPosition,
+} from '@strandline/delivery';
 import { REFORMATTED, Restorer } from '../history/restore.js';
 import { planLost } from './plan.js';
 import type { StartPlan } from './start-plan.js';
@@ -8,8 +14,8 @@ const ROWS_GONE = 'Outbox rows were deleted or changed before they were delivere
 
 interface StartRows {
   readonly plan: { readonly pipeline: string };
-  readonly outbox: OutboxReader | null;
-  readonly history: HistoryStore | undefined;
+  readonly outbox: CompleteOutbox | null;
+  readonly history: CompleteHistory | undefined;
   readonly allowsIncomplete: boolean;
   readonly signal: AbortSignal;
   readonly log: Logger;

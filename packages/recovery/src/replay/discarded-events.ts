@@ -57,7 +57,7 @@ export class DiscardedEvents {
     if (marked.length === 0) return events;
     const ids = marked.map(({ id }) => id);
     const recorded = await history?.store.lookUp(name, ids, { entries: true });
-    const accepted = await history?.store.accepted?.(name, ids);
+    const accepted = await history?.store.accepted(name, ids);
     const candidates = marked.flatMap(({ id, key, event }) => {
       const entry = { ...entryOf(event, false), key, event };
       const own = recordsOf(event, recorded?.get(id), accepted?.get(id));

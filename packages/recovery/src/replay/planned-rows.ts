@@ -3,7 +3,6 @@ import type {
   HistoryRead,
   HistorySpan,
   HistoryState,
-  HistoryStore,
   LogReaderRequest,
   Offset,
   Position,
@@ -13,6 +12,7 @@ import {
   overlay,
   PipelineError,
   repairOf,
+  type CompleteHistory,
   type PipelineConfig,
   type RepairPosition,
 } from '@strandline/delivery';
@@ -106,7 +106,7 @@ export async function plannedIds(
   return ids;
 }
 
-async function progressOf(config: PipelineConfig, store: HistoryStore): Promise<Progress> {
+async function progressOf(config: PipelineConfig, store: CompleteHistory): Promise<Progress> {
   const [{ name }, lists] = [config, listsOf(config)];
   const isUnfinished = (span: HistorySpan): boolean => planOf(span) !== null && !reachesLog(span);
   let recorded = await store.state(name);
@@ -128,7 +128,7 @@ async function* unrecorded(
   { source, name: pipeline, onUndeliverable }: PipelineConfig,
   opening: Opening,
   { plan, size, after, isDoubtful }: Unfinished,
-  others: { readonly store: HistoryStore; readonly spans: readonly HistorySpan[] },
+  others: { readonly store: CompleteHistory; readonly spans: readonly HistorySpan[] },
   content: boolean,
 ): AsyncGenerator<readonly HistoryEntry[]> {
   const log = await source.inspect(opening);
@@ -137,7 +137,7 @@ async function* unrecorded(
   const reused = new ReusedIds(plan, (from, watermark) =>
     openUpTo(source, { ...opening, from: { after: from, identity } }, { identity, watermark }),
   );
-  const outbox = (await source.outbox?.(opening)) ?? null;
+  const outbox = await source.outbox(opening);
   const request = { ...opening, plan, reused, outbox, parks: onUndeliverable === 'park' };
   try {
     for (let { row } = after; row < size;) {

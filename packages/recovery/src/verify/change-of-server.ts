@@ -121,7 +121,7 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
     // The rows of a covered gap are in a snapshot or in the running repair, so it explains no missing row.
     const hasOpenGap = gaps.some(({ isCovered }) => !isCovered);
     // An operator who has set the offset on this server has passed over the missing rows.
-    const isSkipped = hasOpenGap && (await context.recovery.isUnproven?.(offset)) !== true;
+    const isSkipped = hasOpenGap && !(await context.recovery.isUnproven(offset));
     const isPassed = passedBy(timeline, offset.watermark);
     let unexplained = 0;
     for await (const page of comparison.missing()) {
@@ -214,7 +214,7 @@ async function sortedAfter(
   others: readonly Pick<OutboxEvent, 'id' | 'key'>[],
   after: 'all' | 'one of its key',
 ): Promise<readonly MissingRow[]> {
-  const tables = (await outbox.orderValues?.([...rows, ...others].map(({ id }) => id))) ?? [];
+  const tables = await outbox.orderValues([...rows, ...others].map(({ id }) => id));
   return tables.flatMap(({ columns: [column], rows: values }) => {
     const valueOf = (id: string): bigint | undefined => values.get(id)?.[column?.name ?? ''];
     const sorted = others.flatMap(({ id, key }) =>

@@ -173,7 +173,7 @@ export class Comparison {
       !hasGap && timeline !== null && !isSameServer(log.offset.identity, timeline.state.identity);
     const isStrict =
       this.#options.isStrict === true ||
-      (isNewServer && (await context.recovery.isUnproven?.(inLog(log.offset))) === true);
+      (isNewServer && (await context.recovery.isUnproven(inLog(log.offset))));
     // The span that shows lost commits may have expired before their repair has ended.
     const hasLostIds =
       isStrict && (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
@@ -189,7 +189,7 @@ export class Comparison {
   async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
     const order = new RowOrder(this.#context, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
     const { recent } = this;
-    const tables = (await this.#context.outbox.orderValues?.(recent.map(({ id }) => id))) ?? [];
+    const tables = await this.#context.outbox.orderValues(recent.map(({ id }) => id));
     order.learn(recent, tables);
     for await (const rows of this.missing()) await order.check(rows);
     return order;
@@ -219,7 +219,7 @@ export class Comparison {
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
       : { ...listed, unknown: 0 };
     const notes = await HistoryNotes.read(lists, pipeline);
-    const hidden = (await outbox.hiddenTables?.()) ?? null;
+    const hidden = await outbox.hiddenTables();
     const findings: Findings = {
       gap,
       isKept: log.kept !== undefined,
@@ -228,7 +228,7 @@ export class Comparison {
       isRetyped,
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
-      hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId?.()) === true,
+      hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId()),
       reused,
       hidden,
       check: this.#check,

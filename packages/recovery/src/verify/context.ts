@@ -1,18 +1,12 @@
-import type {
-  DeadLetterStore,
-  HistoryStore,
-  IdListStore,
-  Logger,
-  LogRecovery,
-  Offset,
-  OffsetStore,
-  OutboxReader,
-} from '@strandline/core';
+import type { DeadLetterStore, IdListStore, Logger, Offset, OffsetStore } from '@strandline/core';
 import {
   decodeProgress,
   PipelineError,
   recordsOf,
   requireProgress,
+  type CompleteHistory,
+  type CompleteOutbox,
+  type CompleteRecovery,
   type CompleteSource,
   type HistoryConfig,
   type PipelineConfig,
@@ -31,12 +25,12 @@ export interface VerifyContext {
   readonly log: Logger;
   readonly source: CompleteSource;
   readonly offsets: OffsetStore;
-  readonly history: HistoryStore;
+  readonly history: CompleteHistory;
   readonly deadLetters: DeadLetterStore;
   readonly lists: IdListStore;
-  readonly recovery: LogRecovery;
+  readonly recovery: CompleteRecovery;
   /** The caller closes it. */
-  readonly outbox: OutboxReader;
+  readonly outbox: CompleteOutbox;
   /** Called with the number of rows and history entries that a comparison has read so far. */
   readonly onRead?: (count: number) => void;
   /** Set if the table has shown that the log does not continue the offset, although the source accepts it. */
@@ -92,9 +86,9 @@ export async function withRepairLock<T>(
   context: VerifyContext,
   work: (locked: LockedContext) => Promise<T>,
 ): Promise<T> {
-  const lock = await context.recovery.lock?.();
+  const lock = await context.recovery.lock();
   const confirmLock = async (): Promise<void> => {
-    if ((await lock?.isHeld()) === false)
+    if (!(await lock.isHeld()))
       throw new PipelineError(
         'VERIFY_UNAVAILABLE',
         'The connection that held the lock of the repair was closed. Nothing was delivered.',
@@ -105,7 +99,7 @@ export async function withRepairLock<T>(
   try {
     return await work({ ...context, confirmLock });
   } finally {
-    await lock?.release();
+    await lock.release();
   }
 }
 

@@ -134,7 +134,7 @@ class Planner {
   async approve(compared: Compared): Promise<void> {
     const { confirmLock, recovery } = this.#context;
     await this.#request.approve(compared, false).catch(async (error: unknown) => {
-      if (this.#restarted !== undefined) await confirmLock().then(() => recovery.undoRestart?.());
+      if (this.#restarted !== undefined) await confirmLock().then(() => recovery.undoRestart());
       throw error;
     });
     await confirmLock();
@@ -169,8 +169,7 @@ class Planner {
     if (rows > 0) await readAfter(context, resume, (ids) => expected.addKnown('delivered', ids));
     const { pending, delivered: reused } = await expected.join(context.signal);
     if (reused > 0) throw idsReused();
-    const isNewServer =
-      resume.completed.length > 0 && (await context.recovery.isUnproven?.(inLog(before))) === true;
+    const isNewServer = resume.completed.length > 0 && (await context.recovery.isUnproven(inLog(before)));
     const checked = isNewServer ? inLog(before.saved ?? before) : null;
     const ofLog =
       rows === 0 && !isNewServer ? resume.completed : await recordedRanges(context, resume, checked);
@@ -187,7 +186,7 @@ class Planner {
     await confirmOffset(this.#context, before);
     const { recovery, outbox } = this.#context;
     // A log that the repair has restarted begins after all of its rows.
-    const mayOmitRows = rows > 0 && !this.#hasNewLog && (await recovery.isUnproven?.(inLog(before))) === true;
+    const mayOmitRows = rows > 0 && !this.#hasNewLog && (await recovery.isUnproven(inLog(before)));
     await noteGaps(this.#context, compared, at.plan, mayOmitRows ? { reaches: await outbox.logEnd() } : {});
     if (lacksRows) await this.#plan.noteDeletedRows(false);
     await parked.place(at, () => this.comparison.scan());

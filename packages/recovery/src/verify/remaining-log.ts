@@ -73,7 +73,7 @@ async function readKeptLog(
   const { recovery, history, pipeline } = context;
   try {
     const saved = inLog(unusable.offset);
-    const kept = (await recovery.findKeptLog?.(saved)) ?? null;
+    const kept = await recovery.findKeptLog(saved);
     if (kept === null) return unusable;
     const { resume } = kept;
     // A slot that was created before a dump was loaded would deliver the whole table again.

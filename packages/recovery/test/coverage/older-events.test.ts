@@ -69,11 +69,12 @@ describe('what a rebuild of the keys a and c lacks, if the history begins after 
     ],
   ])('when %s', async (_, story, fromTable, ofA, ofC) => {
     const stage = await tell(story);
-    const { rows, ...older } = await judgeOlderEvents(await stage.timeline(), {
+    const timeline = await stage.timeline();
+    const { rows, ...older } = await judgeOlderEvents(timeline, {
       after: 'p2',
       keptUntil: 'p4',
       isOrigin: false,
-      outbox: await stage.source.outbox(),
+      outbox: await stage.config.source.outbox(timeline.request.opening),
       fromTable,
       isStrict: true,
       keys: new Set(['a', 'c']),

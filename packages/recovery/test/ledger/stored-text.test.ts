@@ -1,5 +1,5 @@
 import type { Bookmark, HistoryEntry, HistoryStore, KeyMapping } from '@strandline/core';
-import type { ProgressConfig } from '@strandline/delivery';
+import { completeHistory, type ProgressConfig } from '@strandline/delivery';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { FakeStore } from '../../../delivery/test/helpers/fixtures.js';
 import { ExpiredKeysWriter } from '../../src/history/expired-keys-writer.js';
@@ -352,11 +352,11 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
     async play(lists) {
       const span = { id: 1, after: '0', through: '9', since: NOW, obsolete: false };
       let expiring: HistoryEntry[] = [];
-      const store = {
+      const store = completeHistory({
         state: () => Promise.resolve({ epoch: 1, spans: [span] }),
         rememberedChecksums: () => batches([{ id: '0', checksum: null }]),
         read: () => batches(expiring),
-      } as unknown as HistoryStore;
+      } as unknown as HistoryStore);
       const outbox = { read: () => Promise.resolve([{ id: '0', key: 'remembered', type: null }]) };
       const address = { lists, store, pipeline: PIPELINE };
       await (await notesOf(lists)).setOrigin('0');

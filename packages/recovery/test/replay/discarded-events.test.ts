@@ -40,6 +40,7 @@ function storeWith(marks: readonly DiscardedEvent[], recorded: Partial<RecordedI
       Promise.resolve(
         asked.filter(({ id, key }) => marks.some((mark) => mark.id === id && mark.key === key)),
       ),
+    accepted: () => Promise.resolve(new Map()),
     lookUp: () => Promise.resolve(new Map([['7', recorded]])),
   } as unknown as HistoryStore;
 }

@@ -2,7 +2,6 @@ import {
   UNDELIVERABLE_CHECKSUM,
   type DeadLetterOutcome,
   type HistorySpan,
-  type HistoryStore,
   type LogState,
   type OutboxEvent,
   type RecordedEntry,
@@ -18,6 +17,7 @@ import {
   pages,
   UNKNOWN_KEY,
   unlessStopped,
+  type CompleteHistory,
   type DeadLetterOperations,
   type EventName,
   type OperationsContext,
@@ -33,7 +33,7 @@ type Entry = Omit<RecordedEntry, 'span'> & EventName;
 /** Finds out from the SQL store what has become of events. */
 export class EventStates {
   readonly #context: OperationsContext;
-  readonly #store: HistoryStore;
+  readonly #store: CompleteHistory;
   readonly #deadLetters: DeadLetterOperations;
   readonly #config: PipelineConfig;
   /** Only for its order of positions. */
@@ -41,7 +41,7 @@ export class EventStates {
 
   constructor(
     context: OperationsContext,
-    store: HistoryStore,
+    store: CompleteHistory,
     deadLetters: DeadLetterOperations,
     config: PipelineConfig,
   ) {
