@@ -20,6 +20,7 @@ export const SOURCE_OPERATION: unique symbol = Symbol.for('strandline.sourceOper
 export interface OperationCheckpoints {
   /** @param operation `any server` is for a fact that a former primary knows as well, such as the name of the slot */
   load(pipeline: string, operation?: AbortSignal | 'any server'): Promise<StoredOwner | null>;
+  /** @param operation null checks the address even inside one */
   server?(operation?: AbortSignal | null): Promise<string>;
 }
 

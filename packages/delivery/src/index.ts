@@ -92,6 +92,7 @@ export { AggregateReader } from './partitions/aggregate-log.js';
 export { identityIn, joinPositions, partitionOf, requirePositions } from './partitions/aggregate-position.js';
 export { mapValues, openAll, partitionNumbers } from './partitions/per-partition.js';
 export { Lifecycle } from './runners/lifecycle.js';
+export { inOperation } from './checkpoint/operation.js';
 export { LogRunner } from './runners/log-runner.js';
 export type {
   EarlierLog,

@@ -138,7 +138,7 @@ export class PostgresSource implements Source {
         if (open.signal.aborted || !again)
           throw await explainRefusal(await explainStreamFailure(error, request), request, open);
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
-        request.connector.view?.unpin();
+        request.connector.connections.viewOf(operation)?.unpin();
       }
     }
   }

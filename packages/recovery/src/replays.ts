@@ -1,5 +1,12 @@
 import type { Logger } from '@strandline/core';
-import { openHandlers, PipelineError, Tasks, unlessStopped, type PipelineConfig } from '@strandline/delivery';
+import {
+  inOperation,
+  openHandlers,
+  PipelineError,
+  Tasks,
+  unlessStopped,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
 import { apartFrom, type HoldNote, type LivePipeline } from './replay/hold-store.js';
 import { LiveHold } from './replay/live-hold.js';
@@ -104,18 +111,22 @@ export class Replays {
       );
     }
     this.#running.set(name, null);
-    const opening = this.#open(request, isRecovery);
+    const ended = new AbortController();
+    const forget = (): void => {
+      ended.abort();
+      this.#running.delete(name);
+    };
+    const opening = this.#open(request, isRecovery, ended.signal);
     this.#tasks.add(opening.catch(() => undefined));
     try {
       const replay = await opening;
       this.#running.set(name, replay);
-      const forget = (): boolean => this.#running.delete(name);
       this.#tasks.add(replay.finished.then(forget, forget));
       // `close` may have been called while the replay was opening.
       if (this.#isClosing()) void replay.stop();
       return replay;
     } catch (error) {
-      this.#running.delete(name);
+      forget();
       throw this.#isClosing() ? this.#closed() : error;
     }
   }
@@ -130,14 +141,18 @@ export class Replays {
       const summary = await (await this.#start(request, false)).finished;
       return { ...previewOf(summary, this.#config, warningsOf(request)), complete: summary.complete };
     }
-    const config = this.#configFor(request, log);
+    const ended = new AbortController();
+    const config = this.#configFor(request, log, ended.signal);
     const closed = this.#openWork({ config, request, signal: this.#closing.signal, log }).then(
       async (opened) => {
         await opened.reader.close();
         return previewOf(opened, this.#config, warningsOf(request));
       },
     );
-    this.#tasks.add(closed.catch(() => undefined));
+    const end = (): void => {
+      ended.abort();
+    };
+    this.#tasks.add(closed.then(end, end));
     return unlessStopped({ name: this.#config.name, signal: this.#closing.signal }, () => closed);
   }
 
@@ -155,14 +170,14 @@ export class Replays {
     await this.#tasks.idle();
   }
 
-  async #open(request: ReplayRequest, isRecovery: boolean): Promise<RunningReplay> {
+  async #open(request: ReplayRequest, isRecovery: boolean, ended: AbortSignal): Promise<RunningReplay> {
     const log = this.#log.child({ replay: request.name });
     await this.#live.checkIdentity(request.dryRun);
     if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
     const warnings = warningsOf(request);
     for (const warning of warnings) log.warn({}, warning);
     const replay = {
-      config: this.#configFor(request, log),
+      config: this.#configFor(request, log, ended),
       live: this.#live,
       openWork: this.#openWork,
       request,
@@ -179,9 +194,10 @@ export class Replays {
     return new RunningReplay(replay, opened, preview);
   }
 
-  #configFor({ isLive }: ReplayRequest, log: Logger): PipelineConfig {
+  #configFor({ isLive }: ReplayRequest, log: Logger, ended: AbortSignal): PipelineConfig {
+    const config = inOperation(this.#config, () => ended);
     const opening = { pipeline: this.#config.name, signal: this.#closing.signal, log };
-    return isLive ? withPlannedRows(this.#config, opening) : this.#config;
+    return isLive ? withPlannedRows(config, opening) : config;
   }
 
   /** A rebuild through a named handler keeps no live event waiting, but a key has only one of those at a time too. */

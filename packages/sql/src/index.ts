@@ -30,7 +30,7 @@ export {
 export type { Connections } from './owner/connections.js';
 export type { Pool } from './owner/pool.js';
 export type { Connected, Session } from './owner/session.js';
-export { ServerChange, type View } from './owner/view.js';
+export { ServerChange, View } from './owner/view.js';
 export { MYSQL_SERVER, reachedMysql } from './connect/mysql-server.js';
 export { BLOCKED_REMEDY, lockSeconds, lockTimeout, watchSocket } from './connect/abandoned.js';
 export { MysqlClient, type MysqlClientSettings } from './connect/mysql-client.js';

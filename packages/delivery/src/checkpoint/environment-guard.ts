@@ -3,6 +3,7 @@ import {
   StrandlineError,
   type Logger,
   type OffsetSeed,
+  type OperationCheckpoints,
   type UrlDatabase,
   type UrlDatabaseFacts,
 } from '@strandline/core';
@@ -78,8 +79,7 @@ export class EnvironmentGuard {
 
   /** A first look, which needs only the SQL store. */
   async #seemsShared(): Promise<boolean> {
-    const checkpoint = (await checkpointsOf(this.#config)?.load(this.#config.name).catch(unknown))
-      ?.checkpoint;
+    const checkpoint = (await this.#loadOwner())?.checkpoint;
     return checkpoint ? (await this.#otherDatabase(checkpoint)) !== null : false;
   }
 
@@ -163,13 +163,15 @@ export class EnvironmentGuard {
     return mismatch?.mayHaveMoved === false ? mismatch.differences.join('; ') : null;
   }
 
+  #loadOwner(): Promise<Stored['owner']> | undefined {
+    const checkpoints: OperationCheckpoints | undefined = checkpointsOf(this.#config);
+    return checkpoints?.load(this.#config.name, 'any server').catch(unknown);
+  }
+
   /** Commands on one store keep working while the other is down, and report their own store's error. */
   async #load(): Promise<Stored> {
     const { name, offsets } = this.#config;
-    const [saved, owner = null] = await Promise.all([
-      offsets.load(name).catch(unknown),
-      checkpointsOf(this.#config)?.load(name).catch(unknown),
-    ]);
+    const [saved, owner = null] = await Promise.all([offsets.load(name).catch(unknown), this.#loadOwner()]);
     return { saved, owner };
   }
 }

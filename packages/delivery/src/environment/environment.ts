@@ -5,12 +5,14 @@ import {
   type SourceDatabase,
   SOURCE_DEFAULTS,
   type DatabaseIdentity,
+  type OperationCheckpoints,
   type RegisteredPipeline,
   type Source,
   type SourceDefaults,
 } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { overlay } from '../support/overlay.js';
+import { withRequestFields } from '../support/request-fields.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import { OffsetNames } from './offset-names.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
@@ -39,7 +41,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
         identity = undefined;
         throw error;
       }));
-  const { checkpoints } = deadLetters;
+  const checkpoints: OperationCheckpoints | undefined = deadLetters.checkpoints;
   const names = new OffsetNames(pipeline, { offsets: parts.offsets, checkpoints, identify });
   const offsets = overlay(scopedOffsets(parts.offsets, names, pipeline), {
     close(): Promise<void> {
@@ -52,6 +54,11 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       if ((await (await identify()).relate(one.offset)) !== 'other') return one;
     return null;
   };
+  const defaults: SourceDefaults = {
+    savedIdentity: async (name) =>
+      ((await offsets.load(name)) ?? (await checkpoints?.load(name, 'any server'))?.checkpoint)?.identity ??
+      null,
+  };
   return {
     offsets,
     deadLetters: recordingScope(deadLetters, names),
@@ -60,10 +67,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       hasOwnStore: isStoreImplied || followsUrl(deadLetters, database),
       formerOffset,
     },
-    source: withDefaults(source, {
-      savedIdentity: async (name) =>
-        ((await offsets.load(name)) ?? (await checkpoints?.load(name))?.checkpoint)?.identity ?? null,
-    }),
+    source: withRequestFields(source, () => ({ [SOURCE_DEFAULTS]: defaults })),
   };
 }
 
@@ -74,19 +78,4 @@ function followsUrl(store: DeadLetterStore, database: SourceDatabase): boolean {
     store.name === own.name &&
     (database.kind === 'postgres' || [null, schemaOf(own)].includes(schemaOf(store)))
   );
-}
-
-/** Every method of a source takes one request, or nothing. */
-function withDefaults(source: Source, defaults: SourceDefaults): Source {
-  const marking = <Part extends object>(part: Part): Part =>
-    new Proxy(overlay(part, {}), {
-      get(target, name): unknown {
-        const member: unknown = Reflect.get(target, name);
-        if (name === 'urlDatabase') return source.urlDatabase && marking(source.urlDatabase);
-        if (typeof member !== 'function') return member;
-        return (request?: object, ...rest: unknown[]): unknown =>
-          Reflect.apply(member, part, [{ ...request, [SOURCE_DEFAULTS]: defaults }, ...rest]);
-      },
-    });
-  return marking(source);
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type {
-  CheckpointStore,
+  OperationCheckpoints,
   DatabaseIdentity,
   OffsetStore,
   RegisteredPipeline,
@@ -28,7 +28,7 @@ const PLAIN = '';
 interface Stores {
   /** As they were configured. */
   readonly offsets: OffsetStore;
-  readonly checkpoints: CheckpointStore | undefined;
+  readonly checkpoints: OperationCheckpoints | undefined;
   readonly identify: () => Promise<DatabaseIdentity>;
 }
 
@@ -90,7 +90,7 @@ export class OffsetNames {
   async #resolve(name: string): Promise<string> {
     const { offsets, checkpoints, identify } = this.#stores;
     const database = await identify();
-    const checkpoint = (await checkpoints?.load(name))?.checkpoint ?? null;
+    const checkpoint = (await checkpoints?.load(name, 'any server'))?.checkpoint ?? null;
     const isOwn = checkpoint !== null && (await database.relate(checkpoint)) === 'same';
     if (isOwn && scopeIn(checkpoint) !== PLAIN) return scopeIn(checkpoint);
     // A reset leaves only the offset that it has replaced.

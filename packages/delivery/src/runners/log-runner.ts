@@ -8,6 +8,7 @@ import {
 import { pause } from '@strandline/core/timing';
 import { ControlMemory } from '../checkpoint/control-memory.js';
 import { OffsetClaim } from '../checkpoint/offset-claim.js';
+import { inOperation } from '../checkpoint/operation.js';
 import { checkpointsOf } from '../checkpoint/progress.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
 import { storedAs } from '../config/config.js';
@@ -52,12 +53,15 @@ export class LogRunner implements Runner {
   /** The current session or, unless `#owned`, the last one. */
   #session: Session | null = null;
   #owned = false;
+  /** Aborts when the current attempt to open has ended. Each attempt is one operation. */
+  #attempt = AbortSignal.abort();
   /** The error code of the last attempt to open, while it is being retried. */
   #notOpened: string | null = null;
 
   constructor(options: LogRunnerOptions) {
-    const { config, lifecycle, log, recovery } = options;
-    this.#options = options;
+    const { lifecycle, log, recovery } = options;
+    const config = inOperation(options.config, () => this.#attempt);
+    this.#options = { ...options, config };
     this.offsets = config.offsets;
     this.#storeServers = new StoreServers(checkpointsOf(config));
     this.#controls = new ControlMemory(this.offsets.controls, config.name, log);
@@ -129,9 +133,12 @@ export class LogRunner implements Runner {
   async #acquireWithRetries(): Promise<Acquired | null> {
     const { lifecycle, parent, log } = this.#options;
     for (let attempt = 0; ; attempt += 1) {
+      const ended = new AbortController();
+      this.#attempt = ended.signal;
       try {
         return await this.#acquire();
       } catch (error) {
+        ended.abort();
         if (lifecycle.signal.aborted) return null;
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
         if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
@@ -139,6 +146,8 @@ export class LogRunner implements Runner {
         const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
         log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
         await pause(delay, lifecycle.signal);
+      } finally {
+        ended.abort();
       }
     }
   }

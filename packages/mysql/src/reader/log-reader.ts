@@ -44,6 +44,7 @@ export class MysqlLogReader implements LogReader {
   readonly #server: ServerConditions;
   readonly #batches: AsyncGenerator<SourceBatch>;
   readonly #signal: AbortSignal;
+  #released: Promise<void> | undefined;
   #start: Position;
   /** The requested start time in Unix seconds, until the first event that committed at or after it has been found. */
   #since: number | null;
@@ -149,9 +150,9 @@ export class MysqlLogReader implements LogReader {
     return from === null || to === null ? null : this.#files.bytesBetween(from, to);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#end();
-    return Promise.resolve();
+    await this.#released;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -161,7 +162,7 @@ export class MysqlLogReader implements LogReader {
   readonly #end = (): void => {
     this.#signal.removeEventListener('abort', this.#end);
     this.#server.close();
-    this.#log.close();
+    this.#released ??= this.#log.release();
   };
 
   /**

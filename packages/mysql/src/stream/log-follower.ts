@@ -1,4 +1,5 @@
 import { StrandlineError, type Position, type SourceBatch } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { Reconnector } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import type { ServerFacts } from '../catalog/server.js';
@@ -13,6 +14,9 @@ import type { MysqlPending } from '../protocol/pending.js';
 import type { PositionOrder } from '../position/position-order.js';
 import { formatPosition, parseLogPosition, parsePosition, type LogPosition } from '../position/position.js';
 import { VisibilityGate } from './visibility-gate.js';
+
+/** Milliseconds that `release` waits for a query to end. */
+const LAST_QUERY = 200;
 
 interface FollowRequest {
   readonly live: Omit<LiveLogOptions, 'start' | 'layouts'>;
@@ -37,6 +41,8 @@ export class LogFollower {
   readonly #request: FollowRequest;
   readonly #pending: MysqlPending;
   readonly #closing = new AbortController();
+  /** The latest use of the session. None begins after `close`. */
+  #querying: Promise<void> = Promise.resolve();
   #watch: ContinuityWatch | null = null;
   /** The first events of the dump were already handed over, before a reconnect or by another process. */
   #catchingUp: boolean;
@@ -65,7 +71,7 @@ export class LogFollower {
     });
   }
 
-  /** Yields batches until `close` is called. */
+  /** Yields batches until `close` or `release` is called. A caller that stops early must call one of them. */
   async *read(): AsyncGenerator<SourceBatch> {
     try {
       while (!this.#isClosed()) {
@@ -81,7 +87,7 @@ export class LogFollower {
       }
     } finally {
       // `close` misses a connection that was still being opened.
-      this.#disconnect();
+      if (this.#isClosed()) this.#disconnect();
     }
   }
 
@@ -115,6 +121,18 @@ export class LogFollower {
     this.#disconnect();
   }
 
+  /** Like `close`, but returns the session to its pool. An operation opens one reader after another. */
+  async release(): Promise<void> {
+    if (this.#isClosed()) return;
+    const sql = this.#connected?.sql;
+    this.#connected = null;
+    this.close();
+    if (sql === undefined) return;
+    if (await within(LAST_QUERY, this.#querying).catch(() => false))
+      await this.#request.live.connector.release(sql);
+    else sql.destroy();
+  }
+
   #disconnect(): void {
     this.#live?.close();
     this.#live = null;
@@ -137,7 +155,8 @@ export class LogFollower {
     const isVisible = live.config.visibility === 'committed' ? gate.isVisible : always;
     while (!this.#isClosed()) {
       if (this.#interruption !== null) throw this.#interruption;
-      if (watch.due) await watch.check(this.#position);
+      if (watch.due) await (this.#querying = watch.check(this.#position));
+      if (this.#isClosed()) return;
       check();
       const taken = this.#pending.take(isVisible);
       if (taken !== null) {
@@ -145,7 +164,7 @@ export class LogFollower {
         const batch = this.#catchingUp ? this.#withoutKnown(taken) : taken;
         const end = endOf(batch);
         if (end !== null && !watch.covers(end)) {
-          await watch.extend(this.#position, batch.events.length > 0);
+          await (this.#querying = watch.extend(this.#position, batch.events.length > 0));
           check();
         }
         this.#resume = end ?? this.#resume;
@@ -154,7 +173,8 @@ export class LogFollower {
         continue;
       }
       const waiting = this.#pending.first;
-      if (waiting !== null) await gate.untilVisible(waiting, () => watch.due || this.#isClosed());
+      if (waiting !== null)
+        await (this.#querying = gate.untilVisible(waiting, () => watch.due || this.#isClosed()));
       else await this.#next(log);
     }
   }

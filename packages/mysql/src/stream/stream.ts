@@ -105,9 +105,13 @@ export class MysqlStream implements SourceStream {
 
   async *#readAll(): AsyncGenerator<SourceBatch> {
     if (this.#options.snapshot !== null) yield* this.#readSnapshot(this.#options.snapshot.read());
-    for await (const batch of this.#log.read()) {
-      this.#options.tracker.add(batch);
-      yield batch;
+    try {
+      for await (const batch of this.#log.read()) {
+        this.#options.tracker.add(batch);
+        yield batch;
+      }
+    } finally {
+      this.#log.close();
     }
   }
 

@@ -46,7 +46,7 @@ export async function deliverRepair(
   let stalled = 0;
   let behind: SavedProgress['behind'] = null;
   const hasLeft = async (): Promise<boolean> => {
-    const progress = await loadProgress(config);
+    const progress = await loadProgress(context.config);
     const { offset } = progress;
     ({ behind } = progress);
     const count = offset === null ? null : settledRows(offset, start.plan, rows);

@@ -1,4 +1,10 @@
-import { PipelineError, Tasks, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
+import {
+  inOperation,
+  PipelineError,
+  Tasks,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import {
   acceptReformatted,
   asGap,
@@ -125,15 +131,20 @@ export class VerifyOperations {
       );
     const { signal: closing, log, identity } = this.#context;
     const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
+    const ended = new AbortController();
+    const config = inOperation(this.#config, () => ended.signal);
     const result = identity.checkEnvironment(intent).then(async () => {
-      const context = await openContext(this.#config, signal, log);
+      const context = await openContext(config, signal, log);
       try {
         return await work(context);
       } finally {
         await context.outbox.close();
       }
     });
-    this.#tasks.add(result.catch(() => undefined));
+    const end = (): void => {
+      ended.abort();
+    };
+    this.#tasks.add(result.then(end, end));
     return result;
   }
 }

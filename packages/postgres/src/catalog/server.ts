@@ -114,11 +114,11 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
   // The timeline of a primary cannot change while it runs, but the end of its log does.
   let walEnd: Lsn | undefined;
   const read = async (): ReturnType<typeof inspectReplication> => {
-    const found = await inspectReplication(connector, sql);
+    const found = await inspectReplication(connector, sql, server);
     ({ walEnd } = found);
     return found;
   };
-  const facts = await (connector.view?.once(`timeline since ${server.startedAt}`, read) ?? read());
+  const facts = await connector.connections.once('timeline', server.startedAt, read);
   walEnd ??=
     parseLsn((await selectRow<{ lsn: string }>(sql, 'select pg_current_wal_flush_lsn() as lsn')).lsn) ?? 0n;
   return { ...server, ...facts, walEnd };
@@ -128,9 +128,10 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
 async function inspectReplication(
   connector: Connector,
   sql: pg.Client,
+  { startedAt }: ServerState,
 ): Promise<Omit<ServerFacts, keyof ServerState>> {
   const { target } = connector;
-  const client = await connector.replication().catch(async (error: unknown) => {
+  const client = await connector.replication(startedAt).catch(async (error: unknown) => {
     if (!(error instanceof PostgresSourceError) || error.code !== 'PG_PRIVILEGE') throw error;
     throw connectError(error.cause, target, await replicationRemedy(sql));
   });

@@ -3,10 +3,11 @@ import { invariant } from '@strandline/core';
 import {
   endClient,
   postgresLiteral,
+  type Connections,
   type PostgresEndpoint,
   type PostgresLogin,
   type SessionSettings,
-  type View,
+  View,
 } from '@strandline/sql';
 import pg from 'pg';
 import { connectError } from './connect-errors.js';
@@ -51,18 +52,20 @@ export interface Connector {
   readonly target: string;
   /** The name of these sessions in pg_stat_activity: `strandline/<pipeline>/<instance>`. */
   readonly applicationName: string;
-  /** While the connector serves an operation, all of its sessions are with one server. */
-  readonly view: View | undefined;
+  readonly connections: Connections;
   /** For a reader of the log that has opened. It checks the continuity of each new connection, and so may follow a failover. */
   leaveView(): void;
-  /** Borrows an SQL session. The caller releases or ends it. Rejects with a PostgresSourceError. */
+  /**
+   * Borrows an SQL session, which the caller releases or ends. While the connector serves an operation, all are with one server.
+   * Rejects with a PostgresSourceError.
+   */
   sql(): Promise<pg.Client>;
   /** Call it once, when nothing can use the session any more. Never rejects. */
   release(sql: pg.Client): Promise<void>;
   /** Runs a short query on whichever server, taking turns with other pipelines. */
   poll<T>(query: (sql: pg.Client) => Promise<T>, signal: AbortSignal): Promise<T>;
-  /** Opens a session for replication commands and simple queries. Rejects with a PostgresSourceError. */
-  replication(): Promise<pg.Client>;
+  /** Opens a session for replication commands and simple queries. Rejects with a PostgresSourceError, also if it is not with `server`. */
+  replication(server?: string): Promise<pg.Client>;
   /**
    * The config for one streaming client, with the host and TLS mode of this connector's latest session. Open a
    * session first, and read this again for each client.
@@ -132,9 +135,9 @@ export function createConnector(
     invariant(login !== undefined, 'A session was released that no connector had opened.');
     await pool.release(login, await makeReusable(client));
   };
-  const replication = async (): Promise<pg.Client> => {
+  const replication = async (server?: string): Promise<pg.Client> => {
     const { client, session } = await open({ ...withQueryTimeout, ...REPLICATION });
-    view()?.admit(session);
+    (server === undefined ? view() : new View(server))?.admit(session);
     return client;
   };
 
@@ -152,9 +155,7 @@ export function createConnector(
         options: [walSenderTimeout(options.answerTimeout), clientConfig.options].join(' '),
       };
     },
-    get view() {
-      return view();
-    },
+    connections,
     leaveView: () => (operation = undefined),
     sql: () => borrow().catch(explain),
     release,
@@ -162,7 +163,7 @@ export function createConnector(
       const { client } = await pool.take((login) => open(withQueryTimeout, login).catch(explain), signal);
       return query(client).finally(() => release(client));
     },
-    replication: () => replication().catch(explain),
+    replication: (server) => replication(server).catch(explain),
   };
 }
 

@@ -19,7 +19,10 @@ export async function explainStreamFailure(error: unknown, request: SessionReque
   // Errors that already have a code, such as those of the offset store, pass through.
   if (error instanceof StrandlineError || !(error instanceof Error)) return error;
   if (isTransient(error)) return statementError(error, connector.target);
-  if (['login', 'tls'].includes(postgresErrorKind(error))) return connectError(error, connector.target);
+  // The stream's own login can be the first one since a password or a privilege has changed.
+  const isLogin = (error as { readonly routine?: string }).routine === 'InitPostgres';
+  if (isLogin || ['login', 'locked-out', 'tls'].includes(postgresErrorKind(error)))
+    return connectError(error, connector.target);
   if (postgresErrorKind(error) === 'object-state') {
     const isGone = await withSession(connector, (sql) => hasLostItsLog(sql, request)).catch(() => false);
     if (isGone) return slotLost(slot, error.message, error);

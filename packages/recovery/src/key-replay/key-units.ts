@@ -1,4 +1,4 @@
-import type { Offset, Position } from '@strandline/core';
+import type { Offset, Position, OperationCheckpoints } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import { v7 as uuidv7 } from 'uuid';
 import { pinWhileUnfinished } from '../history/pin.js';
@@ -142,7 +142,9 @@ export class KeyUnits implements Units {
     this.#isSaved = request.dryRun;
     if (request.dryRun) return;
     await this.#loadOwnOffset();
-    if ((await checkpointsOf(config)?.server?.()) !== plan.settings.server)
+    const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
+    // A former primary that stays up has the effects too, so only a new login can tell.
+    if ((await checkpoints?.server?.(null)) !== plan.settings.server)
       throw new PipelineError(
         'REPLAY_EFFECTS_LOST',
         `The SQL store failed over or restarted during the replay ${request.name}, and may have lost effects that the replay had applied.`,

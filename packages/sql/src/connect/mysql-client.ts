@@ -29,7 +29,7 @@ const KILL_TIMEOUT = 2_000;
 /** The characters by which a statement is recognized in the process list. */
 const KILL_PREFIX = 64;
 /** Statements that leave something behind in their session. */
-const STATEFUL = /^(set|start|lock|prepare|select get_lock)\b/;
+const STATEFUL = /^(set|lock|prepare|select get_lock)\b/;
 
 /**
  * One connection to MySQL or MariaDB. Queries have a timeout, because a connection can die silently at any time, and a
@@ -45,6 +45,7 @@ export class MysqlClient {
   #endpoint: Endpoint | null = null;
   readonly #listeners = new Set<(error: unknown) => void>();
   #hasState = false;
+  #isInTransaction = false;
   /** Set by `connect`. */
   session!: Session;
 
@@ -120,7 +121,7 @@ export class MysqlClient {
 
   /** Whether it is idle, and as it was after the login, so that another user can have it. */
   get isReusable(): boolean {
-    return this.#sent.size === 0 && this.#listeners.size === 0 && !this.#hasState;
+    return this.#sent.size === 0 && this.#listeners.size === 0 && !this.#hasState && !this.#isInTransaction;
   }
 
   /** Puts values in place of the `?` marks. It escapes with backslashes, so it is unsafe with NO_BACKSLASH_ESCAPES. */
@@ -150,6 +151,7 @@ export class MysqlClient {
   ): Promise<{ readonly rows: unknown[]; readonly changed: number }> {
     const query = { values: null, ...options };
     this.#hasState ||= STATEFUL.test(query.sql);
+    this.#isInTransaction ||= query.sql.startsWith('start transaction');
     this.#sent.add(query);
     const pending = this.#call<QueryResult>((done) => {
       // Without null, mysql2 searches the whole text for placeholders.
@@ -159,6 +161,7 @@ export class MysqlClient {
       });
     });
     const result = await this.inTime(pending, timeout);
+    if (query.sql === 'commit') this.#isInTransaction = false;
     return Array.isArray(result) ? { rows: result, changed: 0 } : { rows: [], changed: result.affectedRows };
   }
 

@@ -31,6 +31,7 @@ export class Connections {
   readonly #pools = new Map<string, Pool<Connected>>();
   readonly #views = new WeakMap<AbortSignal, View>();
   readonly #holders = new Set<object>();
+  readonly #facts = new Map<string, { readonly server: string; readonly value: unknown }>();
   #reached = this.#newSample();
   /** Both last from the first open session to the last. */
   #watching = new AbortController();
@@ -74,6 +75,7 @@ export class Connections {
   async leave(holder: object): Promise<void> {
     if (!this.#holders.delete(holder) || this.#holders.size > 0) return;
     this.#reached = this.#newSample();
+    this.#facts.clear();
     await Promise.all([...this.#pools.values()].map((pool) => pool.close()));
   }
 
@@ -86,6 +88,15 @@ export class Connections {
       operation.addEventListener('abort', () => void this.leave(operation), { once: true });
     }
     return this.#views.get(operation);
+  }
+
+  /** Reads a fact that cannot change while a server runs. It is kept as long as the pools are. */
+  async once<T>(name: string, server: string, read: () => Promise<T>): Promise<T> {
+    const known = this.#facts.get(name);
+    if (known?.server === server) return known.value as T;
+    const value = await read();
+    if (this.#holders.size > 0) this.#facts.set(name, { server, value });
+    return value;
   }
 
   /** Registers a new session. If it has reached another server than the open ones, the address is checked. Never rejects. */

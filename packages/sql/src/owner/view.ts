@@ -14,10 +14,13 @@ export class ServerChange extends Error {
  */
 export class View {
   /** Null until a login has shown where the address leads. */
-  server: string | null = null;
+  server: string | null;
   /** The operation reads its source at this address, and not only its SQL store. */
   hasSource = false;
-  readonly #facts = new Map<string, unknown>();
+
+  constructor(server: string | null = null) {
+    this.server = server;
+  }
 
   /** Closes a session with another server, and throws `ServerChange`. */
   admit(session: Session): void {
@@ -25,13 +28,6 @@ export class View {
     if (session.server === this.server) return;
     void session.end();
     throw new ServerChange();
-  }
-
-  /** Reads a fact that cannot change while the server runs. */
-  async once<T>(name: string, read: () => Promise<T>): Promise<T> {
-    const key = `${String(this.server)} ${name}`;
-    if (!this.#facts.has(key)) this.#facts.set(key, await read());
-    return this.#facts.get(key) as T;
   }
 
   /** For an operation that starts over, and keeps nothing that it has concluded. */
