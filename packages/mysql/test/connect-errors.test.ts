@@ -36,8 +36,13 @@ describe('a failed connect', () => {
 
   it.each([
     [1040, 'Too many connections', 'raise max_connections'],
-    [1203, 'User app already has more than…', 'with max_user_connections 20'],
-    [1226, "User 'app' has exceeded the 'max_user_connections' resource", 'with max_user_connections 20'],
+    [1203, 'User app already has more than…', '@@global.max_user_connections + 20'],
+    [1226, "User 'app' has exceeded the 'max_user_connections' resource", 'with max_user_connections 0'],
+    [
+      1226,
+      "User 'app' has exceeded the 'max_user_connections' resource (current value: 30)",
+      'with max_user_connections 50',
+    ],
     [1226, "User 'app' has exceeded the 'max_questions' resource", 'max_queries_per_hour 0'],
   ])('at the limit %i (%s) says how to raise it', (errno, message, remedy) => {
     expect(connectError(serverError(errno, message), TARGET).remedy).toContain(remedy);

@@ -119,7 +119,7 @@ describe('transient errors', () => {
 });
 
 it.each([
-  ['too many connections for role "app"', 'alter role "app" connection limit 20;'],
+  ['too many connections for role "app"', 'alter role "app" connection limit -1;'],
   ['too many connections for database "shop"', 'alter database "shop" connection limit -1;'],
   ['number of requested standby connections exceeds "max_wal_senders"', 'raise max_wal_senders'],
   ['sorry, too many clients already', 'raise max_connections'],
