@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findNewPrimary, isBalanced } from '../src/index.js';
+import { findNewPrimary, isBalanced } from '../src/owner/address-watch.js';
 
 /** Each letter is what one new connection reaches, in a cycle: a primary in upper case, a replica in lower case, `-` nothing. */
 test.each([

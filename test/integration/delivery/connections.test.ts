@@ -253,7 +253,7 @@ describe('Postgres with TLS', () => {
     const hosts = `:${String(standby.port)},127.0.0.1:${String(server.port)}/`;
     const both = standby.url.replace(/:\d+\//, hosts);
     const portOf = async (endpoint: PostgresEndpoint): Promise<number> => {
-      const { client } = await endpoint.connect({ connectionTimeoutMillis: 10_000 });
+      const { client } = await endpoint.open({ connectionTimeoutMillis: 10_000 });
       await endClient(client);
       return client.port;
     };

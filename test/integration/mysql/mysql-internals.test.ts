@@ -192,27 +192,21 @@ test('a dump is ended by closing its socket and interrupting it, never by KILL C
   );
 });
 
-test('a dump that ends during a query of its second connection is still interrupted, and prints nothing', async () => {
+test('a dump that ends during a query of its session still ends on the server, and prints nothing', async () => {
   const printed = vi.spyOn(console, 'error');
-  const sockets: Socket[] = [];
-  let sent = '';
+  const dumps: number[] = [];
   changeZongji((zongji) => {
-    const control = zongji['ctrlConnection'] as {
-      stream: Socket;
-      query(sql: string, done: () => void): void;
-    };
-    const write = control.stream.write.bind(control.stream);
-    control.stream.write = (bytes: Buffer) => {
-      if (!control.stream.writableEnded) sent += bytes.toString('latin1');
-      return write(bytes);
-    };
-    sockets.push(control.stream);
+    dumps.push((zongji['connection'] as { threadId: number }).threadId);
+    const control = zongji['ctrlConnection'] as { query(sql: string, done: () => void): void };
     control.query('do sleep(0.3)', () => undefined);
   });
   await using pipeline = pipelineOf([], new TestLog());
   await pipeline.start();
   await pipeline.stop();
-  await waitUntil('those connections are closed', () => sockets.every(({ destroyed }) => destroyed));
+  await db.waitFor(
+    'the server has ended the dumps',
+    'select count(*) = 0 from information_schema.processlist where id in (?)',
+    [dumps],
+  );
   expect(printed).not.toHaveBeenCalled();
-  expect(sent).toContain('kill query');
 });

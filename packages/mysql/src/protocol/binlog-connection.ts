@@ -161,7 +161,7 @@ export class BinlogConnection {
     if (this.#ended) return;
     this.#ended = true;
     clearInterval(this.#timer);
-    stopDump(this.#zongji, this.#isOnServer ? this.#session.driverConnection : null);
+    stopDump(this.#zongji, this.#isOnServer);
     this.#listener.ended(error);
     this.#failed(error);
   }

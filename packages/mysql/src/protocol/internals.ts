@@ -155,6 +155,7 @@ export function controlOf({ driverConnection: session, loginOptions }: MysqlClie
 
 interface ZongjiConnections {
   readonly connection: (Connection & { readonly stream: Socket }) | null;
+  readonly ctrlConnection: Pick<Connection, 'query'> | null;
 }
 
 /**
@@ -162,12 +163,12 @@ interface ZongjiConnections {
  * thread may be about to write to it, and binlog data would reach whichever client connects next. After KILL QUERY the
  * thread closes the descriptor itself. The closed socket ends a dump that is blocked in a write.
  *
- * @param control null unless it is known to be on the dump's server, where alone the id is valid
+ * @param isOnServer whether the dump is known to be on the session's server, where alone its id is valid
  */
-export function stopDump(zongji: ZongJi, control: Connection | null): void {
-  const { connection } = zongji as unknown as ZongjiConnections;
+export function stopDump(zongji: ZongJi, isOnServer: boolean): void {
+  const { connection, ctrlConnection } = zongji as unknown as ZongjiConnections;
   if (connection?.threadId) {
-    control?.query(`kill query ${String(connection.threadId)}`, () => undefined);
+    if (isOnServer) ctrlConnection?.query(`kill query ${String(connection.threadId)}`, () => undefined);
     // zongji kills only a connection that has an id.
     connection.threadId = 0;
   }

@@ -25,7 +25,7 @@ interface LogRequest {
 export interface ConnectedLog {
   /** Paused until the caller resumes it. */
   readonly log: LiveLog;
-  /** The session on which the server was checked. The caller destroys it after closing the log. */
+  /** The session on which the server was checked. The caller ends it after closing the log. */
   readonly sql: MysqlClient;
   readonly layouts: LogPoint | null;
   readonly continuity: Continuity;

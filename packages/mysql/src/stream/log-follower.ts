@@ -136,7 +136,8 @@ export class LogFollower {
   #disconnect(): void {
     this.#live?.close();
     this.#live = null;
-    this.#connected?.sql.destroy();
+    // The statement that interrupts the dump may still be queued there.
+    void this.#connected?.sql.end();
     this.#watch?.close();
   }
 

@@ -206,7 +206,7 @@ async function claimLog(
     return { offset, from, identity: {}, snapshot: null, connected };
   } catch (error) {
     connected.log.close();
-    connected.sql.destroy();
+    await live.connector.release(connected.sql);
     throw error;
   }
 }

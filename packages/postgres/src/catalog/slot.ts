@@ -73,8 +73,13 @@ export async function readSlot(sql: pg.Client, name: string): Promise<SlotFacts 
 
 /** The slot, or null if there is none or it is still being created. Throws if a pipeline can never read it. */
 export async function findSlot(sql: pg.Client, name: string): Promise<SlotFacts | null> {
-  const slot = await readSlot(sql, name);
+  return usableSlot(await readSlot(sql, name));
+}
+
+/** `findSlot` for a slot that has just been read. */
+export function usableSlot(slot: SlotFacts | null): SlotFacts | null {
   if (slot === null) return null;
+  const { name } = slot;
   const mismatch = slotMismatch(slot);
   if (mismatch === null && isLost(slot)) throw slotLost(name, slot.invalidation);
   if (mismatch === null) return slot.confirmed === 0n ? null : slot;

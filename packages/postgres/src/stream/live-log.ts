@@ -2,7 +2,7 @@ import type { Logger, Position, SourceBatch, SourceStatus } from '@strandline/co
 import { StartOverError } from '@strandline/source-kit';
 import type pg from 'pg';
 import { balancedAddress, endClient } from '@strandline/sql';
-import { findSlot, readSlot } from '../catalog/slot.js';
+import { readSlot, usableSlot } from '../catalog/slot.js';
 import { isOverdue, isTransient, isWaitedOut } from '../connection/connect-errors.js';
 import { poolerHazard } from '../connection/pooler.js';
 import { isPooled } from '../connection/session-settings.js';
@@ -316,13 +316,6 @@ export class LiveLog {
     return result;
   }
 
-  /** The server silently starts at the slot's position if that is later, as it is after a repair has replaced the slot. */
-  async #refuseMovedSlot(name: string): Promise<void> {
-    const slot = await findSlot(this.sql, name);
-    if (slot === null || slot.confirmed > this.#confirmation.wanted)
-      throw new StartOverError('the slot has moved since it was checked');
-  }
-
   async #start(): Promise<void> {
     const { request, resume, slot = request.slot } = this.#options;
     await this.#replication.start({
@@ -332,8 +325,7 @@ export class LiveLog {
       start: resume.lsn,
       deadline: request.config.silenceTimeout,
     });
-    await this.#refuseOtherServer(slotName(slot));
-    if (typeof slot === 'string') await this.#refuseMovedSlot(slot);
+    await this.#checkSlot(slot);
     await this.release();
     const timeout = this.session.server.walSenderTimeout;
     const { silenceTimeout } = request.config;
@@ -393,10 +385,15 @@ export class LiveLog {
     this.#isReadOnly = await isReadOnly(this.sql);
   }
 
-  /** During a failover two connections to one address can reach different servers, and only one of them was checked. */
-  async #refuseOtherServer(slot: string): Promise<void> {
-    const reader = (await readSlot(this.sql, slot))?.reader ?? null;
-    if (reader === null && this.#failure === null)
+  async #checkSlot(slot: string | SessionSlot): Promise<void> {
+    const found = await readSlot(this.sql, slotName(slot));
+    // During a failover two connections to one address can reach different servers, and only one of them was checked.
+    if ((found?.reader ?? null) === null && this.#failure === null)
       throw new Error('Connection terminated: the stream does not come from the server that was checked');
+    if (typeof slot !== 'string') return;
+    // The server silently starts at the slot's position if that is later, as it is after a repair has replaced the slot.
+    const usable = usableSlot(found);
+    if (usable === null || usable.confirmed > this.#confirmation.wanted)
+      throw new StartOverError('the slot has moved since it was checked');
   }
 }

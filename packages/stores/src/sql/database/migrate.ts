@@ -4,6 +4,7 @@ import {
   migrationScript,
   planMigrations,
   type Catalog,
+  type Migration,
   type MigrationSession,
   type StoredVersions,
   type VersionedSchema,
@@ -35,14 +36,14 @@ export async function migrate(
 ): Promise<MigrationReport> {
   const report = await pendingMigrations(transactions, namespace, group);
   if (report.sql === '') return report;
-  await refuseLostTables(transactions, namespace, group, report.sql);
+  if (report.from !== null) await refuseLostTables(transactions, namespace, group, report.sql);
   // Another process may create it at the same time. If it is still missing, the migration says so.
   if (report.from === null && namespace.createsSchema === true)
     await transactions.run((session) => createSchema(session, namespace)).catch(() => undefined);
   try {
     await transactions.run(async (session) => {
       await checkDatabase(session, namespace);
-      await applyMigrations(session, schemaOf(namespace, group));
+      await applyMigrations(session, atOnce(schemaOf(namespace, group)));
     });
     return report;
   } catch (error) {
@@ -58,6 +59,18 @@ export async function migrate(
       { cause },
     );
   }
+}
+
+/** Postgres creates new tables in one round trip. A change of existing ones can be slow, so each statement keeps its own timeout. */
+function atOnce(schema: VersionedSchema): VersionedSchema {
+  const joined = (migration: Migration): Migration => ({
+    ...migration,
+    pending(state) {
+      const statements = migration.pending(state);
+      return state.version === null && statements.length > 0 ? [statements.join(';\n')] : statements;
+    },
+  });
+  return schema.dialect === 'postgres' ? { ...schema, migrations: schema.migrations.map(joined) } : schema;
 }
 
 /** It looks first, because even `if not exists` needs the privilege. */
