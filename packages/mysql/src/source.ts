@@ -153,7 +153,14 @@ export class MysqlSource implements Source {
       const facts = await inspectServer(connector, sql, this.#config.metadata);
       const identity = identityOf(facts, await findSourceTables(sql, this.#config));
       const isOwned = (await lockHolder(sql, lockName(identity.table, request.pipeline))) !== null;
-      const server = this.#current(sql, facts);
+      // `stamp` is called after this session has been released.
+      const later = (file: string): Promise<number | null> =>
+        withSession(connector, async (other) =>
+          other.session.server === sql.session.server
+            ? this.#current(other, facts).creationTimeOf(file)
+            : null,
+        );
+      const server = { sql, facts, creationTimeOf: later };
       return { ...(await readLogState(server, identity)), isOwned };
     });
   }

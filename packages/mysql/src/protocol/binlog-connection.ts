@@ -1,4 +1,4 @@
-import { MYSQL_SERVER, reachedMysql, ServerChange, type MysqlClient } from '@strandline/sql';
+import { MYSQL_SERVER, mysqlErrorKind, reachedMysql, ServerChange, type MysqlClient } from '@strandline/sql';
 import ZongJi from '@vlasky/zongji';
 import type { Connection, RowDataPacket } from 'mysql2';
 import { connectError } from '../connection/connect-errors.js';
@@ -52,6 +52,8 @@ const COLUMN_DROPPED = 'schema changed between binlog event and metadata fetch';
 /** Milliseconds. */
 const LONGEST_CHECK_INTERVAL = 1_000;
 
+const ADDRESS = "the source's address";
+
 const EOF_MARKER = 0xfe;
 const EOF_LENGTH = 9;
 /** The longest that a paused socket may keep the server waiting, in seconds (a year is the server's own limit). */
@@ -94,7 +96,9 @@ export class BinlogConnection {
     this.#zongji = new ZongJi(controlOf(session));
     this.#zongji.on('error', (error: unknown) => {
       const isDropped = String(error).includes(COLUMN_DROPPED);
-      this.fail(isDropped ? layoutMismatch('has more columns than the table', error) : error);
+      // The session can be older than a change of the password.
+      if (this.#raw === null && mysqlErrorKind(error) === 'login') this.fail(connectError(error, ADDRESS));
+      else this.fail(isDropped ? layoutMismatch('has more columns than the table', error) : error);
     });
     this.#zongji.on('binlog', (event: BinlogEvent) => {
       this.#reader?.event(event);
@@ -219,7 +223,7 @@ export class BinlogConnection {
     // When an address moves, two logins can reach different servers, and only the session's was checked.
     connection.query(MYSQL_SERVER, (error, rows) => {
       this.#isOnServer = !error && reachedMysql(rows).server === this.#session.session.server;
-      if (!this.#isOnServer) this.fail(error ?? connectError(new ServerChange(), "the source's address"));
+      if (!this.#isOnServer) this.fail(error ?? connectError(new ServerChange(), ADDRESS));
     });
     connection.on('end', () => {
       this.fail(new Error('Connection lost: the server ended the binlog stream'));

@@ -1,11 +1,15 @@
+import { ADDRESS_CHECK_INTERVAL } from './address-watch.js';
 import type { Connected } from './session.js';
 import type { View } from './view.js';
 
 /** Milliseconds that a call waits for its turn before a second session is opened, and before any further one. */
-const PATIENCE = { second: 100, further: 500 };
+const PATIENCE = { second: 100, further: 300 };
 /** Milliseconds between attempts to grow, while the server refuses that. */
 const AFTER_REFUSAL = 1_000;
-const MAX_IDLE = 3;
+/** The idle sessions that operations may leave behind. */
+const MAX_SPARE = 3;
+/** Milliseconds of one call that count as load. A longer one was blocked, which says nothing about the next. */
+const LONGEST_COUNTED = 500;
 
 interface Waiter<T> {
   readonly since: number;
@@ -16,21 +20,22 @@ interface Waiter<T> {
 
 /**
  * The sessions of one address that have the same settings. Short calls of all pipelines take turns on one of them. A call that has
- * waited too long gets another, so a blocked query holds up nobody else. There is never more than one session for each running call, and
- * `MAX_IDLE` more.
+ * waited too long gets another, so a blocked query holds up nobody else. It never opens a session while one is idle, so the
+ * callers' queues, which each run one call at a time, bound its size.
  */
 export class Pool<T extends Connected> {
   readonly #isFixed: boolean;
   readonly #isHeld: () => boolean;
   /** The last one was used most recently. */
   #idle: T[] = [];
-  /** Those from `take`. They will be back soon, unlike those from `borrow`. */
-  readonly #taken = new Set<T>();
+  /** Those from `take`, and since when. They will be back soon, unlike those from `borrow`. */
+  readonly #taken = new Map<T, number>();
   readonly #waiting = new Set<Waiter<T>>();
   #login: AbortController | null = null;
   #mayGrowAt = 0;
   #timer: NodeJS.Timeout | undefined;
-  #wasUsed = false;
+  /** The milliseconds for which sessions were taken since the last `shrink`, and one for each that was borrowed. */
+  #load = 0;
 
   /**
    * @param isFixed it has one session, which stays open while idle because it holds locks
@@ -80,19 +85,20 @@ export class Pool<T extends Connected> {
 
   /** @param isReusable it runs no statement or transaction, and has the pool's settings */
   async release(item: T, isReusable = true): Promise<void> {
-    const isKept =
-      isReusable && !item.session.socket.destroyed && this.#isHeld() && this.#idle.length < MAX_IDLE;
+    const takenAt = this.#taken.get(item);
+    const hasRoom = takenAt !== undefined || this.#idle.length < MAX_SPARE;
+    const isKept = isReusable && !item.session.socket.destroyed && this.#isHeld() && hasRoom;
     this.#taken.delete(item);
-    this.#wasUsed = true;
+    this.#load += takenAt === undefined ? 1 : Math.min(1 + performance.now() - takenAt, LONGEST_COUNTED);
     if (isKept) this.#idle.push(item);
     this.#serve();
     if (!isKept) await item.session.end();
   }
 
-  /** Called periodically. One idle session stays, unless the pool has not been used since the last call. */
+  /** Called with each check of the address. It keeps enough idle sessions for twice the recent load: one, unless the server is far away. */
   shrink(): void {
-    void this.closeIdle(this.#wasUsed || this.#isFixed ? 1 : 0);
-    this.#wasUsed = false;
+    void this.closeIdle(this.#isFixed ? 1 : Math.ceil((2 * this.#load) / ADDRESS_CHECK_INTERVAL));
+    this.#load = 0;
   }
 
   async closeIdle(keep = 0): Promise<void> {
@@ -106,7 +112,7 @@ export class Pool<T extends Connected> {
     this.#login?.abort(reason);
     this.#login = null;
     for (const waiter of this.#waiting) waiter.reject(reason);
-    for (const { session } of this.#taken) session.fail(reason);
+    for (const { session } of this.#taken.keys()) session.fail(reason);
     return this.closeIdle();
   }
 
@@ -124,7 +130,7 @@ export class Pool<T extends Connected> {
         this.#growFor(waiter);
         return;
       }
-      this.#taken.add(item);
+      this.#taken.set(item, performance.now());
       waiter.resolve(item);
     }
   };
