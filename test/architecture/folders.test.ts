@@ -46,7 +46,7 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/source-kit/src': 'setup diagnose stream snapshot prune table mapping options *',
 
-  'packages/sql/src': 'migrations connect url errors *',
+  'packages/sql/src': 'migrations connect owner url errors *',
 
   'packages/stores/src': 'sql redis local *',
   'packages/stores/src/sql': '* dead-letters history state database',

@@ -30,6 +30,7 @@ export class TcpProxy implements AsyncDisposable {
   #isCut = false;
   #delayMs = 0;
   #accepted = 0;
+  #roundTrips = 0;
   #doomed: { connection: number; readonly chunks: number } | null = null;
 
   /** @param rewrite what the server says, as the client gets it */
@@ -60,6 +61,16 @@ export class TcpProxy implements AsyncDisposable {
   /** Connections so far. */
   get accepted(): number {
     return this.#accepted;
+  }
+
+  /** The open connections that read no log. */
+  get sqlSessions(): number {
+    return [...this.#pairs].filter(({ isReplication }) => !isReplication).length;
+  }
+
+  /** The longest chain of requests, on any connections, in which each was sent after the reply to the one before. */
+  get roundTrips(): number {
+    return this.#roundTrips;
   }
 
   /** Forwards nothing more on the connections of this kind that are open now; newer ones work. */
@@ -139,12 +150,14 @@ export class TcpProxy implements AsyncDisposable {
     }
     this.#accepted += 1;
     const server = connect(Number(this.#target.port || 5432), this.#target.hostname);
-    // Nagle's algorithm would add tens of milliseconds to the chosen delay.
-    if (this.#delayMs > 0) for (const socket of [client, server]) socket.setNoDelay();
+    // Nagle's algorithm would add tens of milliseconds to many statements.
+    for (const socket of [client, server]) socket.setNoDelay();
     const pair: Pair = { client, server, isReplication: false, frozen: this.#frozenFromNowOn, wires: [] };
     this.#pairs.add(pair);
     let chunksLeft = this.#chunksOfNext();
+    let depth = this.#roundTrips + 1;
     server.on('data', () => {
+      this.#roundTrips = Math.max(this.#roundTrips, depth);
       chunksLeft -= 1;
       if (chunksLeft < 0) pair.frozen = true;
     });
@@ -152,6 +165,7 @@ export class TcpProxy implements AsyncDisposable {
       pair.isReplication ||= startup.includes('replication\0database');
     });
     client.on('data', (command: Buffer) => {
+      depth = this.#roundTrips + 1;
       pair.isReplication ||= isBinlogDump(command);
     });
     const forward = (from: Socket, to: Socket): void => {

@@ -77,7 +77,7 @@ export class MysqlChain implements AsyncDisposable {
   }
 
   /** The old primary stays up, read-only, with its connections open. */
-  async switchOver(stage: FailoverStage): Promise<void> {
+  async switchOver(stage: Pick<FailoverStage, 'moveTo'>): Promise<void> {
     const replica = await this.#nextReplica();
     await runSql(this.#primary.url, 'set global read_only = on');
     await replica.catchUp();
@@ -95,7 +95,7 @@ export class MysqlChain implements AsyncDisposable {
    * @param beforeCrash runs while the replica is semi-synchronous.
    */
   async failOver(
-    stage: FailoverStage,
+    stage: Pick<FailoverStage, 'moveTo' | 'untilWritten'>,
     beforeCrash?: (replica: MysqlReplica) => Promise<void>,
   ): Promise<void> {
     const replica = await this.#nextReplica();
@@ -146,7 +146,7 @@ export class MysqlChain implements AsyncDisposable {
     return replica;
   }
 
-  async #promote(stage: FailoverStage, replica: MysqlReplica): Promise<void> {
+  async #promote(stage: Pick<FailoverStage, 'moveTo'>, replica: MysqlReplica): Promise<void> {
     await replica.promote();
     this.#primary = replica;
     stage.moveTo(replica);

@@ -38,7 +38,7 @@ export class PostgresChain implements AsyncDisposable {
   }
 
   /** Crashes the primary, and promotes the standby. */
-  async failOver(stage: FailoverStage): Promise<void> {
+  async failOver(stage: Pick<FailoverStage, 'moveTo'>): Promise<void> {
     await this.#waitForStandby();
     await this.primary.stop('immediate');
     await this.#promote(stage);
@@ -123,7 +123,7 @@ export class PostgresChain implements AsyncDisposable {
     await runSql(url, "select pg_logical_emit_message(true, 'other', '')");
   }
 
-  async #promote(stage: FailoverStage): Promise<void> {
+  async #promote(stage: Pick<FailoverStage, 'moveTo'>): Promise<void> {
     await runSql(this.standby.url, 'select pg_promote()');
     this.#primary += 1;
     stage.moveTo(this.primary);

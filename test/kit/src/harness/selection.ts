@@ -99,6 +99,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/failover/mysql-failover-repair',
     tests: ['on mysql a crash of the primary needs no command', 'on mysql the parked and the held key'],
   },
+  'shared connections': {
+    file: 'integration/delivery/connection-counts',
+    tests: ['on postgres five pipelines', 'on postgres an operation', 'on mysql an operation'],
+  },
   'a repair': {
     file: 'integration/recovery/verify',
     tests: [
