@@ -104,6 +104,7 @@ export class Client {
     await process.wait(process.between(0, world.scenario.setup.slowest));
     world.oracle.read(PIPELINE, row);
     if (row.fate === 'poison' || (row.fate === 'flaky' && row.n >= world.healedBelow)) {
+      world.failedLive.add(row);
       world.say(() => `${process.name} fails ${nameOf(row)} at ${event.position}`);
       throw new PermanentError('The simulated handler has failed.');
     }
@@ -130,7 +131,8 @@ export class Client {
     const row = this.#rowOf(event);
     await this.process.wait();
     this.#world.say(() => `${this.process.name} replays ${nameOf(row)} at ${event.position}`);
-    if (row.fate === 'poison') throw new PermanentError('The simulated handler has failed.');
+    const isFixed = this.#world.isReplayHandlerFixed && !this.#world.failedLive.has(row);
+    if (row.fate === 'poison' && !isFixed) throw new PermanentError('The simulated handler has failed.');
     this.replayed.push(row);
   }
 

@@ -62,6 +62,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
   const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
   const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));
+  world.isReplayHandlerFixed = world.faults.wasOffsetSet;
   const outcome = await replayAll(world, 'none');
   const hasGap = !isVerified || world.wasHistoryOff || lacksPayload;
   const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));

@@ -87,6 +87,10 @@ export class World implements Facts {
   isPruning = false;
   /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
   healedBelow = 0;
+  /** The rows for which the live handler has failed. */
+  readonly failedLive = new Set<Row>();
+  /** The handler of replays has been corrected for poison rows that never reached the live one, so that nobody could skip them. */
+  isReplayHandlerFixed = false;
   reviewedBelow = 0;
   isRepairing = false;
   /** Calls to the stores do not fail. */

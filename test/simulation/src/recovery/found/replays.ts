@@ -1048,4 +1048,16 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a replay has a poison event that the offset was moved past, and whose row is gone',
+    scenario: scenario(
+      8_317_481,
+      { log: 'binlog', expires: true, oldRows: 2, offersServer: false, orderedBy: 'id' },
+      {
+        commits: [{ at: 3_783, rows: [{ key: 'c', fate: 'poison' }] }],
+        faults: [{ at: 5_500, kind: 'reuse ids', down: 0 }],
+        commands: [{ at: 3_781, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];
