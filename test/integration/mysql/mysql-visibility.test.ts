@@ -1,4 +1,4 @@
-import { startMariadb } from '@strandline/servers';
+import { startMariadb, startMysql } from '@strandline/servers';
 import { MysqlTestOutbox, rowsOf, waitUntil } from '@strandline/test-kit';
 import { assert, expect, test } from 'vitest';
 import { findTable } from '../../../packages/mysql/src/catalog/table.js';
@@ -39,16 +39,17 @@ test("MariaDB: with visibility 'committed', a transaction that is logged and wai
 });
 
 test('MySQL without GTIDs: a row counts as committed exactly when its transaction has committed', async () => {
-  await using outbox = await MysqlTestOutbox.create('mysql');
+  await using server = await startMysql({ exclusive: true });
+  await using outbox = await MysqlTestOutbox.create('mysql', server.url);
   const choice = outbox.sourceChoice();
   assert('mysql' in choice);
   const config = parseMysqlOptions(choice.mysql);
   const connector = createConnector(config.connection, config, new AbortController().signal);
   const app = await outbox.db.pool.getConnection();
   using _released = { [Symbol.dispose]: app.destroy.bind(app) };
+  // Server defaults that would show uncommitted rows, or keep an old snapshot.
+  await app.query("set global autocommit = 0, global transaction_isolation = 'READ-UNCOMMITTED'");
   await withSession(connector, async (sql) => {
-    // Server defaults that would show uncommitted rows, or keep an old snapshot.
-    await sql.run("set session autocommit = 0, session transaction_isolation = 'READ-UNCOMMITTED'");
     assert(config.outbox !== null);
     const table = await findTable(sql, config.outbox);
     assert(table.indexedId !== undefined);
