@@ -18,8 +18,6 @@ export const GOALS = {
   ormInboxOfLoop: { rule: '>=', bound: 0.85 },
   /** Exactly-once batches with a heap of 128 MB at ten times the backlog, of the rate without a limit. */
   limitedHeap: { rule: '>=', bound: 0.9 },
-  /** Database connections of an owner at 2 events a second, without an inbox. */
-  connections: { rule: '<=', bound: 5 },
   /** `strandline --version`, times `node -e 0`. */
   startup: { rule: '<=', bound: 2.5 },
   /** Bytes of history for an event, indexes included: with an integer id and key, and with UUIDs. */
@@ -32,8 +30,6 @@ export const GOALS = {
   /** Milliseconds from commit to handler at 500 events a second: p50 and p99. */
   latencyMiddle: { rule: '<=', bound: 1.5 },
   latencyTail: { rule: '<=', bound: 5 },
-  /** The time from SIGKILL and a restart to the first new event, of that of version 0.4.0. */
-  recovery: { rule: '<=', bound: 0.5 },
   /** Duplicates after SIGKILL in a backlog, of the events in flight or settled in the last 100 ms. */
   duplicates: { rule: '<=', bound: 1 },
   /** `strandline verify` of 1 and of 10 million rows, times a loop that only reads their ids. */

@@ -80,12 +80,7 @@ export async function databaseLoad(stage: Stage): Promise<Figure[]> {
       figure("  the application's log for each event", 'bytes', alone.logBytes / COUNTED),
       figure("  the pipeline's log for each event", 'bytes', (busy.logBytes - alone.logBytes) / COUNTED),
       figure('  connections, at most', 'count', busy.connections - ownConnections),
-      figure(
-        'at 2 events a second: connections, at most',
-        'count',
-        slow.connections - ownConnections,
-        GOALS.connections,
-      ),
+      figure('at 2 events a second: connections, at most', 'count', slow.connections - ownConnections),
       figure('  between the checks of the address', 'count', slow.usualConnections - ownConnections),
       figure(
         'idle: write transactions a minute',

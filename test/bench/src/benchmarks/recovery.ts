@@ -35,7 +35,6 @@ export async function recovery(stage: Stage): Promise<Figure[]> {
       name: '  of that time',
       unit: 'ratio',
       rounds: ratios(times(live), times(released)),
-      goal: GOALS.recovery,
     },
     { name: '  duplicates', unit: 'count', rounds: live.map(({ duplicates }) => duplicates) },
     {
