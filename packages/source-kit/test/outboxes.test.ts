@@ -105,7 +105,6 @@ it('an id is looked up in its own table, whatever colons it has', async () => {
         ]),
       ),
     logEnd: () => Promise.resolve(''),
-    close: () => Promise.resolve(),
   });
   const ids = ['urn:1', 'urn:2', 's:x.a:urn:1', 's:x.a:urn:2', 'gone.a:urn:1'];
   expect(await session.ids(ids)).toEqual(['urn:1', 's:x.a:urn:2']);

@@ -23,7 +23,7 @@ test.each(Object.entries(TABLES))(
       return Promise.resolve(new Map(kept.map((id) => [id, () => ({ id }) as OutboxEvent])));
     };
     const reader = await SqlOutboxReader.open({
-      connect: () => Promise.resolve({ rows } as OutboxSession),
+      connect: () => Promise.resolve({ session: { rows } as OutboxSession, close: () => Promise.resolve() }),
       explain: (error) => error,
       signal: new AbortController().signal,
     });
@@ -39,3 +39,25 @@ test.each(Object.entries(TABLES))(
     expect(await reader.read(REFERENCES)).toEqual(found);
   },
 );
+
+test('a connection counts as idle only if nothing can still use it', async () => {
+  const closed: boolean[] = [];
+  const session = {
+    async *scan() {
+      yield await Promise.resolve(['1']);
+    },
+    logEnd: () => Promise.resolve('end'),
+    sizes: () => new Promise(() => undefined),
+  } as unknown as OutboxSession;
+  const reader = await SqlOutboxReader.open({
+    connect: () => Promise.resolve({ session, close: (isIdle) => Promise.resolve(void closed.push(isIdle)) }),
+    explain: (error) => error,
+    signal: new AbortController().signal,
+  });
+  for (const leavesEarly of [false, true])
+    for await (const _ of reader.scan('insertion')) if (leavesEarly) break;
+  void reader.sizes?.();
+  await reader.logEnd();
+  await reader.close();
+  expect(closed).toEqual([true, false, false]);
+});

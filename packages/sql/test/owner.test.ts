@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream';
+import { createSecureContext } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { MysqlEndpoint, PostgresEndpoint, ServerChange, type Connected, type Session } from '../src/index.js';
 import { Connections } from '../src/owner/connections.js';
@@ -155,6 +156,16 @@ describe('a pool', () => {
     expect([db.ended, db.sessions.length, db.servers]).toEqual([['long', 'short'], 1, 'A']);
   });
 
+  test('gives up its idle sessions for a new login at a connection limit', async () => {
+    const db = new Address();
+    for (let count = 0; count < 5; count += 1)
+      await db.pool.release(await db.pool.borrow(db.open, undefined));
+    expect(db.servers).toBe('AA');
+    const full = Object.assign(new Error('too many connections'), { code: '53300' });
+    await db.pool.borrow(() => (db.servers === '' ? db.open() : Promise.reject(full)), undefined);
+    expect(db.servers).toBe('A');
+  });
+
   test('closes a session that was changed, and lends none with other settings', async () => {
     const db = new Address();
     const view = db.view();
@@ -242,9 +253,11 @@ test('endpoints share their connections only if address, credentials and setting
       ),
       new PostgresEndpoint('postgres://u:p@h/a?options=-c%20search_path%3Dx'),
       new PostgresEndpoint({ host: 'h', password }),
+      new PostgresEndpoint({ host: 'h', ssl: { ca: Buffer.from('ca') } }),
+      new PostgresEndpoint({ host: 'h', ssl: { secureContext: createSecureContext() } }),
       new PostgresEndpoint({ host: 'h', password: () => 'token' }),
     ].map((endpoint) => endpoint.shared().connections);
   const first = create();
-  // Only the last function is another one.
-  expect([new Set(first).size, new Set([...first, ...create()]).size]).toEqual([15, 16]);
+  // Only the last two are not known to be equal.
+  expect([new Set(first).size, new Set([...first, ...create()]).size]).toEqual([17, 19]);
 });

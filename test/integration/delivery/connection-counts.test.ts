@@ -44,7 +44,9 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       const result = await work();
       // Heartbeats, polls and the watch of the address depend on the time, which a busy machine stretches.
       const periodic = Math.floor(((performance.now() - began) / 1_000) * (isTrips ? 8 : 0.6));
-      console.log(`${kind} ${name}: ${String(read() - before)}, of which up to ${String(periodic)} periodic`);
+      process.stdout.write(
+        `${kind} ${name}: ${String(read() - before)}, of which up to ${String(periodic)} periodic\n`,
+      );
       expect.soft(read() - before - periodic, name).toBeLessThanOrEqual(LIMITS[kind][name]);
       return result;
     }

@@ -1,4 +1,4 @@
-import { SOURCE_OPERATION } from '@strandline/core';
+import { SOURCE_OPERATION, type Offset } from '@strandline/core';
 import { startMariadb, startPostgres } from '@strandline/servers';
 import { runSql, TcpProxy, TestLog } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, mysql, postgres, type Source } from 'strandline';
@@ -37,7 +37,7 @@ test.each([
         return real.reader(request);
       },
     };
-    const storage = new Map();
+    const storage = new Map<string, Offset>();
     const define = () =>
       definePipeline({
         name: 'orders',
@@ -45,7 +45,7 @@ test.each([
         source,
         offsets: memoryOffsets({ storage }),
         log: new TestLog(),
-        handle() {},
+        handle: () => undefined,
       });
     {
       await using first = define();

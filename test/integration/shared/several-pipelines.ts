@@ -12,8 +12,24 @@ import {
 } from '@strandline/test-kit';
 import { expect } from 'vitest';
 
+interface SeveralPipelines extends AsyncDisposable {
+  readonly names: readonly string[];
+  readonly address: TcpProxy;
+  readonly project: ShopProject;
+  readonly writer: ShopWriter;
+  until(what: string, check: () => boolean | Promise<boolean>): Promise<unknown>;
+  logged(process: CommandProcess, message: string): Promise<unknown>;
+  run(state: 'running' | 'standing by'): Promise<CommandProcess>;
+  moveTo(next: { readonly url: string }): void;
+  untilWritten(events?: number): Promise<void>;
+  untilDelivered(): Promise<void>;
+}
+
 /** The config and role of `init`, repeated for several pipelines of one process. All connect through `address`. */
-export async function severalPipelines(first: { readonly url: string }, count: number) {
+export async function severalPipelines(
+  first: { readonly url: string },
+  count: number,
+): Promise<SeveralPipelines> {
   let server = first;
   const names = ['shop', 'b', 'c', 'd', 'e'].slice(0, count);
   const [redis, address, project] = [
@@ -81,11 +97,11 @@ export async function severalPipelines(first: { readonly url: string }, count: n
       writer.start();
       await until('the application has written', async () => (await total()) >= goal);
     },
-    async untilDelivered(pipelines = names) {
+    async untilDelivered() {
       const due = await committed();
       await until('the committed events are delivered', () => {
         const last = lastVersions();
-        return pipelines.every((name) =>
+        return names.every((name) =>
           due.every(({ k, version }) => (last.get(`${name} ${String(k)}`) ?? 0) >= Number(version)),
         );
       });

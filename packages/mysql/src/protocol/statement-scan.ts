@@ -66,6 +66,6 @@ export async function scanStatements(
         silenceTimeout: config.silenceTimeout,
       })
       .catch(() => undefined);
-  }).finally(() => connector.release(sql));
+  }).finally(() => void connector.release(sql));
   signal.throwIfAborted();
 }

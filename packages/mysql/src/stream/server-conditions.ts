@@ -64,17 +64,22 @@ export class ServerConditions {
   }
 
   async #watch(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      await this.#inspect();
+      if (this.#isReadOnly) await this.#followToReplica();
+      await pause(ADDRESS_CHECK_INTERVAL, signal);
+    }
+  }
+
+  /** The address's owner follows only to a primary, but a working replica is better than a server that receives nothing. */
+  async #followToReplica(): Promise<void> {
     const { config, current, onMoved } = this.#options;
     const { connections, address } = config.connection;
-    const { signal } = this.#closing;
     const isInUse = (server: string): boolean => server === (current().sql?.session.server ?? server);
-    for (; !signal.aborted; await pause(ADDRESS_CHECK_INTERVAL, signal)) {
-      await this.#inspect();
-      if (!this.#isReadOnly || connections.reached === undefined || isInUse(connections.reached)) continue;
-      // The address's owner follows only to a primary, but a working replica is better than a server that receives nothing.
-      const replica = await findNewPrimary(() => this.#probe(), isInUse);
-      if (replica !== null) onMoved(`${address} now leads to the server ${replica}.`);
-    }
+    if (connections.reached === undefined || isInUse(connections.reached)) return;
+    const replica = await findNewPrimary(() => this.#probe(), isInUse);
+    if (replica !== null) onMoved(`${address} now leads to the server ${replica}.`);
   }
 
   #probe(): Promise<ReachedServer> {

@@ -161,7 +161,11 @@ export function createConnector(
     release,
     async poll(query, signal) {
       const { client } = await pool.take((login) => open(withQueryTimeout, login).catch(explain), signal);
-      return query(client).finally(() => release(client));
+      try {
+        return await query(client);
+      } finally {
+        await release(client);
+      }
     },
     replication: (server) => replication(server).catch(explain),
   };

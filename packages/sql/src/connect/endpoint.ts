@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import { isReloadable, reloadable, reloadableOptions } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { Connections } from '../owner/connections.js';
@@ -60,7 +59,7 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
     for (const reference of known) {
       const other = reference.deref();
       if (other === undefined) known.delete(reference);
-      else if (isDeepStrictEqual(other.#key, this.#key)) {
+      else if (isSame(other.#key, this.#key)) {
         // As in `registerReloadable`, the latest file that had these credentials applies.
         other.#current = this.#current;
         return other as this;
@@ -140,4 +139,19 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
       `Check the user name and password, and that the account may connect from this host.${orTls}`,
     );
   }
+}
+
+/** Unlike `isDeepStrictEqual`, it tells two TLS contexts apart, whose content is hidden, and sees the key that pg has made non-enumerable. */
+function isSame(a: unknown, b: unknown): boolean {
+  if (Buffer.isBuffer(a) && Buffer.isBuffer(b)) return a.equals(b);
+  if (a === b || !isData(a) || !isData(b)) return Object.is(a, b);
+  return [...new Set([...Reflect.ownKeys(a), ...Reflect.ownKeys(b)])].every((key) =>
+    isSame(Reflect.get(a, key), Reflect.get(b, key)),
+  );
+}
+
+function isData(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  // Jest's sandbox has an `Object.prototype` of its own.
+  return Array.isArray(value) || Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null;
 }

@@ -1,3 +1,4 @@
+import { connectionLimitRemedy } from '../errors/connection-limit.js';
 import { ADDRESS_CHECK_INTERVAL } from './address-watch.js';
 import type { Connected } from './session.js';
 import type { View } from './view.js';
@@ -78,7 +79,8 @@ export class Pool<T extends Connected> {
    */
   async borrow(open: () => Promise<T>, view: View | undefined): Promise<T> {
     if (view !== undefined) view.hasSource = true;
-    const item = this.#takeIdle(({ session }) => session.server === view?.server) ?? (await open());
+    const item =
+      this.#takeIdle(({ session }) => session.server === view?.server) ?? (await this.#openBeside(open));
     view?.admit(item.session);
     return item;
   }
@@ -114,6 +116,18 @@ export class Pool<T extends Connected> {
     for (const waiter of this.#waiting) waiter.reject(reason);
     for (const { session } of this.#taken.keys()) session.fail(reason);
     return this.closeIdle();
+  }
+
+  /** The idle sessions do not suit the caller. They must neither pile up, nor use up a connection limit. */
+  async #openBeside(open: () => Promise<T>): Promise<T> {
+    void this.closeIdle(1);
+    try {
+      return await open();
+    } catch (error) {
+      if (this.#idle.length === 0 || connectionLimitRemedy(error) === null) throw error;
+      await this.closeIdle();
+      return open();
+    }
   }
 
   #takeIdle(suits: (item: T) => boolean): T | undefined {
