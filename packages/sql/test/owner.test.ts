@@ -238,9 +238,13 @@ describe('an operation', () => {
     const ask = (server: string, now: number) =>
       db.connections.once('timeline', server, () => Promise.resolve(now));
     expect([db.servers, await ask('A', 1), await ask('A', 2), await ask('B', 3)]).toEqual(['A', 1, 1, 3]);
+    await expect(
+      db.connections.once('timeline', 'C', () => Promise.reject(new Error('lost'))),
+    ).rejects.toThrow('lost');
+    expect(await Promise.all([ask('C', 5), ask('C', 6)])).toEqual([5, 5]);
     operation.abort();
     await after(0);
-    expect([db.servers, await ask('B', 4), db.view(operation)]).toEqual(['', 4, undefined]);
+    expect([db.servers, await ask('C', 4), db.view(operation)]).toEqual(['', 4, undefined]);
   });
 });
 

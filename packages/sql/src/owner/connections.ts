@@ -90,11 +90,14 @@ export class Connections {
     return this.#views.get(operation);
   }
 
-  /** Reads a fact that cannot change while a server runs. It is kept as long as the pools are. */
-  async once<T>(name: string, server: string, read: () => Promise<T>): Promise<T> {
+  /** Reads a fact that cannot change while a server runs, also for pipelines that ask together. It is kept as long as the pools are. */
+  once<T>(name: string, server: string, read: () => Promise<T>): Promise<T> {
     const known = this.#facts.get(name);
-    if (known?.server === server) return known.value as T;
-    const value = await read();
+    if (known?.server === server) return known.value as Promise<T>;
+    const value = read().catch((error: unknown) => {
+      this.#facts.delete(name);
+      throw error;
+    });
     if (this.#holders.size > 0) this.#facts.set(name, { server, value });
     return value;
   }
