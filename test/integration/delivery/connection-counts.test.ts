@@ -27,6 +27,17 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     const standby = await app.run('standing by');
     await app.untilWritten(100);
     await settlesAt(7 + 3 + 2 * locks);
+    // The checks of all five at once would exceed this.
+    const role = new URL(app.project.roleUrl).username;
+    await runSql(
+      server.url,
+      kind === 'postgres'
+        ? `alter role ${role} connection limit 24`
+        : `alter user ${role} with max_user_connections 40`,
+    );
+    const { stdout } = await app.project.start('doctor').exited;
+    expect(stdout).toContain('-connections');
+    expect(stdout).not.toContain('allow more connections');
     expect((await owner.stop('SIGTERM')).code).toBe(0);
     await app.untilWritten();
     await app.untilDelivered();

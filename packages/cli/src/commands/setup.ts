@@ -12,7 +12,7 @@ import { DEFAULT_ENV_FILE } from '../init/options.js';
 import { isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
-import { examine } from '../inspect/examine.js';
+import { examineAll } from '../inspect/examine.js';
 import { describeError } from '../output/print-error.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
@@ -121,7 +121,7 @@ async function run(
       await written(stdout, reportText(setup.report, colors));
     throw error;
   });
-  const examined = knowsLogin && applied.complete ? await Promise.all(pipelines.map(examine)) : [];
+  const examined = knowsLogin && applied.complete ? await examineAll(pipelines) : [];
   const failures = examined
     .map((one) => ({ ...one, findings: one.findings.filter(({ result }) => result === 'fail') }))
     .filter(({ findings }) => findings.length > 0);

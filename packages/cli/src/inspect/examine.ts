@@ -46,6 +46,13 @@ type Check = (signal: AbortSignal) => Promise<readonly Finding[]>;
 /** A pipeline of an older release lacks some diagnostics, which are then skipped. */
 type Older<T> = Partial<T>;
 
+/** One at a time, because each takes connections, slots and WAL senders that the checks of the others would find missing. */
+export async function examineAll(pipelines: readonly Pipeline[]): Promise<Examination[]> {
+  const examinations: Examination[] = [];
+  for (const pipeline of pipelines) examinations.push(await examine(pipeline));
+  return examinations;
+}
+
 /** Runs the checks of the pipeline, its source, its stores and its handlers. Read-only. */
 export async function examine(pipeline: Pipeline): Promise<Examination> {
   const { name, offsets, source, deadLetters } = pipeline;

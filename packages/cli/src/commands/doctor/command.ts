@@ -4,7 +4,7 @@ import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
-import { examine } from '../../inspect/examine.js';
+import { examineAll } from '../../inspect/examine.js';
 import { examinationText, summaryText } from '../../inspect/examination-text.js';
 
 const HELP = `
@@ -32,7 +32,7 @@ export function addDoctor(program: Command, runner: CommandRunner): void {
         options,
         { allPipelines: true, keepLogLevel: true, checksEnvironment: true },
         async ({ streams }, pipelines) => {
-          const examinations = await Promise.all(pipelines.map(examine));
+          const examinations = await examineAll(pipelines);
           const colors = colorsFor(streams.stdout);
           const onlyProblems = options.onlyProblems === true;
           const texts = examinations.map((one) => examinationText(one, colors, onlyProblems));
