@@ -221,6 +221,17 @@ describe('an operation', () => {
     await expect(db.pool.borrow(db.open, view)).rejects.toThrow(ServerChange);
   });
 
+  test('uses no session from before a change of its grants', async () => {
+    const db = new Address();
+    await db.pool.release({ ...(await db.open()), grants: 'old' });
+    const [view, open] = [db.view(), async () => ({ ...(await db.open()), grants: 'new' })];
+    await db.connections.check(view);
+    expect([await db.pool.borrow(open, view), await db.pool.borrow(open, view)]).toMatchObject([
+      { grants: 'new' },
+      { grants: 'new' },
+    ]);
+  });
+
   test('checks the address of its SQL store each time if its source is elsewhere', async () => {
     const db = new Address();
     const view = db.view();

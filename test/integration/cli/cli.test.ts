@@ -241,7 +241,7 @@ describe('what can not start', () => {
     const command = strandline({}, '--verbose');
     expect(await command.exitCode()).toBe(1);
     expect(command.message).toMatch(/^strandline: PG_UNREACHABLE/);
-    expect(command.message).toMatch(/\n +at .*PostgresSource\.open /);
+    expect(command.message).toMatch(/\n +at .*openSession /);
     expect(command.message).toContain('caused by Error: connect ECONNREFUSED');
   });
 

@@ -23,10 +23,12 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     const owner = await app.run('running');
     await app.untilWritten(100);
     await app.untilDelivered();
-    await settlesAt(7 + locks);
+    // A pool grows while calls are slow, which depends on the machine. Each stream also has one session for its checks.
+    await settlesAt(8 + 5 + locks);
+    await app.writer.stop();
+    await settlesAt(8 + locks);
     const standby = await app.run('standing by');
-    await app.untilWritten(100);
-    await settlesAt(7 + 3 + 2 * locks);
+    await settlesAt(8 + 3 + 2 * locks);
     // The checks of all five at once would exceed this.
     const role = new URL(app.project.roleUrl).username;
     await runSql(

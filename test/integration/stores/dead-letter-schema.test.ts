@@ -190,6 +190,8 @@ test('Postgres: a commit is on the disk, where the database says otherwise', asy
   await using db = await testDatabase();
   await using store = closing(deadLetters({ postgres: { url: db.url } }));
   await store.claim(fence, 'w');
+  // The stores below would share its session, which has the settings of its login.
+  await store.close();
   await db.pool.query('create table seen (setting text)');
   await db.pool.query(`create function look() returns trigger language plpgsql as
     $$ begin insert into seen values (current_setting('synchronous_commit')); return new; end $$`);

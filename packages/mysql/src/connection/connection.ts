@@ -1,4 +1,4 @@
-import { createHash, randomInt } from 'node:crypto';
+import { createHash, randomInt, randomUUID } from 'node:crypto';
 import {
   lockSeconds,
   type MysqlClient,
@@ -6,7 +6,7 @@ import {
   type MysqlClientSettings,
   type MysqlEndpoint,
 } from '@strandline/sql';
-import { connectError } from './connect-errors.js';
+import { connectError, isTransient } from './connect-errors.js';
 
 /**
  * Values are read as the server's text. Date objects would lose microseconds and zero dates, and doubles would lose
@@ -72,6 +72,12 @@ export function createConnector(
       await client.loggedIn();
       for (const sql of [`${lockWaits(silenceTimeout)}, ${SESSION_SETTINGS}`, ISOLATION])
         await client.run(sql, connectTimeout);
+      // MariaDB lists the password's hash too. A server that is only compatible may refuse the statement.
+      const grants = await queryRows(client, 'show grants', [], connectTimeout).catch((error: unknown) => {
+        if (isTransient(error)) throw error;
+        return randomUUID();
+      });
+      client.grants = createHash('sha256').update(JSON.stringify(grants)).digest('hex');
     },
   };
 

@@ -48,6 +48,8 @@ export class MysqlClient {
   #isInTransaction = false;
   /** Set by `connect`. */
   session!: Session;
+  /** See `Connected`. */
+  grants: string | undefined;
 
   private constructor(
     connection: Connection,

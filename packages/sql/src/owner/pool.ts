@@ -74,14 +74,17 @@ export class Pool<T extends Connected> {
   }
 
   /**
-   * An idle session with the view's server, or else a new one. It never waits for another user, so the caller may hold several,
+   * An idle session with the view's server and grants, or else a new one. It never waits for another user, so the caller may hold several,
    * and may keep one for a lock or a stream. Without a view, only a new login shows where the address leads.
    */
   async borrow(open: () => Promise<T>, view: View | undefined): Promise<T> {
-    if (view !== undefined) view.hasSource = true;
     const item =
-      this.#takeIdle(({ session }) => session.server === view?.server) ?? (await this.#openBeside(open));
-    view?.admit(item.session);
+      this.#takeIdle(({ session, grants }) => session.server === view?.server && grants === view.grants) ??
+      (await this.#openBeside(open));
+    if (view === undefined) return item;
+    view.hasSource = true;
+    view.grants = item.grants;
+    view.admit(item.session);
     return item;
   }
 

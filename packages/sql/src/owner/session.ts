@@ -14,4 +14,9 @@ export interface Session extends ReachedServer {
 /** A session, with whatever its user has prepared on it. */
 export interface Connected {
   readonly session: Session;
+  /**
+   * The account's grants at the login, on a server that applies some of them only then, as MySQL does. An older session would list
+   * a new grant and still hide the tables that it covers, and `verify` would call the rest complete.
+   */
+  readonly grants?: string | undefined;
 }

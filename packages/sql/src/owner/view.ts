@@ -17,6 +17,8 @@ export class View {
   server: string | null;
   /** The operation reads its source at this address, and not only its SQL store. */
   hasSource = false;
+  /** Those of its latest login. */
+  grants: string | undefined;
 
   constructor(server: string | null = null) {
     this.server = server;
@@ -33,5 +35,6 @@ export class View {
   /** For an operation that starts over, and keeps nothing that it has concluded. */
   unpin(): void {
     this.server = null;
+    this.grants = undefined;
   }
 }
