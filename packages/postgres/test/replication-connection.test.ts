@@ -51,11 +51,11 @@ describe('a replication connection', () => {
     return socket;
   };
 
-  /** A fake server that answers the two queries before the stream, and then starts streaming. */
+  /** A fake server that answers the query before the stream, and then starts streaming. */
   const streaming = async (): Promise<Socket> => {
     const started = connection.start(OPTIONS);
     const socket = await accepted();
-    for (const answer of [WELCOME, QUERY_DONE, QUERY_DONE]) {
+    for (const answer of [WELCOME, QUERY_DONE]) {
       socket.write(answer);
       await once(socket, 'data');
     }
