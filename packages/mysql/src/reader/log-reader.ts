@@ -109,6 +109,7 @@ export class MysqlLogReader implements LogReader {
     this.#server = new ServerConditions({
       config: live.config,
       current: () => this.#log.server,
+      waitsFirst: true,
       onMoved: (reason) => {
         this.#log.reconnect(reason);
       },

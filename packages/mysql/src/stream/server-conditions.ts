@@ -19,6 +19,8 @@ interface ServerConditionsOptions {
   /** The server that is being read, and an open session with it if there is one. */
   readonly current: () => { readonly facts: ServerFacts; readonly sql: MysqlClient | null };
   readonly onMoved: (reason: string) => void;
+  /** Skips the look at the start. A reader often closes at once, and a session in mid-statement cannot return to the pool. */
+  readonly waitsFirst?: boolean;
 }
 
 /** Notices when the server that is being read receives no transactions, or applies them out of order. */
@@ -65,6 +67,7 @@ export class ServerConditions {
 
   async #watch(): Promise<void> {
     const { signal } = this.#closing;
+    if (this.#options.waitsFirst === true) await pause(ADDRESS_CHECK_INTERVAL, signal);
     while (!signal.aborted) {
       await this.#inspect();
       if (this.#isReadOnly) await this.#followToReplica();
