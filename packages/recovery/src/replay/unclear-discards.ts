@@ -19,6 +19,11 @@ import { expiredRecordOf } from '../history/row-matcher.js';
 /** The events in one query for marks. */
 const PAGE = 4_000;
 
+/** A short cut of the SQL store, and no part of the port. Most pipelines have no mark, and need not read their entries twice. */
+interface DiscardCount {
+  hasDiscards?(pipeline: string): Promise<boolean>;
+}
+
 type Event = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
 
 /**
@@ -52,10 +57,11 @@ export function hasPredecessor(
 
 /** One of the events for each mark that fits several recorded events. */
 export async function unclearDiscards(
-  store: HistoryStore,
+  store: HistoryStore & DiscardCount,
   pipeline: string,
   pages: AsyncIterable<readonly Event[]>,
 ): Promise<readonly Event[]> {
+  if ((await store.hasDiscards?.(pipeline)) === false) return [];
   const found = new Map<string, Event>();
   const waiting: Event[] = [];
   async function judge(): Promise<void> {

@@ -211,6 +211,11 @@ export class SqlHistory implements HistoryStore {
     return scope === null ? [] : discardedAmong(scope, events);
   }
 
+  async hasDiscards(pipeline: string): Promise<boolean> {
+    const scope = await this.#scope(pipeline);
+    return scope !== null && !(await new IdMarks(scope, 'discarded').isEmpty());
+  }
+
   async accept(pipeline: string, rows: readonly IdChecksum[]): Promise<void> {
     const checksums = new Map(rows.map(({ id, checksum }) => [id, [checksum]]));
     // Not fenced, because a proof holds under any owner. Earlier releases ignore these rows, so the version stays.
