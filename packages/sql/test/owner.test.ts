@@ -242,6 +242,13 @@ describe('an operation', () => {
     expect(db.servers).toBe('');
   });
 
+  test('reads a fact itself if the operation that was reading it has stopped', async () => {
+    const { connections } = new Address();
+    const stopped = connections.once('timeline', 'A', () => Promise.reject(new Error('stopped')));
+    const others = [1, 2].map((now) => connections.once('timeline', 'A', () => Promise.resolve(now)));
+    expect(await Promise.all([stopped.catch(String), ...others])).toEqual(['Error: stopped', 1, 1]);
+  });
+
   test('keeps sessions and facts only until it ends', async () => {
     const [db, operation] = [new Address(), new AbortController()];
     await db.connections.leave(db);

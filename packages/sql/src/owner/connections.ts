@@ -93,7 +93,9 @@ export class Connections {
   /** Reads a fact that cannot change while a server runs, also for pipelines that ask together. It is kept as long as the pools are. */
   once<T>(name: string, server: string, read: () => Promise<T>): Promise<T> {
     const known = this.#facts.get(name);
-    if (known?.server === server) return known.value as Promise<T>;
+    // The first caller reads on its own session, so its failure may be only its own stop.
+    if (known?.server === server)
+      return (known.value as Promise<T>).catch(() => this.once(name, server, read));
     const value = read().catch((error: unknown) => {
       this.#facts.delete(name);
       throw error;
