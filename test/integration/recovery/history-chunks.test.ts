@@ -265,3 +265,12 @@ test('Postgres still seeks rows of version 1 by their index when chunks fill the
   );
   expect(JSON.stringify(plan)).toContain('strandline_history_id');
 });
+
+test.each(databaseKinds)('%s tells a rebuild whether its pipeline has any discard mark', async (kind) => {
+  await using one = await Recording.on(kind, DAY);
+  const history = one.history as HistoryStore & { hasDiscards(pipeline: string): Promise<boolean> };
+  await history.claim({ ...fence, pipeline: 'other' }, { retention: DAY, payloads: false });
+  expect(await history.hasDiscards('shop')).toBe(false);
+  await history.markDiscarded(fence, one.entries(1));
+  expect([await history.hasDiscards('shop'), await history.hasDiscards('other')]).toEqual([true, false]);
+});
