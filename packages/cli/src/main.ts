@@ -8,34 +8,45 @@ import { processStreams } from './output/process-streams.js';
 import type { Streams } from './output/streams.js';
 
 type AddCommands = (program: Command, runner: CommandRunner) => void;
+type CommandModule = readonly [names: readonly string[], load: () => Promise<AddCommands>];
 
 /**
- * Each module with the commands that it adds, in the order of `--help`. Loading all of them takes several times as long as
- * starting Node, so this file imports none of them, nor the main entry of another package of ours, until it is needed.
+ * Each module with the commands that it adds, under the headings and in the order of `--help`. Loading all of them takes several
+ * times as long as starting Node, so this file imports none of them, nor the main entry of another package of ours, until it is needed.
  */
-const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promise<AddCommands>])[] = [
-  [['init'], async () => (await import('./commands/init.js')).addInit],
-  [['setup'], async () => (await import('./commands/setup.js')).addSetup],
-  [['run'], async () => (await import('./commands/run/command.js')).addRun],
-  [['health'], async () => (await import('./commands/health/command.js')).addHealth],
-  [['status'], async () => (await import('./commands/status/command.js')).addStatus],
-  [['doctor'], async () => (await import('./commands/doctor/command.js')).addDoctor],
-  [
-    ['pause', 'resume', 'retry-all', 'keys'],
-    async () => (await import('./commands/control/command.js')).addControl,
+const COMMANDS: Readonly<Record<string, readonly CommandModule[]>> = {
+  'Set up and run:': [
+    [['init'], async () => (await import('./commands/init.js')).addInit],
+    [['setup'], async () => (await import('./commands/setup.js')).addSetup],
+    [['doctor'], async () => (await import('./commands/doctor/command.js')).addDoctor],
+    [['run'], async () => (await import('./commands/run/command.js')).addRun],
   ],
-  [['dead-letters'], async () => (await import('./commands/dead-letters/command.js')).addDeadLetters],
-  [['offsets'], async () => (await import('./commands/offsets/command.js')).addOffsets],
-  [['bookmark'], async () => (await import('./commands/bookmark/command.js')).addBookmark],
-  [['rebuild'], async () => (await import('./commands/replay/command.js')).addRebuild],
-  [['replay'], async () => (await import('./commands/replay/command.js')).addReplay],
-  [['history'], async () => (await import('./commands/history.js')).addHistory],
-  [['tail'], async () => (await import('./commands/tail.js')).addTail],
-  [['verify'], async () => (await import('./commands/verify/command.js')).addVerify],
-  [['prune'], async () => (await import('./commands/prune.js')).addPrune],
-  [['migrate'], async () => (await import('./commands/migrate.js')).addMigrate],
-  [['destroy'], async () => (await import('./commands/destroy.js')).addDestroy],
-];
+  'Observe:': [
+    [['status'], async () => (await import('./commands/status/command.js')).addStatus],
+    [['health'], async () => (await import('./commands/health/command.js')).addHealth],
+    [['tail'], async () => (await import('./commands/tail.js')).addTail],
+    [['history'], async () => (await import('./commands/history.js')).addHistory],
+  ],
+  'Handle failures:': [
+    [
+      ['pause', 'resume', 'retry-all', 'keys'],
+      async () => (await import('./commands/control/command.js')).addControl,
+    ],
+    [['dead-letters'], async () => (await import('./commands/dead-letters/command.js')).addDeadLetters],
+  ],
+  'Deliver events again:': [
+    [['rebuild'], async () => (await import('./commands/replay/command.js')).addRebuild],
+    [['replay'], async () => (await import('./commands/replay/command.js')).addReplay],
+    [['verify'], async () => (await import('./commands/verify/command.js')).addVerify],
+    [['bookmark'], async () => (await import('./commands/bookmark/command.js')).addBookmark],
+    [['offsets'], async () => (await import('./commands/offsets/command.js')).addOffsets],
+  ],
+  'Maintain:': [
+    [['prune'], async () => (await import('./commands/prune.js')).addPrune],
+    [['migrate'], async () => (await import('./commands/migrate.js')).addMigrate],
+    [['destroy'], async () => (await import('./commands/destroy.js')).addDestroy],
+  ],
+};
 
 /** Runs the command with the arguments after its name; resolves with the exit code. */
 export async function main(args: readonly string[], given?: Streams): Promise<ExitCode> {
@@ -72,16 +83,21 @@ async function print(text: string, { stdout, stderr }: Streams): Promise<ExitCod
 
 /** Adds the named command. For any other name it adds all of them, which help and suggestions need. */
 export async function addCommands(program: Command, streams: Streams, name = ''): Promise<CommandRunner> {
-  const named = COMMANDS.filter(([names]) => names.includes(name));
+  const all = Object.entries(COMMANDS).flatMap(([heading, modules]) =>
+    modules.map(([names, load]) => ({ heading, names, load })),
+  );
+  const named = all.filter(({ names }) => names.includes(name));
   const [{ CommandRunner }, adders] = await Promise.all([
     import('./command-kit/runner.js'),
-    Promise.all((named.length > 0 ? named : COMMANDS).map(([, load]) => load())),
+    Promise.all(
+      (named.length > 0 ? named : all).map(async ({ heading, load }) => ({ heading, add: await load() })),
+    ),
   ]);
   const runner = new CommandRunner(streams);
   program.on('option:dotenv', (file: string) => {
     runner.dotenv = file;
   });
-  for (const add of adders) add(program, runner);
+  for (const { heading, add } of adders) add(program.commandsGroup(heading), runner);
   return runner;
 }
 
@@ -91,6 +107,7 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
     .description('Delivers outbox events in commit order: one at a time per key, with keys in parallel.')
     .version(version(), '-V, --version', 'print the version')
     .helpOption('-h, --help', 'show help')
+    .commandsGroup('Help:')
     .helpCommand('help [command]', 'show help for a command')
     // Subcommands inherit these settings.
     .exitOverride()

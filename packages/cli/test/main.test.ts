@@ -59,6 +59,14 @@ describe('the command', () => {
     expect(stdout).toContain('invalid arguments or config');
   });
 
+  test('the help lists the commands by task, and every exit code', async () => {
+    const { stdout } = await strandline('--help');
+    expect(stdout).toMatch(/^Set up and run:\n {2}init /m);
+    expect(stdout).toMatch(/^Deliver events again:\n {2}rebuild /m);
+    expect(stdout).not.toContain('Commands:');
+    expect(stdout.match(/(?<=^ {2})\d+/gm)).toEqual(['0', '1', '2', '3', '4', '5', '130']);
+  });
+
   test('the help of run names every default config file and every option', async () => {
     const { stdout } = await strandline('run', '--help');
     for (const word of ['.config.ts', '.config.mts', '.config.js', '.config.mjs', '--log-level', '--verbose'])

@@ -22,8 +22,11 @@ export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
 export const exitCodesHelp = `
 Exit codes:
-  0    every pipeline stopped cleanly
-  1    a pipeline failed to start, stopped with an error, or could not save its final offset
-  2    invalid arguments or config; restarting will not help
+  0    success
+  1    the command failed, or found a problem
+  2    invalid arguments or config
+  3    a replay, rebuild or repair was interrupted; run it again to resume
+  4    verify found rows that were never delivered
+  5    the result is incomplete, or the command cannot tell
   130  forced exit by a second Ctrl-C during shutdown (143 for SIGTERM)
 `;

@@ -38,7 +38,7 @@ export function withFilter(command: Command): Command {
 export function withState(command: Command): Command {
   const option = new Option(
     '--state <state>',
-    'only this state; unresolved means waiting or skipped, and held is its former name',
+    'only this state; unresolved means waiting or skipped, and held is its deprecated name',
   ).choices(['unresolved', ...UNRESOLVED, 'handled', 'discarded', 'all', 'held']);
   const check = option.parseArg?.bind(option);
   return command.addOption(

@@ -1,5 +1,4 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import { exitCodesHelp } from '../../process/exit-codes.js';
 import { configNames } from '../../config/find-config.js';
 import { defaultLevel, parseLevel, type LogLevel } from '../../output/log.js';
 import { parseDuration } from '../../command-kit/options.js';
@@ -12,7 +11,13 @@ A config module must default-export the result of definePipeline({ … }), or a 
 
 Ctrl-C or SIGTERM stops reading, waits for running handlers, saves the offsets and exits. A second signal exits
 immediately. Logs are JSON lines on stderr; nothing is written to stdout.
-${exitCodesHelp}`;
+
+Exit codes:
+  0    every pipeline stopped cleanly
+  1    a pipeline failed to start, stopped with an error, or could not save its final offset
+  2    invalid arguments or config; restarting will not help
+  130  forced exit by a second Ctrl-C during shutdown (143 for SIGTERM)
+`;
 
 interface RunCommandOptions {
   readonly config?: string;
