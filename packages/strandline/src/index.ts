@@ -10,6 +10,7 @@ import { InvalidEventError, PipelineError } from '@strandline/pipeline';
 import { PostgresSourceError } from '@strandline/postgres';
 import { LettersError } from '@strandline/stores/sql';
 
+// An `as` below keeps the name under which a type was first released.
 export { setup, type SetupOptions, type SetupReport } from '@strandline/cli/setup';
 export {
   DeferError,
@@ -20,13 +21,16 @@ export {
   type Controls,
   type DeadLetter,
   type DeadLetterStoreClient,
+  /** @deprecated Use `DeadLetterStoreClient`. */
   type DeadLetterStoreClient as DeadLetterDesk,
   type DeadLetterStore,
   type Duration,
   type HeldKey,
   type DeadLetterCounts,
+  /** @deprecated Use `DeadLetterCounts`. */
   type DeadLetterCounts as LetterCounts,
   type DeadLetterFilter,
+  /** @deprecated Use `DeadLetterFilter`. */
   type DeadLetterFilter as LetterFilter,
   type Logger,
   type MigrationReport,
@@ -77,7 +81,6 @@ export {
 } from '@strandline/handlers/relay';
 export { fileOffsets, memoryOffsets } from '@strandline/stores/local';
 export { redisOffsets } from '@strandline/stores/redis';
-// An `as` below keeps the name under which a type was first released.
 export {
   definePipeline,
   env,
@@ -92,11 +95,13 @@ export {
   type BatchOptions,
   type BatchPipelineOptions,
   type BookmarkClient,
+  /** @deprecated Use `BookmarkClient`. */
   type BookmarkClient as BookmarkDesk,
   type BookmarkView,
   type BreakerOptions,
   type BreakerStatus,
   type ControlClient,
+  /** @deprecated Use `ControlClient`. */
   type ControlClient as ControlDesk,
   type FilterOption,
   type GroupsOptions,
@@ -108,9 +113,11 @@ export {
   type KeyView,
   type InstanceDetails,
   type DeadLetterPageOptions,
+  /** @deprecated Use `DeadLetterPageOptions`. */
   type DeadLetterPageOptions as LetterPage,
   type LogKeys,
   type OffsetClient,
+  /** @deprecated Use `OffsetClient`. */
   type OffsetClient as OffsetDesk,
   type OffsetMove,
   type OffsetView,
@@ -122,6 +129,7 @@ export {
   type RetriedKeys,
   type Pipeline,
   type DeadLetterClient,
+  /** @deprecated Use `DeadLetterClient`. */
   type DeadLetterClient as PipelineDesk,
   type PipelineOptions,
   type PipelineStatus,
@@ -133,6 +141,7 @@ export {
   type KeyEvents,
   type RecordedEvent,
   type PruneStatus,
+  /** @deprecated Use `PruneStatus`. */
   type PruneStatus as PruneFigures,
   type PruneOptions,
   type PruneReport,
@@ -173,6 +182,7 @@ export {
   type ThreadsStatus,
   type Totals,
   type HandlerCall,
+  /** @deprecated Use `HandlerCall`. */
   type HandlerCall as Turn,
   type TypedEvent,
 } from '@strandline/pipeline';
