@@ -152,17 +152,20 @@ interface CommonOptions {
   readonly onFailure?: FailurePolicy;
   /**
    * The response to a handler that has plainly not done its work, such as one that returns a failure or takes a batch for an event.
-   * `warn` (default) settles the event and warns. `fail`, which `strandline init` writes, fails it, and also refuses files that are not
-   * UTF-8.
+   * `warn` settles the event and warns. `fail` fails it, and also refuses files that are not UTF-8. Default: `fail` with `defaults`,
+   * otherwise `warn`.
    */
   readonly onMistake?: 'warn' | 'fail';
-  /** Where parked and skipped events are kept, such as `deadLetters({ postgres: { url } })`. */
+  /**
+   * The SQL store, which keeps parked and skipped events, the history and holds, such as `deadLetters({ postgres: { url } })`.
+   * Default: on the source's server with `defaults`, otherwise none.
+   */
   readonly deadLetters?: DeadLetterStore;
   /** Limits of the dead-letter table, and the schedule for retrying parked keys. */
   readonly parking?: Partial<ParkingOptions>;
   /**
    * Aborts a handler's `ctx.signal` after this time. Its key waits until the call has ended, and is listed in
-   * `status().stuckTurns` meanwhile; other keys continue. Default: no limit.
+   * `status().stuckTurns` meanwhile; other keys continue. Default: 60 s with `defaults`, otherwise no limit.
    */
   readonly handlerTimeout?: Duration;
   /** The most events of one key in the window. Default: the whole window. */
@@ -193,11 +196,11 @@ interface CommonOptions {
    */
   onReplayStart?(start: ReplayStart): unknown;
   /**
-   * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. Default `warn`.
-   * `strandline init` writes `refuse`, and a rebuild always refuses.
+   * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. A rebuild always refuses.
+   * Default: `refuse` with `defaults`, otherwise `warn`.
    */
   readonly onPartialReplay?: 'warn' | 'refuse';
-  /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
+  /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: on with `defaults`, otherwise off. */
   readonly history?: HistoryOptions;
   /**
    * At its first start, the pipeline begins in the history of another one, and then continues live. It replaces the source's
@@ -212,7 +215,7 @@ interface CommonOptions {
   readonly onGap?: 'stop' | 'repair';
   /**
    * The response to a row that cannot be mapped, such as one without a key. `park` stores it as a dead letter and parks its
-   * key, and other keys continue. Needs `deadLetters`. Default: `stop`.
+   * key, and other keys continue. Needs `deadLetters`. Default: `park` with `defaults`, otherwise `stop`.
    */
   readonly onUndeliverable?: 'stop' | 'park';
   /** Deletes outbox rows that every pipeline on the table has settled. That ends rebuilds, unless the history keeps the payloads. Default: off. */
