@@ -1,3 +1,4 @@
+# This workflow has never run. See "What has been run" in infra/README.md.
 name: CI
 
 on:
@@ -14,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run may take 40 minutes. The rest is for the set-up and a slow runner.
     timeout-minutes: 55
-    # See long-suite.yml for the reasons.
+    # See long-suite.yml for why the job runs in this container, with these options.
     container:
       image: node:26-bookworm
       options: --init --shm-size=2g

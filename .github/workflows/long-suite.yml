@@ -1,3 +1,4 @@
+# This workflow has never run. See "What has been run" in infra/README.md.
 name: Long suite
 
 on:
@@ -18,7 +19,7 @@ permissions:
 jobs:
   long-suite:
     runs-on: ubuntu-24.04
-    # The suite may take 90 minutes. The rest is for the downloads and a slow runner.
+    # The suite takes 90 minutes or more on two cores, without the downloads. Its time on a GitHub runner is unknown.
     timeout-minutes: 120
     strategy:
       fail-fast: false

@@ -1,4 +1,5 @@
 # Publishes the packages and the image of a tag. infra/release/README.md has the set-up.
+# This workflow has never run. See "What has been run" in infra/README.md.
 name: Release
 
 on:
@@ -12,7 +13,7 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  # It runs the scripts of dependencies, and so has no right to publish.
+  # This job runs the install scripts of dependencies, so it gets no permission to publish.
   pack:
     runs-on: ubuntu-24.04
     steps:
@@ -30,7 +31,7 @@ jobs:
           name: tarballs
           path: release/*.tgz
 
-  # Before npm, which never accepts a version again.
+  # The image goes first: it can be pushed again after a failure, but npm accepts each version only once.
   image:
     needs: [ci, pack]
     runs-on: ubuntu-24.04
