@@ -35,6 +35,8 @@ function writeExamples(folder: string, page: Page): void {
     if (language !== 'ts' && language !== 'typescript') continue;
     // These need an ORM, so `integration/orms/orm-inbox-app` compiles them.
     if (text.includes("from './db.ts'")) continue;
+    // `integration/guides/orms` runs this one.
+    if (text.includes("from 'drizzle-orm")) continue;
     // `integration/packaging/package-nest` compiles these.
     if (QUOTED_FILE.test(text)) continue;
     const named = FILE_NAME.exec(text.split('\n', 1).join())?.[1];

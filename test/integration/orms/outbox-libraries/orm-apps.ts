@@ -71,14 +71,15 @@ export interface AppOptions {
   readonly example?: string;
 }
 
-/** The code of the guides' block that begins with `// <name>.ts`, or of their only block in JavaScript. */
+/** The code of the guides' block that begins with `// <name>.ts`, or of the one with the pool's listeners. */
 export function snippet(name: string | null): string {
-  const blocks = ['effects-once', 'orms', 'shared-transactions'].flatMap(
-    (page) => readPage(`docs/guides/${page}.md`).blocks,
-  );
-  const found = blocks.find(({ text, language }) =>
-    name === null ? language === 'js' : text.startsWith(`// ${name}.ts`),
-  );
+  const blocks = [
+    'guides/effects-once',
+    'guides/orms',
+    'guides/shared-transactions',
+    'reference/orm-inbox',
+  ].flatMap((page) => readPage(`docs/${page}.md`).blocks);
+  const found = blocks.find(({ text }) => text.startsWith(name === null ? 'pool.on(' : `// ${name}.ts`));
   if (found === undefined) throw new Error(`The guides have no example for ${name ?? 'the listeners'}.`);
   return found.text;
 }
