@@ -113,7 +113,7 @@ test.each(['mysql', 'mariadb'] as const)('the recipes of the documentation run o
 describe('the table of the documentation is the one that outboxDdl makes', () => {
   const tables = readPage('docs/guides/producers.md')
     .blocks.map(({ text }) => text)
-    .filter((text) => text.startsWith('create table'));
+    .filter((text) => text.startsWith('create table strandline_outbox'));
   const plain = (sql: string): string =>
     sql
       .replaceAll(/if not exists |\s*;\s*/g, '')

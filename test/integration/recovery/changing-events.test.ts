@@ -18,9 +18,9 @@ const snippet = (words: string): string =>
 
 /** The guide's two releases, and one with its mistake. */
 const SCHEMAS = {
-  1: snippet('events-1.ts'),
-  2: snippet('events-2.ts'),
-  strict: snippet('events-1.ts').replace('z.int()', '$&, currency: z.string()'),
+  1: snippet('OrderPaid: z.object'),
+  2: snippet('OrderPaid: z.union'),
+  strict: snippet('OrderPaid: z.object').replace('z.int()', '$&, currency: z.string()'),
 };
 type Release = keyof typeof SCHEMAS;
 
