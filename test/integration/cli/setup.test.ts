@@ -167,6 +167,43 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       await shop.delivers([2]);
     });
 
+    test.each(['adds', 'drops'])("delivers them if the config then %s the table's schema", async (change) => {
+      await server.create(change);
+      const shop = environment(change);
+      const table = `${isPostgres ? 'public' : change}.outbox`;
+      const qualified = () => ({ source: sourceOf(shop.url, { outbox: { ...OUTBOX, table } }) });
+      await shop.setUp(false, change === 'drops' ? qualified() : {});
+      await shop.pay(1);
+      await shop.delivers([1, 2], change === 'adds' ? qualified() : {});
+    });
+
+    test.each(['snapshot', 'setup'])(
+      'stops if the set-up saw other tables, and continues after %s',
+      async (remedy) => {
+        const name = `other${remedy}`;
+        await server.create(name);
+        const shop = environment(name);
+        const pattern = {
+          outbox: undefined,
+          outboxes: [{ ...OUTBOX, table: `${isPostgres ? 'public' : name}.outbo*` }],
+        };
+        await shop.setUp(false, { source: sourceOf(shop.url, pattern) });
+        await shop.pay(1);
+        expect(await shop.refusal()).toMatch(/would skip[^]*'snapshot'[^]*strandline setup/);
+
+        if (remedy === 'snapshot') {
+          const snapshot = () => ({
+            source: sourceOf(shop.url, { [isPostgres ? 'start' : 'firstStart']: 'snapshot' }),
+          });
+          await shop.setUp(false, snapshot());
+          await shop.delivers([1, 2], snapshot());
+        } else {
+          expect((await shop.setUp()).notes.join()).toContain('will skip the existing rows');
+          await shop.delivers([2]);
+        }
+      },
+    );
+
     test('obeys an explicit start', async () => {
       const shop = await created('explicit');
       await shop.pay(1);

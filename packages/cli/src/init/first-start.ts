@@ -31,8 +31,8 @@ export async function noteFirstStart(
   const isOpen = settings.start === null && options.startFrom === undefined;
   try {
     const reader = await openDatabase(login === null ? admin : parseTarget(login));
-    const found = { tables: settings.tables, wasEmpty: await reader.isEmpty(tablesOf(choice)), wasReset };
-    const delivers = await recordSetup(options.deadLetters ?? own, name, found);
+    const found = { wasEmpty: await reader.isEmpty(tablesOf(choice)), wasReset };
+    const delivers = await recordSetup(options.deadLetters ?? own, name, database, found);
     if (delivers === null || !isOpen) return null;
     return delivers
       ? `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`

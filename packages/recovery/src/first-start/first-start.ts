@@ -16,7 +16,7 @@ import { planFirstStart } from '../start-from/first-start.js';
 import { addToProblem } from '../support/add-to-problem.js';
 import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
-import { readSetup } from './setup-record.js';
+import { readSetup, unseenTables, unseenTablesError } from './setup-record.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -93,8 +93,8 @@ export class FirstStart {
     const owner = await loadOwner();
     // No event is delivered before the first checkpoint.
     this.#hasRun = (owner?.checkpoint ?? null) !== null;
-    const [lists, settings] = [listsOf(config), databaseOf(source)?.settings()];
-    if (this.#hasRun || lists === undefined || settings === undefined) return;
+    const [lists, database] = [listsOf(config), databaseOf(source)];
+    if (this.#hasRun || lists === undefined || database === undefined) return;
     // The state that a check finds may be that of another process, which has just made the first start.
     const unlessBegun = async (error: unknown): Promise<void> => {
       if ((await loadOwner()) === null) throw error;
@@ -102,12 +102,18 @@ export class FirstStart {
     if (owner === null && environment?.isStoreImplied === true)
       await refuseOtherStore(config).catch(unlessBegun);
     const hasOffset = (await requireProgress(config)).offset !== null;
-    const note = await readSetup(lists, name, settings.tables);
+    const note = await readSetup(lists, name);
+    const unseen = note === null ? [] : unseenTables(note, database);
     if (owner === null && !hasOffset) {
       this.#isFirst = true;
-      await refuseMovedPipeline(config, note !== null, this.#opening.log).catch(unlessBegun);
+      await refuseMovedPipeline(config, note !== null && unseen.length === 0, this.#opening.log).catch(
+        unlessBegun,
+      );
     }
-    this.#isPlanned = note?.wasEmpty === true && settings.start === null && startFrom === undefined;
-    if (this.#isPlanned && !hasOffset) await planRowsSinceSetup(config, this.#opening);
+    this.#isPlanned =
+      note?.wasEmpty === true && database.settings().start === null && startFrom === undefined;
+    if (!this.#isPlanned || hasOffset) return;
+    if (unseen.length > 0) throw unseenTablesError(unseen, database);
+    await planRowsSinceSetup(config, this.#opening);
   }
 }

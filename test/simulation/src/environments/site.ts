@@ -9,7 +9,21 @@ import { RecoverySource } from '../recovery/source.js';
 import { World } from '../recovery/world.js';
 import type { EnvironmentScenario } from './scenario.js';
 
-export const TABLES: readonly string[] = ['outbox'];
+export const CONFIGURED: Pick<SourceDatabase, 'kind' | 'settings'> = {
+  kind: 'postgres',
+  settings: () => ({
+    url: null,
+    user: null,
+    password: null,
+    database: null,
+    start: null,
+    slot: null,
+    publication: null,
+    tables: ['outbox'],
+    hasSeveral: false,
+    columns: [],
+  }),
+};
 
 const RELIABLE = { code: 'LETTERS_UNAVAILABLE', failing: (): number => 0 };
 
@@ -58,19 +72,9 @@ export class Site extends World {
   /** As on MySQL, the server of a binlog has another name after a failover. */
   #sourceDatabase(process: Process): Pick<SourceDatabase, 'kind' | 'settings' | 'identify'> {
     const { database } = this;
-    const unset = {
-      url: null,
-      user: null,
-      password: null,
-      database: null,
-      start: null,
-      slot: null,
-      publication: null,
-    };
     const other = this.#name === 'shop' ? 'former' : 'other';
     return {
-      kind: 'postgres',
-      settings: () => ({ ...unset, tables: TABLES, hasSeveral: false, columns: [] }),
+      ...CONFIGURED,
       identify: () =>
         process.call(RELIABLE, () => ({
           name: this.#name,

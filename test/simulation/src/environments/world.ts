@@ -6,7 +6,7 @@ import { OffsetServer } from '../recovery/offset-server.js';
 import { PIPELINE } from '../recovery/oracle.js';
 import type { Process } from '../recovery/process.js';
 import { SPAN, type EnvironmentScenario, type Step } from './scenario.js';
-import { Site, TABLES } from './site.js';
+import { Site, CONFIGURED } from './site.js';
 
 /** Milliseconds. */
 const RESTART = 40;
@@ -61,8 +61,7 @@ export class EnvironmentWorld {
     const { starts, steps } = this.#scenario;
     site.hasDefaults = !this.#isOlder(site);
     if (site.hasDefaults)
-      await recordSetup(site.store.store({ state: true }), PIPELINE, {
-        tables: TABLES,
+      await recordSetup(site.store.store({ state: true }), PIPELINE, CONFIGURED, {
         wasEmpty: true,
         wasReset: false,
       });
