@@ -61,3 +61,12 @@ test('an option without a comment is refused', () => {
   const tables = new OptionTables(types, [{ heading: '## listen', types: ['StateMessage'] }]);
   expect(() => tables.blocks()).toThrow('Write a doc comment on: state (StateMessage)');
 });
+
+test('an option that no topic of its section names is refused', () => {
+  const section = {
+    heading: '## groups',
+    types: ['GroupsOptions'],
+    topics: { Common: ['by', 'concurrency'] },
+  };
+  expect(() => new OptionTables(types, [section]).blocks()).toThrow('Choose a topic for: rateLimit');
+});

@@ -6,6 +6,10 @@ import { page } from './markdown.js';
 const SHARED_OPTIONS = ['--config', '--pipeline', '--verbose'];
 
 const INTRODUCTION = `
+Most users need six commands: [\`init\`](#strandline-init) once, [\`setup\`](#strandline-setup) for each further database,
+[\`run\`](#strandline-run), [\`status\`](#strandline-status) when events do not arrive, [\`dead-letters\`](#strandline-dead-letters) for a
+stuck key, and [\`rebuild\`](#strandline-rebuild) after a bug. [The full list](#strandline) is grouped by task.
+
 Every command takes \`-h, --help\` and \`--dotenv <file>\`. Commands marked _Loads the config_ also take:
 
 - \`-c, --config <file>\`: the config file. The default is the same as for [\`run\`](#strandline-run).

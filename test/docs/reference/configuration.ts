@@ -3,7 +3,38 @@ import type { SourceTypes } from '../../surface/src/source-types.ts';
 import { code, page, requireNone, table } from './markdown.js';
 import { OptionTables, type Section } from './options.js';
 
+const FIRST_NEEDS = `
+Most pipelines need only the [six options that \`init\` writes](#what-init-writes), one or two [more](#often-added), and these exports of
+\`strandline\`:
+`;
+
+const COMMON_EXPORTS = [
+  ['Define a pipeline', '[`definePipeline`](#definepipeline), `env`'],
+  ['Read an outbox', '[`postgres`](#postgres) or [`mysql`](#mysql), with the mapping [`outbox`](#outbox)'],
+  ['Save the offset', '[`redisOffsets`](#redisoffsets) or [`fileOffsets`](#fileoffsets)'],
+  [
+    'Write a handler',
+    'The types `Handler`, [`OutboxEvent`](#event) and [`HandlerContext`](#ctx), and [`route`](#route-and-routeeffect)',
+  ],
+  ['Fail an event for good', '[`PermanentError`](../guides/failures.md)'],
+  ['Apply SQL exactly once', '[`inbox`](#inbox-and-batchinbox), [`routeEffect`](#route-and-routeeffect)'],
+  [
+    'Send events elsewhere',
+    '[`webhook`](#webhook), [`relayKafka`](#relaykafka), the [other relays](#broker-relays)',
+  ],
+  ['Write events', '[`insertEvent`](#insertevent-and-insertevents) of `@strandline/outbox`'],
+  [
+    'Test a handler',
+    '[`runPipeline` and `testEvent`](../guides/handlers.md#test-without-a-server) of `strandline/testing`',
+  ],
+];
+
 const INTRODUCTION = `
+Most other exports are the types of options and results, or serve [your own adapter](../guides/adapters.md).
+[Deprecated names](upgrading.md#deprecated-names) keep working.
+
+## How options are written
+
 Your editor shows the same descriptions, and \`strandline.yaml\` takes the same options. An invalid or unknown option throws when the
 pipeline is defined. An option without a default is unset or off. A required member of a group is required only if you give the group.
 
@@ -27,13 +58,32 @@ function section(name: string, ...types: string[]): Section {
 }
 
 const SECTIONS: readonly Section[] = [
-  section(
-    'definePipeline',
-    'PipelineOptions',
-    'BatchPipelineOptions',
-    'ThreadedPipelineOptions',
-    'LoadingPipelineOptions',
-  ),
+  {
+    ...section(
+      'definePipeline',
+      'PipelineOptions',
+      'BatchPipelineOptions',
+      'ThreadedPipelineOptions',
+      'LoadingPipelineOptions',
+    ),
+    topics: {
+      'What init writes': ['name', 'defaults', 'source', 'offsets', 'onGap', 'handle'],
+      'Often added': [
+        'concurrency',
+        'handlerTimeout',
+        'filter',
+        'onReplayStart',
+        'groups',
+        'rateLimit',
+        'prune',
+        'load',
+      ],
+      Failures: ['retry', 'onFailure', 'breaker', 'deadLetters', 'parking', 'onUndeliverable', 'onMistake'],
+      'Speed and memory': ['batch', 'threads', 'window', 'maxPerKey', 'overflow', 'commitInterval'],
+      Replays: ['history', 'handlers', 'onPartialReplay', 'startFrom'],
+      'Logs and shutdown': ['log', 'logKeys', 'drainTimeout'],
+    },
+  },
   group('batch', 'BatchOptions'),
   group('retry', 'RetryOptions'),
   group('breaker', 'BreakerOptions'),
@@ -105,7 +155,7 @@ export function configurationPage(types: SourceTypes): string {
       .map(([name]) => name),
   );
   blocks.splice(blocks.indexOf('## kafka'), 0, '### Presets', presets());
-  return page('Configuration', INTRODUCTION, ...blocks);
+  return page('Configuration', FIRST_NEEDS, table(['To', 'Use'], COMMON_EXPORTS), INTRODUCTION, ...blocks);
 }
 
 function presets(): string {

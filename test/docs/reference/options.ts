@@ -11,6 +11,8 @@ export interface Section {
   /** The members are given to the user's code, so they have no defaults. */
   readonly isArgument?: true;
   readonly note?: string;
+  /** Divides a long table: each subheading with its members, in order. Every member must be named. */
+  readonly topics?: Readonly<Record<string, readonly string[]>>;
 }
 
 /** The sentence `Default 10 s.` or `Default: no limit.` */
@@ -50,16 +52,38 @@ export class OptionTables {
   #blocksOf(section: Section): string[] {
     const members = this.#types.membersOf(...section.types);
     const own = members.filter((member) => this.ownerOf(member) === section);
-    const rows = own
-      .toSorted((a, b) => (section.isArgument ? 0 : Number(b.isRequired) - Number(a.isRequired)))
-      .flatMap((member) => this.#rowsOf(member, section.prefix ?? '', section));
     const notes = [section.note ?? [], this.#inherited(members, section)].flat().join(' ');
+    return [section.heading, notes, ...this.#tablesOf(own, section)].filter((text) => text !== '');
+  }
+
+  #tablesOf(members: readonly Member[], section: Section): string[] {
+    const { topics, isArgument } = section;
+    if (topics === undefined) {
+      const sorted = members.toSorted((a, b) =>
+        isArgument ? 0 : Number(b.isRequired) - Number(a.isRequired),
+      );
+      return [this.#tableOf(sorted, section)];
+    }
+    const named = Object.values(topics).flat();
+    requireNone(
+      'Choose a topic for',
+      members.map(({ name }) => name).filter((name) => !named.includes(name)),
+    );
+    return Object.entries(topics).flatMap(([heading, names]) => [
+      `### ${heading}`,
+      this.#tableOf(
+        names.flatMap((name) => members.filter((member) => member.name === name)),
+        section,
+      ),
+    ]);
+  }
+
+  #tableOf(members: readonly Member[], section: Section): string {
+    const rows = members.flatMap((member) => this.#rowsOf(member, section.prefix ?? '', section));
     const header = section.isArgument
       ? ['Member', 'Type', 'Meaning']
       : ['Option', 'Type', 'Default', 'Meaning'];
-    return [section.heading, notes, rows.length === 0 ? '' : table(header, rows)].filter(
-      (text) => text !== '',
-    );
+    return rows.length === 0 ? '' : table(header, rows);
   }
 
   /** Sentences that name the members which other sections list. */
