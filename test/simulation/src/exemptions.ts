@@ -19,8 +19,9 @@ export const EXEMPTIONS = {
     neededBy: ['delivery', 'a process is killed before it can record a handled dead letter'],
   },
   placeOfRepair: {
-    page: 'docs/guides/replay.md',
-    sentence: 'The rows of a repair all lie where it took place, so a range has all of them or none.',
+    page: 'docs/reference/replays.md',
+    sentence:
+      'The history records all rows of a repair at the position where the repair took place, so a range has all of them or none.',
     neededBy: ['recovery', 'a replay begins after a repair, and before the commit of one of its rows'],
   },
   repeatedSuspect: {
@@ -90,7 +91,7 @@ export const EXEMPTIONS = {
   catchUpWindow: {
     page: 'docs/reference/promises.md',
     sentence:
-      "After a change of owner, a failed event makes the pipeline read on to its key's dead letters, even if the window is full.",
+      "If such an event fails after a change of owner, the pipeline reads the log up to that key's dead letters, even if the window is full.",
     neededBy: ['delivery', 'a repeated event fails a window ahead of its dead letter'],
   },
   overlapWithFormerOwner: {
@@ -108,13 +109,13 @@ export const EXEMPTIONS = {
   unreadHold: {
     page: 'docs/reference/promises.md',
     sentence:
-      'An owner that is frozen, or cannot reach the store of the pause and holds, applies a new one only when it has read it.',
+      'A new pause or hold takes effect only when the owner has read it, which is delayed while the owner is frozen or cannot reach the store that has it.',
     neededBy: ['delivery', 'a key is held while the offset store is away'],
   },
   raisedThreshold: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'each reopening takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
+      'Each reopening takes ten times as many newly failing keys as the one before, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open the breaker, so those keys use up their attempts.',
     neededBy: ['delivery', 'a second outage follows the first at once'],
   },
 
@@ -132,12 +133,13 @@ export const EXEMPTIONS = {
   },
   fullGroup: {
     page: 'docs/guides/groups.md',
-    sentence: 'Retries, dead letters and timed-out calls count.',
+    sentence:
+      'Retries, calls for dead letters, and timed-out calls that are still running count towards these limits.',
     neededBy: ['delivery', 'a hung handler has the only call of its group'],
   },
   fewFailingKeys: {
     page: 'docs/guides/groups.md',
-    sentence: 'Fewer failing keys are retried and parked as usual.',
+    sentence: 'If fewer keys fail, they are retried and parked as they would be without groups.',
     neededBy: ['groups', 'a group with two keys is down'],
   },
 
@@ -156,25 +158,25 @@ export const EXEMPTIONS = {
   disguisedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'A new row can pass for an old one with its id if that is older than the history, or was undeliverable, has expired, and had the same key or none.',
+      'A new row can be mistaken for the old row with its id in two cases: the old row is older than the history; or it was undeliverable, its entry has expired, and it had the same key as the new row or no key.',
     neededBy: ['recovery', 'a row in a lost log has the id and key of an expired, undeliverable one'],
   },
   takenForSkipped: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      "After `offsets set` has skipped rows, a row that a new server's log omits can pass for one of them, and the pipeline then only warns.",
+      "After `offsets set` has skipped rows, a row that a new server's log omits can be mistaken for one of the skipped rows, and the pipeline then only warns.",
     neededBy: ['recovery', 'a new log omits a row with an old id, after an operator has skipped another'],
   },
   uncheckedLog: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      '**Replay instead of moving the offset back** over a change of server, because only the log after the offset is checked against the table.',
+      'Replay instead of moving the offset back over a change of server, because only the log after the offset is checked against the table.',
     neededBy: ['recovery', 'the offset was moved back over a parked event that the new log omits'],
   },
   undeletedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'A deleted row that a failover or restore brings back counts as missing, which can stop a start, and a repair repeats it, if the history is in another database and its entry has expired.',
+      "If the history is in another database and the row's entry has expired, the row counts as missing: it can stop a start, and a repair delivers it again.",
     neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
   deletedDuringRepair: {
@@ -201,19 +203,20 @@ export const EXEMPTIONS = {
   },
   keylessRow: {
     page: 'docs/reference/promises.md',
-    sentence: 'A parked row whose key is unknown is ordered with no key until it gets one.',
+    sentence:
+      'A row that was parked because its key cannot be read has no place in the order of any key until it gets a key.',
     neededBy: ['recovery', 'a corrected row parked its new key from before an event that was held'],
   },
   confirmedRepair: {
     page: 'docs/guides/verify.md',
     sentence:
-      'The repair asks first if it gives up a log or moves to another database, or may deliver a row twice or after newer events of its key.',
+      'The repair asks for confirmation if it abandons a log that still exists or moves the pipeline to another database, or if it may deliver a row twice or after newer events of its key.',
     neededBy: ['recovery', 'the offset goes back into a skipped part, and a repair delivers the rest of it'],
   },
   lateInReplay: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'A row that a repair has warned of as following newer events can be replayed behind them, also if the handler had got it earlier.',
+      'If a repair has warned that a row follows newer events of its key, a replay can deliver the row after those events, even if the handler first got it before them.',
     neededBy: ['recovery', 'a confirmed repair records a dead letter that the offset was moved past'],
   },
   unplacedLoss: {
@@ -224,13 +227,14 @@ export const EXEMPTIONS = {
   },
   expiredLoss: {
     page: 'docs/reference/rare-faults.md',
-    sentence: 'A lost commit whose entry had expired counts as deleted, which prevents rebuilds.',
+    sentence:
+      'If the history entry of a lost commit had already expired, its row counts as deleted, which prevents rebuilds.',
     neededBy: ['recovery', 'a repair parked a row, its entry expired, and a failover lost it'],
   },
   lostDeadLetter: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      "The dead letter of a lost commit has no place in a repair's order, so rows that the repair repeats can follow it.",
+      'A repair cannot order the dead letter of a lost commit, because its row is gone, so rows that the repair repeats can arrive after it.',
     neededBy: ['projections', 'a repair repeated a row behind the dead letter of a lost commit'],
   },
   restoredSetOffset: {
@@ -247,13 +251,13 @@ export const EXEMPTIONS = {
   },
   lostHold: {
     page: 'docs/reference/promises.md',
-    sentence: 'One that no running owner had applied yet is lost unnoticed.',
+    sentence: 'A pause or hold that no running owner had applied yet is lost without a warning.',
     neededBy: ['recovery', 'a failover loses a hold that no owner has seen'],
   },
   forgottenNeighbour: {
     page: 'docs/guides/cleaning-up.md',
     sentence:
-      'After the outbox has moved to another server, also list the pipelines that have not followed yet, because the pruner may not recognize them.',
+      'After the outbox has moved to another server, also list the pipelines that have not yet moved to that server, because the pruner may not recognize them.',
     neededBy: [
       'recovery',
       'a neighbour had missed a failover before the move, and the pruning pipeline had no history',
@@ -291,7 +295,7 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'the log is released while a replay that allows omissions is interrupted'],
   },
   expiredEvents: {
-    page: 'docs/guides/replay.md',
+    page: 'docs/reference/replays.md',
     sentence:
       'Once events have expired from the history, a replay from `earliest` warns and exits with 5; `--from-table` takes them, and all events before a gap, from the outbox.',
     neededBy: ['recovery', 'an abandoned plan does not excuse a row that a new server omits'],
@@ -299,19 +303,19 @@ export const EXEMPTIONS = {
 
   // Rebuilds
   refusedOnTheWay: {
-    page: 'docs/guides/replay.md',
+    page: 'docs/reference/replays.md',
     sentence:
-      'A replay that meets a lost log or a repair on the way, or cannot finish a key that it has begun, stops with the same error.',
+      'A replay that is already running stops with the same error if it meets a lost log or a repair, or cannot finish a key that it has begun.',
     neededBy: ['projections', 'a failover during a rebuild lost every row'],
   },
   onlyInLog: {
     page: 'docs/guides/cleaning-up.md',
     sentence:
-      'If rows were deleted before it began, or none are left, a lost log can keep it from finishing.',
+      'If rows were deleted before a replay began, or the table has no rows left, a lost log can keep the replay from finishing.',
     neededBy: ['projections', 'a replay had read pruned rows from a binlog that was then purged'],
   },
   ranMeanwhile: {
-    page: 'docs/guides/operating.md',
+    page: 'docs/reference/failure-handling.md',
     sentence:
       'If the key is being delivered, a skip or discard takes up to two seconds to stop it. Events that ran meanwhile count as handled.',
     neededBy: ['projections', 'a key is discarded while its dead letters run, and then rebuilt'],
