@@ -14,7 +14,8 @@ describe('the example of a guide runs as pasted', { timeout: 400_000 }, () => {
   it('on Kafka', async () => {
     await using server = await startKafka({ exclusive: true });
     const admin = new Admin({ clientId: 'guide', bootstrapBrokers: [...server.brokers] });
-    await admin.createTopics({ topics: ['orders'], partitions: 2, replicas: 1 }).finally(() => admin.close());
+    await admin.createTopics({ topics: ['orders'], partitions: 2, replicas: 1 });
+    await admin.close();
     const replace = { 'localhost:9092': server.brokers.join() };
     expect(await followExample('docs/guides/kafka.md', { replace })).toBeGreaterThan(0);
   });

@@ -35,6 +35,7 @@ export const CI = {
     // From `init` to delivery
     'integration/delivery/newcomer',
     'integration/delivery/groups',
+    'integration/guides/short-path',
     // What earlier releases stored, the programs written for them, and one install of the tarball
     'integration/packaging/released-*',
     'integration/upgrades/*',
@@ -90,6 +91,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   'init to delivery': {
     file: 'integration/delivery/newcomer',
     tests: ['a new user on postgres', 'a new user on mysql'],
+  },
+  "the manual's examples": {
+    file: 'integration/guides/short-path',
+    tests: ["the README's program", 'the guides of the short path'],
   },
   'a Postgres failover': {
     file: 'integration/failover/postgres-failover-repair',
@@ -217,6 +222,17 @@ export const PARTS: Readonly<Record<string, Part>> = {
       'test/surface/programs/',
       'examples/',
       'packages/conformance/',
+      ...CLI,
+    ],
+  },
+  guides: {
+    about: 'the example of each guide, as pasted',
+    files: ['integration/guides/*'],
+    concerns: [
+      'docs/guides/',
+      'docs/first-steps.md',
+      'test/integration/guides/',
+      'packages/handlers/',
       ...CLI,
     ],
   },

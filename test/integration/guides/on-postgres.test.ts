@@ -1,0 +1,21 @@
+import { runPostgresTool } from '@strandline/servers';
+import { describe, expect, test } from 'vitest';
+import { repositoryFiles } from '../../docs/pages.js';
+import { followExample } from './reader.js';
+
+/** These have a test of their own in this folder. Any other guide runs here, so a new one cannot be forgotten. */
+const OWN_TEST = /\/(handlers|failures|effects-once|operating|orms|brokers|kafka|mysql|backups)\.md$/;
+const pages = [...repositoryFiles('docs/guides'), 'docs/reference/rare-faults.md'];
+
+describe('the example runs as pasted', { timeout: 400_000 }, () => {
+  test.each(pages.filter((file) => !OWN_TEST.test(file)))('%s', async (file) => {
+    expect(await followExample(file)).toBeGreaterThan(0);
+  });
+
+  test('docs/guides/backups.md', async () => {
+    // The pg_dump on the PATH may be older than the server, or missing.
+    const programs = (await runPostgresTool('18', 'pg_config', ['--bindir'])).trim();
+    const replace = { pg_dump: `'${programs}/pg_dump'` };
+    expect(await followExample('docs/guides/backups.md', { replace })).toBeGreaterThan(0);
+  });
+});
