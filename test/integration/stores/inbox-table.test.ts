@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { databaseKinds } from '@strandline/test-kit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { inboxGrants } from '../../../packages/handlers/src/inbox/needs.js';
 import { context, increment, InboxDatabase, outboxEvent, type Handle } from '../shared/inbox-database.js';
 
 const event = outboxEvent('1');
@@ -161,6 +162,26 @@ describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
       await handle(outboxEvent('4'), context({ settledBefore: hoursAgo(0) }));
       expect(await ages(db)).toEqual([2, 0, 0, 0, 0]);
       expect(await ages(db, 'mails')).toEqual([30]);
+    });
+
+    test('by a user who has only the grants of setup', async () => {
+      await using db = await InboxDatabase.create(kind);
+      await prepare(db, hour);
+      await addRecords(db, 'shop', [30]);
+      const url = await db.poorUser();
+      const { username, pathname } = new URL(url);
+      const table = { schema: db.isPostgres ? 'public' : pathname.slice(1), name: 'strandline_inbox' };
+      await db.run(
+        db.isPostgres
+          ? `REVOKE ALL ON strandline_inbox FROM ${username}`
+          : `REVOKE ALL, GRANT OPTION FROM ${username}`,
+      );
+      for (const grant of inboxGrants(db.isPostgres ? 'postgres' : 'mysql', table, username))
+        await db.run(grant);
+      const handle = db.handler(() => undefined, { keep: hour }, { url });
+      vi.advanceTimersByTime(61_000);
+      await handle(outboxEvent('1'), context({ settledBefore: hoursAgo(0) }));
+      expect(await ages(db)).toEqual([0]);
     });
 
     test('never of what is younger than is kept, whatever the clock of the outbox says', async () => {

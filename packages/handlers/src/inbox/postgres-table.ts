@@ -60,12 +60,13 @@ export const POSTGRES_TABLE: TableDialect = {
     `DELETE FROM ${table} WHERE (inbox, event) IN (SELECT inbox, event FROM ${table} WHERE ${where} LIMIT ${String(limit)})`,
 
   async prune(sql, table, { inbox, settledBefore, keep, limit }) {
+    // SKIP LOCKED would need the privilege to update, which the inbox's user does not get. Only another clean-up locks old records.
     const rows = await sql(
       `WITH gone AS (DELETE FROM ${table} USING (
         SELECT event FROM ${table}
           WHERE inbox = ${postgresLiteral(inbox)} AND recorded_at <
             least(${postgresLiteral(settledBefore)}::timestamptz, statement_timestamp()) - ${String(keep)} * interval '1 millisecond'
-          ORDER BY recorded_at LIMIT ${String(limit)} FOR UPDATE SKIP LOCKED
+          ORDER BY recorded_at LIMIT ${String(limit)}
         ) AS old
         WHERE inbox = ${postgresLiteral(inbox)} AND ${table}.event = old.event RETURNING 1)
       SELECT count(*)::text AS deleted FROM gone`,
