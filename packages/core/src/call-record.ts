@@ -15,6 +15,8 @@ export interface CallRecord {
   markHandled(event: OutboxEvent): void;
   /** Like `ctx.retryAfter`, but it applies only to this event, and only if the event is then reported as failed. */
   retryEventAfter(event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void;
+  /** The call waits for a connection of the application's pool. It has a handler slot, but its group can starve all the same. */
+  setQueued?(isQueued: boolean): void;
   /** Calls the listener when the call is aborted, or at once if it has been. Unlike `ctx.signal`, it creates no signal. */
   addAbortListener?(listener: (reason: unknown) => void): void;
   /**

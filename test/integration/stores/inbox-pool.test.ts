@@ -1,6 +1,7 @@
 import { databaseKinds, runSql, TcpProxy, waitUntil } from '@strandline/test-kit';
 import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
-import { runPipeline } from 'strandline/testing';
+import { definePipeline, memoryOffsets } from 'strandline';
+import { memorySource, runPipeline } from 'strandline/testing';
 import { describe, expect, test, vi } from 'vitest';
 import {
   context,
@@ -23,6 +24,36 @@ function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
   const opened = new Promise<void>((resolve) => (open = resolve));
   return { opened, open };
 }
+
+test.each([false, true])(
+  'a tenant that gets no connection is reported; shareTransactions: %s',
+  async (shareTransactions) => {
+    await using db = await InboxDatabase.create('postgres');
+    const [source, endpoint, begun] = [memorySource(), gate(), new Set<string>()];
+    const effect: TestEffect = (_, { key }) => begun.add(key).has('b1') || endpoint.opened;
+    await using pipeline = definePipeline({
+      name: 'tenants',
+      source,
+      offsets: memoryOffsets(),
+      log: silent,
+      groups: { by: ({ key }) => key.charAt(0) },
+      handle: db.handler(effect, { shareTransactions }, { max: 2 }),
+    });
+    using _answer = { [Symbol.dispose]: endpoint.open };
+    await pipeline.start();
+    for (const key of ['a1', 'a2']) {
+      source.append({ key });
+      await waitUntil('its effect hangs', () => begun.has(key));
+    }
+    source.append({ key: 'b1' });
+    await waitUntil('the other tenant starves', () => pipeline.status().groups?.starving === 1, {
+      everyMs: 200,
+    });
+    endpoint.open();
+    await waitUntil('it is served', () => begun.has('b1'));
+    expect(pipeline.status().groups?.starving).toBeUndefined();
+  },
+);
 
 describe.each(databaseKinds)('%s: an inbox', (kind) => {
   test('works through a backlog with an effect that also queries the pool', async () => {

@@ -12,6 +12,8 @@ export interface GroupCall {
   readonly call: number;
   /** In `Groups.seconds`. */
   readonly beganAt: number;
+  /** See `CallRecord.setQueued`. */
+  isQueued?: boolean;
 }
 
 /** Matches `TimeoutError`, `ETIMEDOUT`, `WEBHOOK_TIMEOUT` and the like. */

@@ -188,6 +188,10 @@ export class CallContext implements HandlerContext, CallRecord {
     this.#mark = 'handled';
   }
 
+  setQueued(isQueued: boolean): void {
+    if (this.inGroup !== undefined) this.inGroup.isQueued = isQueued;
+  }
+
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     return this.#controller.signal;

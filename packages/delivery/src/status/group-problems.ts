@@ -19,7 +19,7 @@ export function* groupProblems(groups: Groups, withNames: boolean, givesUp: bool
   if (starving > 0)
     yield problem(
       'GROUPS_STARVING',
-      `${count(starving, 'group has', 'groups have')} waited over ${String(STARVES_AFTER)} s for a handler slot: slow or failing calls of other groups hold them`,
+      `${count(starving, 'group has', 'groups have')} waited over ${String(STARVES_AFTER)} s for a handler slot or an inbox's connection: slow or failing calls of other groups hold them`,
     );
   else if (blocksLog === true)
     yield problem(

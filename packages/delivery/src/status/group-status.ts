@@ -36,7 +36,7 @@ export interface GroupsStatus {
   readonly throttled: number;
   /** The groups whose calls time out, but for too few keys to open their circuit breakers. Absent if there are none. */
   readonly hanging?: number | undefined;
-  /** The healthy groups that have had no slot for 10 seconds, because of other groups' calls. Absent if there are none. */
+  /** The healthy groups that have had no slot or connection for 10 seconds, because of other groups' calls. Absent if there are none. */
   readonly starving?: number | undefined;
   /** Present while failing or throttled groups fill the window and cannot overflow. */
   readonly blocksLog?: true | undefined;

@@ -141,8 +141,8 @@ export const PROBLEMS = {
   ],
   GROUPS_STARVING: [
     'warning',
-    'Groups that do not fail have had no handler slot for 10 seconds, while calls of other groups fail or take over 5 seconds. Or waiting groups fill the window, and cannot overflow.',
-    'If it outlasts their first timeouts, shorten the timeout of the calls, set groups.concurrency, or raise concurrency',
+    'Groups that do not fail have had no handler slot, or no connection for an inbox, for 10 seconds, while calls of other groups fail or take over 5 seconds. Or waiting groups fill the window, and cannot overflow.',
+    'If it outlasts their first timeouts, shorten the timeout of the calls, set groups.concurrency, or raise concurrency and the pool size of any inbox',
   ],
   PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
   REPLAY_HOLD: [

@@ -6,8 +6,8 @@ import type { SessionView } from '../session/view.js';
 export const STARVES_AFTER = 10;
 
 /**
- * The groups that are not in trouble and get no slot, because other groups hold them with calls that fail or do not end.
- * A long round of quick, successful calls is only a backlog, which has problem codes of its own.
+ * The groups that are not in trouble and get no slot, or no connection of an inbox's pool, because other groups hold them with calls that
+ * fail or do not end. A long round of quick, successful calls is only a backlog, which has problem codes of its own.
  */
 export function starvingGroups({ executor, dispatcher }: SessionView): Group[] {
   const { groups, slots, holds } = executor;
@@ -19,11 +19,15 @@ export function starvingGroups({ executor, dispatcher }: SessionView): Group[] {
         group.trouble === null && group.running === 0 && groups.seconds - group[lane].since > STARVES_AFTER,
     ),
   );
-  if (waiting.length === 0) return [];
-  const isBlocked = [...dispatcher.inFlight.calls()].some(
-    ({ context: { inGroup } }) =>
-      inGroup !== undefined &&
-      (inGroup.group.trouble !== null || groups.seconds - inGroup.beganAt >= SLOW_CALL),
+  const calls = [...dispatcher.inFlight.calls()].flatMap(({ context }) => context.inGroup ?? []);
+  const working = calls.filter(({ isQueued }) => isQueued !== true);
+  const served = new Set(working.map(({ group }) => group));
+  for (const { group, beganAt } of calls)
+    if (group.trouble === null && !served.has(group) && groups.seconds - beganAt > STARVES_AFTER)
+      waiting.push(group);
+  // Calls that wait for a connection hold slots too.
+  const isBlocked = (lanes.length > 0 ? calls : working).some(
+    ({ group, beganAt }) => group.trouble !== null || groups.seconds - beganAt >= SLOW_CALL,
   );
   return isBlocked ? [...new Set(waiting)] : [];
 }

@@ -1,4 +1,4 @@
-import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { callRecordOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { Observer } from '../../src/status/observer.js';
 import { problemsOf } from '../../src/status/problems.js';
@@ -124,6 +124,20 @@ describe('tenants that hang', () => {
     expect(tenants.problems).toEqual(['GROUPS_STARVING']);
     await tenants.flow(20);
     expect(tenants.problems).toEqual(['GROUPS_FAILING']);
+  });
+
+  it.each([
+    ['ok/1', ['GROUPS_STARVING']],
+    ['bad/queued', []],
+  ])('hold the connections for which %s waits: %j', async (queued, problems) => {
+    const tenants = await new Tenants().start();
+    tenants.behave = ({ key }, ctx) => {
+      callRecordOf(ctx)?.setQueued?.(key === queued);
+      return timeOut(30_000, ctx);
+    };
+    tenants.put([...ordersOf(['bad'], 9), queued]);
+    await pass(15_000);
+    expect(tenants.problems).toEqual(problems);
   });
 });
 

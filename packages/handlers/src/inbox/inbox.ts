@@ -107,13 +107,16 @@ export class Inbox<Tx> {
     abort: AbortWatch,
     { ready }: Turn,
   ): Promise<Recorded & { lease: Lease<Tx> }> {
+    const call = callRecordOf(ctx);
     try {
+      call?.setQueued?.(true);
       if (ready !== null) await abort.wait(() => ready);
       if (this.#prepared !== true) await abort.wait(() => this.#prepare());
       const lease = await abort.wait(
         () => this.#leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
         (late) => void this.#leases.release(late.connection),
       );
+      call?.setQueued?.(false);
       return { lease, ...(await this.#record(lease.connection, events, ctx, abort)) };
     } catch (error) {
       throw !abort.isAborted && this.#backoff.waitsOut(error, ctx)
