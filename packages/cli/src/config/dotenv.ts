@@ -63,5 +63,12 @@ export function readDotenv(file: string | undefined, { stderr }: Pick<Streams, '
   const { variables, ignoredLines } = parseEnvFile(text);
   for (const line of ignoredLines)
     stderr.write(`strandline: ignoring line ${String(line)} of ${file}, which is not NAME=value.\n`);
-  for (const [name, value] of variables) process.env[name] ??= value;
+  for (const [name, value] of variables) {
+    process.env[name] ??= value;
+    // A URL that is still exported for another environment would send this one's effects there.
+    if (process.env[name] !== value && value.includes('://'))
+      stderr.write(
+        `strandline: ignoring ${name} of ${file}, because the environment has another value. To use the file's, unset it.\n`,
+      );
+  }
 }
