@@ -75,7 +75,7 @@ export function tableFieldsOf({ table, several }: Choice): SourceIdentity {
 
 /** @param advice what to do if it is the same pipeline after all */
 export function nameInUse({ name }: Choice, problem: string, advice = ''): SetupError {
-  const remedy = `Choose another pipeline name with --name, or in the config. ${advice}`.trim();
+  const remedy = `Choose another pipeline name in the config, or with init --name. ${advice}`.trim();
   return new SetupError('SETUP_CHOICE', `The pipeline name ${name} is in use: ${problem}.`, remedy);
 }
 

@@ -112,7 +112,7 @@ export async function runSteps(
   throw new SetupError(
     'SETUP_STATEMENT',
     `The server refused: ${reasons.join(', and: ')}.`,
-    `Run ${refused.length === 1 ? 'this statement' : 'these statements'} as a privileged user, then run the command again to continue.`,
+    `Run ${refused.length === 1 ? 'this statement' : 'these statements'} as a privileged user, then run the command again to continue. Or give the command such a user with --url.`,
     // A server quotes the statement in its error, and with it the password.
     hasPassword(first.step) ? {} : { cause: first.cause },
   );

@@ -28,7 +28,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     [missing, 'missing'] as const,
   ];
   const notes = [
-    'Parked and skipped events count as delivered; strandline dead-letters list shows them.',
+    'Parked and skipped events count as delivered; strandline dead-letters list shows them. Filtered and discarded events count too.',
     'Rows that have been deleted from the table cannot be checked.',
     ...(reformatted === undefined ? [] : [`Accepted ${amount(reformatted.accepted, 'reformatted row')}.`]),
     ...(reformatted === undefined || reformatted.refused === 0
