@@ -17,7 +17,9 @@ async function growth(app: VerifyProject): Promise<Finding | undefined> {
 }
 
 /** The server's statistics lag behind its writes. */
-function untilGrowth(app: VerifyProject, found: RegExp): Promise<Finding> {
+async function untilGrowth(app: VerifyProject, found: RegExp): Promise<Finding> {
+  // InnoDB saves the statistics of changed tables one at a time, ten seconds apart, and the SQL store's tables are in that queue too.
+  if (!app.isPostgres) await app.sql('analyze table outbox');
   return waitUntil(`doctor finds ${found.source}`, async () => {
     const finding = await growth(app);
     return finding !== undefined && found.test(finding.found) ? finding : null;
