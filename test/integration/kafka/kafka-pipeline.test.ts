@@ -350,6 +350,11 @@ describe('a pipeline on a topic of Kafka', () => {
       health: { ready: true, reasons: [] },
       instances: [{ state: 'running' }, { state: 'running' }],
     });
+    const whole = await waitUntil('both owners have reported', async () => {
+      const { report } = (await get()) as { report: { look?: { unsettled: number; partitions: number[] } } };
+      return report.look?.unsettled === 2 && report.look.partitions.length === 2 ? report.look : null;
+    });
+    expect(whole).toMatchObject({ partitions: [0, 1], turns: [{ key: 'slow' }] });
     const place = (offset: number): string => `${String(near)}:${String(offset)}`;
     expect(await get('/strands')).toMatchObject({
       strands: [{ key: 'slow', state: 'running', depth: 2, head: { position: place(0) } }],

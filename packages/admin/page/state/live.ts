@@ -67,7 +67,8 @@ async function followOnce(): Promise<void> {
 
 function applySnapshot({ pipelines }: Snapshot): void {
   now.value = Date.now();
-  snapshots.value = pipelines;
+  // The page shows the whole pipeline, whichever of its owners answers.
+  snapshots.value = pipelines.map((each) => ({ ...each, look: each.report?.look ?? each.look }));
   connection.value = 'live';
   connectionError.value = null;
   for (const { name, sample } of pipelines) if (sample !== null) addSamples(name, [sample]);

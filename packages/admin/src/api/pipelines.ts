@@ -50,6 +50,8 @@ export function pipelineView(
   const isExplained = report?.details === null && own.some(({ severity }) => severity === 'critical');
   const reported = report === null || isExplained ? [] : rootCausesOf(report.problems, details);
   const place = report?.details ? 'in this process, which is not the owner: ' : '';
+  // Clients add up the `look` of the processes that share a topic's partitions, so an owner's stays its own.
+  const isShared = owned && report !== null;
   return {
     name,
     source: source.name,
@@ -60,11 +62,13 @@ export function pipelineView(
     state,
     owned,
     report:
-      report?.details === null ? null : { owners: report?.owners ?? [], parkedKeys: parkedKeysOf(details) },
+      report?.details === null
+        ? null
+        : { owners: report?.owners ?? [], parkedKeys: parkedKeysOf(details), ...(isShared && { look }) },
     epoch,
     savedWatermark,
     window,
-    look,
+    look: isShared ? { ...pipeline.details() } : look,
     sample: (owned ? history.of(name).at(-1) : null) ?? null,
     health: verdict,
     rootCauses: [...reported, ...own.map((one) => ({ ...one, message: place + one.message }))],

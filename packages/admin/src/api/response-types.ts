@@ -22,7 +22,10 @@ import type {
 } from './schemas.js';
 
 /** The API's response types, for TypeScript clients such as the console. */
-type WithDetails<T> = Omit<T, 'look'> & { readonly look: InstanceDetails };
+type WithDetails<T> = Omit<T, 'look'> & {
+  readonly look: InstanceDetails;
+  readonly report?: { readonly look?: InstanceDetails } | null;
+};
 
 export type PipelineResponse = WithDetails<z.infer<typeof pipelineSchema>>;
 export type PipelineDetailsResponse = WithDetails<z.infer<typeof pipelineDetailsSchema>>;

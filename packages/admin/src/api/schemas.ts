@@ -91,7 +91,15 @@ export const pipelineSchema = z
     state: text,
     owned: z.boolean().optional().describe('This process owns the pipeline, or some of its partitions'),
     report: z
-      .object({ owners: z.array(text).readonly(), parkedKeys: number })
+      .object({
+        owners: z.array(text).readonly(),
+        parkedKeys: number,
+        look: detailsSchema
+          .optional()
+          .describe(
+            "The report of all owners, if this process is one of several. The pipeline's look then covers only its own partitions",
+          ),
+      })
       .nullable()
       .optional()
       .describe(
