@@ -12,7 +12,7 @@ import {
   mysql,
   postgres,
   type Pipeline,
-  type PruneFigures,
+  type PruneStatus,
   type PruneOptions,
   type RowTime,
   type Source,
@@ -87,16 +87,16 @@ export class PruneStage extends Stage<[name: string, prune?: PruneOptions, start
 export function untilPruning(
   what: string,
   pipeline: Pipeline,
-  matches: (status: PruneFigures) => boolean,
-): Promise<PruneFigures> {
-  return waitUntil<PruneFigures | null>(what, () => {
+  matches: (status: PruneStatus) => boolean,
+): Promise<PruneStatus> {
+  return waitUntil<PruneStatus | null>(what, () => {
     const { prune } = pipeline.status();
     return prune !== null && matches(prune) ? prune : null;
   });
 }
 
 /** @param blocker as the status names it, such as `pipeline slow` */
-export function untilHeldBackBy(pipeline: Pipeline, blocker: string): Promise<PruneFigures> {
+export function untilHeldBackBy(pipeline: Pipeline, blocker: string): Promise<PruneStatus> {
   return untilPruning(`${blocker} holds pruning back`, pipeline, ({ heldBack }) =>
     heldBack.some(({ who }) => who === blocker),
   );
