@@ -4,12 +4,18 @@ import { waitUntil } from './wait-until.js';
 
 type Line = [HistoryEntry['what'], number, number, number, string, readonly string[], readonly string[]];
 
+/**
+ * Begins each entry; JSON has no raw tab. A SIGKILL can end a write at a page boundary, and the next process then continues that line.
+ * The torn entry is dropped, because its handler never went on.
+ */
+const START = '\t';
+
 /** Appends entries to a file, each before the handler goes on: it outlives a SIGKILL of the writer. */
 export function historyWriter(file: string): Recorder {
   const fd = openSync(file, 'a');
   return ({ what, run, attempt, at, key, ids, positions }) => {
     const line: Line = [what, run, attempt, at, key, ids, positions];
-    writeSync(fd, `${JSON.stringify(line)}\n`);
+    writeSync(fd, `${START}${JSON.stringify(line)}\n`);
   };
 }
 
@@ -36,7 +42,7 @@ export class FileHistory extends History implements Disposable {
       // Ids, keys and positions of the tests are ASCII: a chunk can't end inside a character.
       const lines = (this.#rest + this.#buffer.toString('latin1', 0, length)).split('\n');
       this.#rest = lines.pop() ?? '';
-      for (const line of lines) this.#addLine(line);
+      for (const line of lines) this.#addLine(line.slice(line.lastIndexOf(START) + 1));
     }
   }
 
