@@ -19,8 +19,10 @@ const INTRODUCTION = `
 
 ## Several processes
 
-In any process, a pipeline's \`look\` and \`rootCauses\` come from its owner's report, and \`report\` is null if there is none. \`state\` and \`health\`
-are those of the process that answers. To reach the owner through a load balancer, send \`Strandline-If-Owner: <pipeline>\`, and repeat the request
+A pipeline's \`state\`, \`health\` and \`look\` are those of the process that answers. Unless that is the only owner, \`report.look\` has the figures of the whole
+pipeline. \`report\` and \`rootCauses\` come from the owners' reports, and \`report\` is null if there is none.
+
+To reach the owner through a load balancer, send \`Strandline-If-Owner: <pipeline>\`, and repeat the request
 while the status is 204: any other process does nothing.
 
 ## Audit log

@@ -83,6 +83,18 @@ async function signIn(view: string, balance = roundRobin as typeof choose): Prom
 
 const fact = (within: Locator, name: string) => within.locator(`dt:text-is("${name}") + dd`).textContent();
 
+test("a standby has the owner's report beside its own look, which clients add up", async () => {
+  const view = async () =>
+    (
+      await fetch(`${urls.standby}/api/v1/pipelines/${owner.name}`, {
+        headers: { 'strandline-token': 'secret' },
+      })
+    ).json();
+  await expect
+    .poll(view, SOON)
+    .toMatchObject({ look: { settled: 0, unsettled: 0 }, report: { look: { groups: { failing: 5 } } } });
+});
+
 test("our token is required beside the host's login, and counts only in a header", async () => {
   choose = roundRobin;
   const statusOf = async (headers: object, query = '') =>

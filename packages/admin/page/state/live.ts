@@ -67,7 +67,7 @@ async function followOnce(): Promise<void> {
 
 function applySnapshot({ pipelines }: Snapshot): void {
   now.value = Date.now();
-  // The page shows the whole pipeline, whichever of its owners answers.
+  // The page shows the whole pipeline, whichever process answers.
   snapshots.value = pipelines.map((each) => ({ ...each, look: each.report?.look ?? each.look }));
   connection.value = 'live';
   connectionError.value = null;

@@ -50,8 +50,6 @@ export function pipelineView(
   const isExplained = report?.details === null && own.some(({ severity }) => severity === 'critical');
   const reported = report === null || isExplained ? [] : rootCausesOf(report.problems, details);
   const place = report?.details ? 'in this process, which is not the owner: ' : '';
-  // Clients add up the `look` of the processes that share a topic's partitions, so an owner's stays its own.
-  const isShared = owned && report !== null;
   return {
     name,
     source: source.name,
@@ -64,11 +62,16 @@ export function pipelineView(
     report:
       report?.details === null
         ? null
-        : { owners: report?.owners ?? [], parkedKeys: parkedKeysOf(details), ...(isShared && { look }) },
+        : {
+            owners: report?.owners ?? [],
+            parkedKeys: parkedKeysOf(details),
+            ...(report !== null && { look }),
+          },
     epoch,
     savedWatermark,
     window,
-    look: isShared ? { ...pipeline.details() } : look,
+    // Clients add this up over all processes, so it is never another process's.
+    look: report === null ? look : { ...pipeline.details() },
     sample: (owned ? history.of(name).at(-1) : null) ?? null,
     health: verdict,
     rootCauses: [...reported, ...own.map((one) => ({ ...one, message: place + one.message }))],

@@ -97,13 +97,13 @@ export const pipelineSchema = z
         look: detailsSchema
           .optional()
           .describe(
-            "The report of all owners, if this process is one of several. The pipeline's look then covers only its own partitions",
+            "The owners' report. Absent if this process is the only owner, whose own look covers the whole pipeline",
           ),
       })
       .nullable()
       .optional()
       .describe(
-        'The processes whose reports look shows; none if it is this one alone. Null if no report is available: look then says nothing about the pipeline',
+        'What the owners report. The list of owners is empty if this process is the only one. Null if no report is available',
       ),
     epoch: number.nullable(),
     savedWatermark: text.nullable(),
