@@ -22,7 +22,7 @@ export function env(name: string, fallback?: string): string {
   throw new PipelineError(
     'PIPELINE_CONFIG',
     `The environment variable ${name} is not set.`,
-    `Set ${name}, or ${name}_FILE to the path of a file that holds it. A command reads an env file only if --dotenv names it.`,
+    `Set ${name}, or ${name}_FILE to the path of a file that holds it. To give a command an env file, pass --dotenv FILE.`,
   );
 }
 
