@@ -1,5 +1,5 @@
 import type { Group } from '@strandline/core';
-import { SLOW_CALL } from '../engine/group-troubles.js';
+import { SLOW_CALL, type GroupCall } from '../engine/group-troubles.js';
 import type { SessionView } from '../session/view.js';
 
 /** Seconds without a slot after which a group starves. */
@@ -13,7 +13,7 @@ export function starvingGroups({ executor, dispatcher }: SessionView): Group[] {
   const { groups, slots, holds } = executor;
   if (groups === null || holds.paused) return [];
   const lanes = (['live', 'stored'] as const).filter((lane) => !slots.hasFree(lane));
-  const waiting = lanes.flatMap((lane) =>
+  const withoutSlot = lanes.flatMap((lane) =>
     [...groups[lane].groups()].filter(
       (group) =>
         group.trouble === null && group.running === 0 && groups.seconds - group[lane].since > STARVES_AFTER,
@@ -22,14 +22,17 @@ export function starvingGroups({ executor, dispatcher }: SessionView): Group[] {
   const calls = [...dispatcher.inFlight.calls()].flatMap(({ context }) => context.inGroup ?? []);
   const working = calls.filter(({ isQueued }) => isQueued !== true);
   const served = new Set(working.map(({ group }) => group));
-  for (const { group, beganAt } of calls)
-    if (group.trouble === null && !served.has(group) && groups.seconds - beganAt > STARVES_AFTER)
-      waiting.push(group);
-  // Calls that wait for a connection hold slots too.
-  const isBlocked = (lanes.length > 0 ? calls : working).some(
-    ({ group, beganAt }) => group.trouble !== null || groups.seconds - beganAt >= SLOW_CALL,
-  );
-  return isBlocked ? [...new Set(waiting)] : [];
+  const withoutConnection = calls
+    .filter(
+      ({ group, beganAt }) =>
+        group.trouble === null && !served.has(group) && groups.seconds - beganAt > STARVES_AFTER,
+    )
+    .map(({ group }) => group);
+  const blocks = ({ group, beganAt }: GroupCall): boolean =>
+    group.trouble !== null || groups.seconds - beganAt >= SLOW_CALL;
+  if (working.some(blocks)) return [...new Set([...withoutSlot, ...withoutConnection])];
+  // Calls that wait for a connection hold only slots.
+  return calls.some(blocks) ? [...new Set(withoutSlot)] : [];
 }
 
 /** Whether nothing can run or be read, and overflow cannot change that. Any group may then starve unseen, in the log. */

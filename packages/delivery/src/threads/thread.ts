@@ -182,6 +182,10 @@ export class Thread {
       call.progress();
       return;
     }
+    if (result.kind === 'queued' || result.kind === 'dequeued') {
+      call.ctx.setQueued?.(result.kind === 'queued');
+      return;
+    }
     this.#calls.delete(result.id);
     this.#options.onResult(call, result);
   }

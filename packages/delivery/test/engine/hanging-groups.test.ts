@@ -139,6 +139,18 @@ describe('tenants that hang', () => {
     await pass(15_000);
     expect(tenants.problems).toEqual(problems);
   });
+
+  it('are not blamed if every call waits for a connection', async () => {
+    const tenants = await new Tenants().start({ concurrency: 4 });
+    tenants.behave = (_, ctx) => {
+      callRecordOf(ctx)?.setQueued?.(true);
+      return timeOut(30_000, ctx);
+    };
+    tenants.put(ordersOf(['a', 'b'], 2));
+    await pass(15_000);
+    expect(tenants.session.executor.slots.running).toBe(4);
+    expect(tenants.problems).not.toContain('GROUPS_STARVING');
+  });
 });
 
 it('tenants that keep failing quickly share a quarter of the slots', async () => {

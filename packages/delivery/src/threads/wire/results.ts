@@ -16,9 +16,10 @@ export interface ReportedResult extends FailedResult {
   readonly threw: boolean;
 }
 
-/** How a call ended in its thread, or that a batch which is still running has made `progress`. */
+/** How a call ended in its thread. A call that is still running reports the `progress` of a batch, and `CallRecord.setQueued`. */
 export type CallResult =
-  | { readonly id: number; readonly kind: 'succeeded' | 'ignored' | 'not-called' | 'progress' }
+  | { readonly id: number; readonly kind: 'succeeded' | 'ignored' | 'not-called' }
+  | { readonly id: number; readonly kind: 'progress' | 'queued' | 'dequeued' }
   | (FailedResult & { readonly kind: 'failed'; readonly error: unknown })
   | ReportedResult;
 
@@ -29,6 +30,8 @@ const KINDS: readonly CallResult['kind'][] = [
   'reported',
   'ignored',
   'progress',
+  'queued',
+  'dequeued',
 ];
 
 export function writeResult(to: ByteWriter, result: CallResult): void {

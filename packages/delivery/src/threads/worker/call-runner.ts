@@ -101,6 +101,11 @@ export class CallRunner {
       };
       ctx.onProgress = onProgress;
     }
+    if (scope.hasGroups) {
+      ctx.setQueued = (isQueued): void => {
+        this.#options.results.add({ id, kind: isQueued ? 'queued' : 'dequeued' });
+      };
+    }
     this.#running.set(id, ctx);
     const input = isBatched ? events : head;
     shared.write(SharedState.BEGUN, id);

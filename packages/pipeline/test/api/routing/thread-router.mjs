@@ -1,10 +1,14 @@
 import { once } from 'node:events';
-import { PermanentError } from '@strandline/core';
+import { callRecordOf, PermanentError } from '@strandline/core';
 import { route } from '@strandline/pipeline';
 
 export default route(
   {
     ok: () => undefined,
+    queued(_event, ctx) {
+      callRecordOf(ctx).setQueued(true);
+      callRecordOf(ctx).setQueued(false);
+    },
     refused() {
       throw Object.assign(new PermanentError('401'), { isRefusal: true });
     },
