@@ -6,7 +6,7 @@ import { runSql, testBrowser, waitUntil, type TestBrowser, type TestPage } from 
 import type { Locator } from 'playwright-core';
 import type { Pipeline } from 'strandline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { button, dialog, fitsOnPhone, panel, SOON } from './console-page.js';
+import { button, dialog, fitsOnPhone, panel, pollSteadily, SOON } from './console-page.js';
 import { ConsoleStage } from './console-stage.js';
 
 const LOGIN = `Basic ${btoa('ada:password')}`;
@@ -75,6 +75,7 @@ async function signIn(view: string, balance = roundRobin as typeof choose): Prom
   choose = balance;
   const opened = await browser.open({ origin: urls.proxy, viewport: { width: 1280, height: 720 } });
   await opened.page.clock.install();
+  await pollSteadily(opened.page);
   await opened.page.goto(`${urls.proxy.replace('//', '//ada:password@')}/#/totals/${view}`);
   await opened.page.getByLabel('Token').fill('secret');
   await opened.page.keyboard.press('Enter');

@@ -21,8 +21,17 @@ export async function openConsole(
 ): Promise<TestPage> {
   const opened = await browser.open({ origin, ...options });
   if (clock) await opened.page.clock.install();
+  await pollSteadily(opened.page);
   await opened.page.goto(`/${hash}`);
   return opened;
+}
+
+/**
+ * The page pauses for 20 times as long as a response took, so on a busy machine one response of half a second would use up `SOON`.
+ * This stops the stopwatch. Call it after installing a clock, which replaces `performance`.
+ */
+export async function pollSteadily(page: Page): Promise<void> {
+  await page.addInitScript('performance.now = () => 0');
 }
 
 export function heading(page: Page, name: string): Locator {
