@@ -6,7 +6,7 @@ import { parseEnvFile } from '../config/dotenv.js';
 import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
-import { loginOf, relationTo, urlOf } from '../init/connection-url.js';
+import { loginOf, relationTo, shownUrl, urlOf } from '../init/connection-url.js';
 import { openDatabase } from '../init/open-database.js';
 import { DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
 import { newPassword, roleVariableOf, textOf } from '../init/variables.js';
@@ -41,6 +41,8 @@ export async function findLogins(
   const variable = roleVariableOf(textOf(configFile), text, DEFAULT_ROLE);
   const given = flag ?? (env('DATABASE_URL', '') || urlInDotenv());
   const admin = given === null ? null : withPassword(given);
+  // The config is loaded in this process, and an application may take its own options from the command line.
+  if (flag !== undefined) process.argv = process.argv.map((word) => word.replace(flag, () => shownUrl(flag)));
   // A config of an earlier release reads the same variable as this command.
   const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
   const { variables } = parseEnvFile(text);
