@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { appendFileSync, readdirSync } from 'node:fs';
 import type { Finding } from '@strandline/core';
 import { withConnection } from '@strandline/servers';
 import { databaseKinds, runSql, TestLog, type DatabaseKind } from '@strandline/test-kit';
@@ -253,6 +253,9 @@ describe('init on Postgres', () => {
     expect(waiting).toMatchObject({ code: 0, complete: false });
     expect(names(failed(waiting.checks?.findings))).toEqual(['webhook-reachable']);
     expect(waiting.next.at(-1)).toMatch(/^npx strandline run /);
+    // Without those flags the config is kept, and still checked until it has code of the user's.
+    expect(names(failed((await project.init('--apply')).checks?.findings))).toEqual(['webhook-reachable']);
+    appendFileSync(project.folder.file(CONFIG), 'export const version = 2;');
     expect(await project.init('--apply')).toMatchObject({
       ...{ code: 0, complete: false },
       checks: { skipped: expect.stringContaining(CONFIG) as string },

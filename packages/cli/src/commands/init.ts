@@ -20,7 +20,8 @@ that this user may not run are manual steps: do them in the order printed. In th
 manual step requires, or null), "as" (a role that can run it), "optional" and "done".
 
 An existing config is kept unless you give --force, and no other is written beside it unless you give --out. init then sets up
-that config's pipelines, as strandline setup does.
+that config's pipelines, as strandline setup does. To learn them, it loads the config in another process, without the administrator's
+login. If that fails, it says so and follows the flags alone. It runs the checks only for a config without code of your own.
 
 For a second pipeline, add it to the config and run strandline setup. For one with its own config and role, give another --name and
 --role, and in the same folder also --out and --variables.

@@ -6,11 +6,23 @@ import { OWN_SCHEMA, ownDatabaseOf } from '@strandline/sql';
 import { specialReads } from './special-reads.js';
 import { tableText } from './table-text.js';
 
+/** What a plan needs to know of a pipeline. It is plain data, because `init` gets it from another process. */
+export interface PipelineFacts {
+  readonly name: string;
+  readonly kind: SourceDatabase['kind'];
+  readonly settings: SourceSettings;
+  readonly hasDefaults: boolean;
+  readonly hasStartFrom: boolean;
+  /** The option `deadLetters`, with its `schemaOf`; null without that option. */
+  readonly store: { readonly schema: string | null | undefined } | null;
+  /** `createdAt` is null if it is not a column's name. */
+  readonly prune: { readonly keep: string; readonly createdAt: string | null } | null;
+}
+
 /** A pipeline of a config whose source is a database. */
-export interface Configured extends PipelineInternals {
+export interface Configured extends PipelineInternals, PipelineFacts {
   readonly pipeline: Pipeline;
   readonly database: SourceDatabase;
-  readonly settings: SourceSettings;
 }
 
 /** The table and the columns of the preset `strandline`. */
@@ -20,9 +32,28 @@ const PRESET = 'strandline_outbox id,key,type,payload,headers';
 export function configuredOf(pipeline: Pipeline): Configured | null {
   const internals = internalsOf(pipeline);
   const database = databaseOf(internals?.options.source);
-  if (internals === undefined || database === undefined) return null;
+  const facts = factsOf(pipeline);
+  return internals && database && facts ? { ...internals, ...facts, pipeline, database } : null;
+}
+
+/** Null where `configuredOf` is. */
+export function factsOf(pipeline: Pipeline): PipelineFacts | null {
+  const options = internalsOf(pipeline)?.options;
+  const database = databaseOf(options?.source);
+  if (options === undefined || database === undefined) return null;
   const settings = database.settings();
-  return settings.tables.length === 0 ? null : { ...internals, pipeline, database, settings };
+  if (settings.tables.length === 0) return null;
+  const { name, defaults, startFrom, deadLetters, prune } = options;
+  const { createdAt = 'created_at', keep } = prune ?? {};
+  return {
+    name,
+    kind: database.kind,
+    settings,
+    hasDefaults: defaults !== undefined,
+    hasStartFrom: startFrom !== undefined,
+    store: deadLetters === undefined ? null : { schema: schemaOf(deadLetters) },
+    prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,
+  };
 }
 
 /**
@@ -31,8 +62,8 @@ export function configuredOf(pipeline: Pipeline): Configured | null {
  * @param survey must cover the pipeline's tables
  * @param isScript for a migration, which may follow one that has yet to create the table
  */
-export function choiceOf(configured: Configured, survey: Survey, role: string, isScript = false): Choice {
-  const { settings, options } = configured;
+export function choiceOf(configured: PipelineFacts, survey: Survey, role: string, isScript = false): Choice {
+  const { settings, prune } = configured;
   const { tables, columns, hasSeveral, slot, publication } = settings;
   const create = !isScript && !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
   const matches = tables.flatMap((text) => {
@@ -47,11 +78,10 @@ export function choiceOf(configured: Configured, survey: Survey, role: string, i
   const names = new Set(matches.map(tableText));
   const patterns = tables.map((pattern) => tableText({ schema: survey.schema, pattern }));
   const facts = survey.tables.filter((one) => names.has(tableText(one)));
-  const { createdAt = 'created_at', keep } = options.prune ?? {};
-  const hasColumn = facts[0]?.columns.some(({ name }) => name === createdAt) !== false;
+  const hasColumn = facts[0]?.columns.some(({ name }) => name === prune?.createdAt) !== false;
   const [id = ''] = columns;
   return {
-    name: options.name,
+    name: configured.name,
     table,
     several: hasSeveral ? { patterns, matches } : undefined,
     reads: specialReads(facts, columns),
@@ -61,25 +91,25 @@ export function choiceOf(configured: Configured, survey: Survey, role: string, i
     start: settings.start ?? 'now',
     role,
     ...storeOf(configured, survey),
-    hasDefaults: options.defaults !== undefined,
+    hasDefaults: configured.hasDefaults,
     slot: slot ?? undefined,
     publication: publication ?? undefined,
-    prune: options.prune && {
-      keep: String(keep),
-      createdAt: typeof createdAt === 'string' && hasColumn ? createdAt : id,
-    },
+    prune:
+      prune === null
+        ? undefined
+        : { keep: prune.keep, createdAt: (hasColumn ? prune.createdAt : null) ?? id },
   };
 }
 
 /** A plan grants the whole schema of the store. That would be wrong for one that the application may use too. */
 function storeOf(
-  { options, database }: Configured,
+  { kind, store, hasDefaults }: PipelineFacts,
   survey: Survey,
 ): Pick<Choice, 'deadLetters' | 'storeSchema'> {
-  const own = database.kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
-  const schema = options.deadLetters === undefined ? options.defaults && own : schemaOf(options.deadLetters);
+  const own = kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
+  const schema = store === null && hasDefaults ? own : store?.schema;
   // Among the application's tables on MySQL, each of ours gets a grant of its own.
-  const isPlanned = schema === own || (schema === null && database.kind === 'mysql');
+  const isPlanned = schema === own || (schema === null && kind === 'mysql');
   return isPlanned ? { deadLetters: true, storeSchema: schema } : { deadLetters: false };
 }
 

@@ -21,8 +21,45 @@ const FACTORIES: Readonly<Record<string, () => Promise<unknown>>> = {
   webhook: async () => (await import('@strandline/handlers/webhook')).webhook,
 };
 
+/** Every option that the `init` of any release has written. */
+const OPTIONS = `name defaults source start firstStart outbox outboxes preset table id key type payload payloadFormat headers column path as
+  snapshotWhere snapshotOrder offsets directory deadLetters postgres mysql schema onUndeliverable history retention payloads onPartialReplay
+  prune keep createdAt onGap handlerTimeout onMistake handle exchange queue subject partitions escapeQuotes`;
+
+/** The pieces of the call of `definePipeline`. No sequence of them can reach a property, or call anything but a factory. */
+const PIECES = new RegExp(
+  [
+    /handle\(event, ctx\) \{\s+ctx\.log\.info\(\{ id: event\.id, type: event\.type \}, 'handled'\);\s+\}/
+      .source,
+    /(?:url|secret|queueUrl|topicArn|topic): env\('\w+'\)/.source,
+    `(?:${OPTIONS.split(/\s+/).join('|')}): \\[?`,
+    `(?:${Object.keys(FACTORIES).join('|')})\\(\\{`,
+    /'(?:[^'\\\n]|\\.)*'|\d[\d_ *]*|(?:url|true|false)\b|\}\)|[\s{},\]]/.source,
+  ].join('|'),
+  'gy',
+);
+
+const FRAME =
+  /^import \{ [\w, ]+ \} from 'strandline';\s+(?:const url = env\('DATABASE_URL'\);\s+)?export default definePipeline\(\{([^]*)\}\);\s*$/;
+
 /**
- * The pipeline of a config that `configText` has generated. Importing the file would need the variables in the
+ * Whether a config is as the `init` of some release wrote it, apart from its comments and the values of its options. Such a config has
+ * no code of the user's, so `generatedPipeline` may evaluate it in this process.
+ */
+export function isGenerated(text: string): boolean {
+  const options = FRAME.exec(text.replaceAll(/^ *\/\/.*$/gm, ''))?.[1];
+  return options?.replaceAll(PIECES, '') === '';
+}
+
+/** The variables that a generated config reads. */
+export function variablesIn(text: string): string[] {
+  return [...text.matchAll(/^(?! *\/\/).*/gm)].flatMap(([line]) =>
+    [...line.matchAll(/\benv\('(\w+)'\)/g)].map(([, name = '']) => name),
+  );
+}
+
+/**
+ * The pipeline of a config for which `isGenerated` holds. Importing the file would need the variables in the
  * process's environment, where the administrator's DATABASE_URL may be, and a compiler that takes longer than the checks.
  */
 export async function generatedPipeline(

@@ -64,7 +64,7 @@ export async function init(
     textOf(path.resolve(options.variables ?? DEFAULT_ENV_FILE)),
     options.role,
   );
-  await using existing = await readExistingConfig(
+  const existing = await readExistingConfig(
     out.name,
     connection,
     options,
@@ -130,13 +130,12 @@ export async function init(
   let starts: readonly string[] = [];
   if (runs || options.apply === true) {
     const { noteFirstStarts, prove } = await import('./prove.js');
-    const { choice } = decision;
-    const values = valuesOf(choice.role, variable, connection, files, variables);
+    const values = valuesOf(decision.choice.role, variable, connection, files, variables);
     const url = values.get(variable);
     const logins = { admin: connection, url: url ?? null };
     starts = await noteFirstStarts(report, plan, new Map([[variable, connection.url], ...values]), logins);
     report = {
-      ...reportWith(await prove(report, choice, values, url)),
+      ...reportWith(await prove(report, plan, before, values, url)),
       notes: [...planned.notes, ...starts],
     };
   }
@@ -236,6 +235,7 @@ function reportOf({
   steps,
   variable,
   existing,
+  warnings,
 }: Planned): InitReport {
   const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
@@ -265,6 +265,7 @@ function reportOf({
       ...store.notes,
       ...(topology === null ? [] : [topology]),
       ...existing.notes,
+      ...warnings,
       ...frameworkNotes(),
     ],
     pipeline: choice.name,

@@ -11,10 +11,11 @@ import {
 import { CliError } from '../errors.js';
 import { inboxSteps } from './application.js';
 import type { Asker } from './asker.js';
-import { choiceOf, withoutRepeats, type Configured } from './configured.js';
+import { choiceOf, withoutRepeats, type PipelineFacts } from './configured.js';
 import { decide, pipelineNameOf, type Decision } from './decide.js';
 import type { ExistingConfig } from './existing-config.js';
 import { withSamples } from './guess/guess.js';
+import { checkEnvironments } from './other-environment.js';
 import { savedIdentity } from './saved-identity.js';
 import { tableText } from './table-text.js';
 
@@ -24,7 +25,9 @@ export interface InitPlan {
   readonly decision: Decision;
   readonly store: StorePlace;
   /** The pipelines of a config that is kept. */
-  readonly kept: readonly (readonly [Configured, Choice])[];
+  readonly kept: readonly (readonly [PipelineFacts, Choice])[];
+  /** Signs that the kept config is another environment's. */
+  readonly warnings: readonly string[];
   readonly steps: readonly Step[];
 }
 
@@ -66,20 +69,34 @@ export async function planInit(
     (one) =>
       [
         one,
-        one.options.name === choice.name
-          ? withFlags(one, survey, choice)
-          : choiceOf(one, survey, choice.role, true),
+        one.name === choice.name ? withFlags(one, survey, choice) : choiceOf(one, survey, choice.role, true),
       ] as const,
   );
+  const warnings = await checkEnvironments(database, survey, existing, kept);
   // Changes to the table come first, because without them its rows do not reach the log.
   const steps = tables.flatMap(({ obstacle }): Step[] => (obstacle === null ? [] : [obstacleStep(obstacle)]));
-  for (const one of kept.length === 0 ? [choice] : kept.map(([, own]) => own))
+  const choices =
+    kept.length === 0 ? [choice] : kept.flatMap(([one, own]) => [own, ...sharedStore(one, own)]);
+  for (const one of choices)
     steps.push(...(await database.missing(one, await savedIdentity(connection, store, one.name))));
   const makesStore = steps.some(({ text, by }) => by === null && /^create (schema|database) /.test(text));
   const hasRole = !steps.some(({ text, by }) => by !== null && /^(-- )?create (the )?role /i.test(text));
   if (makesStore && hasRole && store.schema !== null && webhook === null && relay === null)
     steps.push(...(await inboxSteps(database, connection, choice, store.schema)));
-  return { survey, decision, store, kept, steps: kept.length > 1 ? withoutRepeats(steps) : steps };
+  return {
+    survey,
+    decision,
+    store,
+    kept,
+    warnings,
+    steps: choices.length > 1 ? withoutRepeats(steps) : steps,
+  };
+}
+
+/** The configs of early releases have the SQL store among the application's tables on MySQL, where a new set-up would not put it. */
+function sharedStore({ kind, store }: PipelineFacts, choice: Choice): Choice[] {
+  const isLeftOut = kind === 'mysql' && store?.schema === null && choice.storeSchema !== null;
+  return isLeftOut && choice.deadLetters ? [{ ...choice, storeSchema: null }] : [];
 }
 
 /** The config has answered every question. Its columns stand in for a guess that is not sure. */
@@ -101,13 +118,13 @@ async function decideBeside(
 }
 
 /** Flags can ask for more than the config has yet, as `--prune` does for its grant. */
-function withFlags(configured: Configured, survey: Survey, flags: Choice): Choice {
+function withFlags(configured: PipelineFacts, survey: Survey, flags: Choice): Choice {
   const own = choiceOf(configured, survey, flags.role, true);
   const { table, several, create, prune = own.prune, reads = own.reads } = flags;
   const start = flags.start === 'now' ? own.start : flags.start;
   // Users run init for the grants of a store that they are about to add or move.
   const store =
-    own.hasDefaults === true && configured.options.deadLetters === undefined
+    own.hasDefaults === true && configured.store === null
       ? {}
       : { deadLetters: flags.deadLetters, storeSchema: undefined };
   const isAmongOwn = own.several?.matches.some((one) => tableText(one) === tableText(table)) === true;

@@ -1,7 +1,7 @@
 import { databaseOf, StrandlineError, type SourceDatabase } from '@strandline/core';
-import { TablePattern } from '@strandline/source-kit';
 import { SetupError, type ConnectionTarget, type Database } from '@strandline/source-kit/setup';
 import type { Configured } from '../init/configured.js';
+import { describeMistake, mistakenTables } from '../init/other-environment.js';
 import { createLog } from '../output/log.js';
 
 /* A set-up has two URLs, the administrator's and the config's. These checks keep it from acting on two environments at once. */
@@ -20,19 +20,14 @@ export async function checkNames(
   server: Database,
 ): Promise<void> {
   const { database, settings, pipeline } = configured;
-  const { database: name, tables } = settings;
+  const { database: name } = settings;
   if (database.kind !== admin.protocol || (name !== null && !admin.target.endsWith(`/${name}`)))
     throw otherDatabase(configured, admin, `the ${database.kind} database ${name ?? ''}`);
-  const foreign = pipeline.source.urlDatabase?.foreignTable ?? null;
-  if (foreign === null || name === null) return;
-  // Reading another database can be intended, unless this one has such a table itself.
-  const own = tables.map((table) => new TablePattern(table, name).inSchema(name).text);
-  if ((await server.survey(own)).matches.length === 0) return;
-  throw new SetupError(
-    'SETUP_TABLE',
-    `The config reads ${foreign}, although the database ${name} has its own table of that name. Nothing was changed.`,
-    "Name the table without its database, and replace deadLetters with defaults: '0.6'.",
-  );
+  if (name === null || (pipeline.source.urlDatabase?.foreignTable ?? null) === null) return;
+  const tables = await mistakenTables(configured, name, server);
+  if (tables.length === 0) return;
+  const { problem, remedy } = describeMistake(configured, name, tables);
+  throw new SetupError('SETUP_TABLE', `${problem} Nothing was changed.`, remedy);
 }
 
 /**
