@@ -11,6 +11,7 @@ export {
 } from './checkpoint/log-relation.js';
 export { EnvironmentGuard } from './checkpoint/environment-guard.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
+export { unknownLetters } from './checkpoint/waiting-letters.js';
 export {
   askSource,
   checkpointsOf,

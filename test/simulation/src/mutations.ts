@@ -286,6 +286,12 @@ const delivery: readonly Mutation[] = [
     becomes: 'true',
   },
   {
+    name: 'the offset shows only parked keys as waiting in the table',
+    file: 'delivery/dead-letters/dead-letter-queue.js',
+    line: 'return this.#keys.size > 0;',
+    becomes: "return this.#keys.in('parked').size > 0;",
+  },
+  {
     name: 'a key is live again before the log has brought its letters',
     file: 'delivery/dead-letters/releaser.js',
     line: 'return furthest !== null &&',

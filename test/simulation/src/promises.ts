@@ -309,6 +309,15 @@ export class Promises {
       before = last;
     }
     this.#requireSettled(watermark, completed);
+    // A process without the dead-letter table would start from an offset that does not say so.
+    const waiting = this.#covered(watermark, completed).find((row) => {
+      const { letter, hasSucceeded, isLeftOut } = this.#of(row);
+      return letter === 'waiting' && !hasSucceeded && !isLeftOut;
+    });
+    this.#require(
+      waiting === undefined || offset.identity['lettersWait'] === 'yes',
+      `2: the offset does not show that row ${String(waiting?.n)} waits in the dead-letter table`,
+    );
   }
 
   /** The dead-letter store has a checkpoint, at which a later owner may resume. */

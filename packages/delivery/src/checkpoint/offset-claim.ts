@@ -12,6 +12,7 @@ import { inLog, repairOf } from '../support/position.js';
 import { recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 import { databaseToRecord } from './url-database.js';
+import { refuseWithoutTable } from './waiting-letters.js';
 
 /**
  * The revision to claim with when there was no offset. One that has appeared since keeps its identity, because it may be
@@ -64,9 +65,7 @@ export class OffsetClaim {
     const hasRecords =
       config.partition === undefined && (config.history ?? checkpointsOf(config)) !== undefined;
     if (!hasRecords) {
-      const revision = this.#phase !== 'new' && this.progress.saved === null ? NO_REVISION : undefined;
-      const plain = { ...seed, identity: withRecords(withoutRecords(seed.identity), this.#database()) };
-      const saved = await config.offsets.claim(storedAs(config), plain, revision);
+      const saved = await this.#claimPlain(seed);
       return this.#claimed({ saved, owner: null, offset: saved, behind: null, server: null });
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
@@ -98,6 +97,25 @@ export class OffsetClaim {
   /** To be called when the source has opened. */
   opened(): void {
     this.#phase = 'open';
+  }
+
+  /**
+   * For a partition, and for a pipeline without checkpoints. The former owner may have parked a key since the offset was loaded, so the
+   * claim must not replace a newer identity unread.
+   */
+  async #claimPlain(seed: OffsetSeed): Promise<Offset> {
+    const config = this.#config;
+    const claim = (known: Offset | null, revision?: number): Promise<Offset> => {
+      const { lettersWait } = recordsOf((config.deadLetters && known?.identity) ?? {});
+      const identity = withRecords(withoutRecords(seed.identity), { ...this.#database(), lettersWait });
+      return config.offsets.claim(storedAs(config), { ...seed, identity }, revision);
+    };
+    // A source may claim without loading.
+    const { saved: loaded } = this.#phase === 'new' ? await this.#require() : this.progress;
+    if (loaded === null) return claim(null, this.#phase === 'new' ? undefined : NO_REVISION);
+    const fenced = await claim(loaded, config.partition === undefined ? loaded.revision : undefined);
+    await refuseWithoutTable(config, fenced);
+    return config.partition !== undefined || fenced.revision === loaded.revision ? fenced : claim(fenced);
   }
 
   /** Null if the former owner has committed since `current` was read, and may have named a newer checkpoint. It is fenced now. */
@@ -145,8 +163,9 @@ export class OffsetClaim {
   }
 
   #identity(seed: OffsetSeed, offset: Offset | null): SourceIdentity {
-    const { historyMark = '', ...others } = recordsOf(offset?.identity ?? {});
+    const { historyMark = '', lettersWait, ...others } = recordsOf(offset?.identity ?? {});
     return withRecords(withoutRecords(seed.identity), {
+      lettersWait,
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
       ...(this.#isNewServer && { ahead: undefined }),

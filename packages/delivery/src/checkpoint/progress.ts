@@ -16,6 +16,7 @@ import { isLogPosition } from '../support/position.js';
 import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
 import { isDiscarded, isSameLog } from './log-relation.js';
 import { rangesOn } from './ahead.js';
+import { refuseWithoutTable } from './waiting-letters.js';
 
 export type ProgressConfig = Pick<
   PipelineConfig,
@@ -112,10 +113,14 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
   return recordsOf(identity).ahead === undefined ? null : ((await checkpointsOf(config)?.server?.()) ?? null);
 }
 
-/** Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether. */
+/**
+ * Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether, and `PIPELINE_CONFIG` if the
+ * config has no SQL store although events wait in one.
+ */
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
   const { behind, owner, saved } = progress;
+  await refuseWithoutTable(config, saved);
   if (behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
   throw new PipelineError(
     'PIPELINE_STORE_BEHIND',

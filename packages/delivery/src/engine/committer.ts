@@ -44,6 +44,15 @@ export interface CommitPrerequisite {
   close(): Promise<void>;
 }
 
+/** The record of whether keys have events in the dead-letter table. See `checkpoint/waiting-letters.ts`. */
+export interface LettersRecord {
+  readonly needsCommit: boolean;
+  /** Call it after the offset's positions were read: an event that they cover is then either handled, or counted here. */
+  beforeCommit(watermark: Position): Promise<Records>;
+  /** The offset store has acknowledged that offset. */
+  committed(): Promise<void>;
+}
+
 /**
  * Saves the offset every `commitInterval` while it moves, one commit at a time. An unreachable store is retried at the same
  * interval, and the unsaved events count against the window meanwhile.
@@ -62,6 +71,7 @@ export class Committer {
   readonly #checkpoint: () => Checkpoint;
   readonly #saved: (watermark: Position) => void;
   readonly #prerequisite: CommitPrerequisite | null;
+  readonly #letters: LettersRecord | null;
   readonly #hurryAt: number;
   #timer: NodeJS.Timeout | undefined;
   #pending: Promise<void> | null = null;
@@ -82,7 +92,9 @@ export class Committer {
     checkpoint: () => Checkpoint,
     saved: (watermark: Position) => void,
     prerequisite: CommitPrerequisite | null = null,
+    letters: LettersRecord | null = null,
   ) {
+    this.#letters = letters;
     this.#prerequisite = prerequisite;
     this.#context = context;
     this.#checkpoint = checkpoint;
@@ -157,7 +169,8 @@ export class Committer {
     while (this.#pending !== null) await this.#pending;
     const { watermark, settled } = this.#context.executor.progress;
     const hasMoved = watermark !== this.watermark || settled !== this.savedSettled;
-    if (!hasMoved && !this.#mustRewrite && this.#prerequisite?.needsCommit !== true) return;
+    const isNeeded = this.#prerequisite?.needsCommit === true || this.#letters?.needsCommit === true;
+    if (!hasMoved && !this.#mustRewrite && !isNeeded) return;
     const mayWait =
       kind === 'routine' && this.savedSettled >= this.#awaited && this.#prerequisite?.mayWait?.() === true;
     this.#pending = this.#save(watermark, settled, mayWait).finally(() => {
@@ -257,15 +270,18 @@ export class Committer {
   async #send({ watermark, completed }: Positions, records: Records): Promise<CommitResult> {
     const { config, stream } = this.#context;
     this.#sent = { watermark, completed };
+    const letters = this.#letters && (await this.#letters.beforeCommit(watermark));
     const result = await config.offsets.commit(storedAs(config), {
-      identity: ownerIdentity(stream, records),
+      identity: ownerIdentity(stream, { ...records, ...letters }),
       watermark,
       completed,
       epoch: stream.offset.epoch,
       revision: this.#revision,
       savedAt: new Date().toISOString(),
     });
-    if (result === 'saved' || result === 'restored') this.#prerequisite?.saved?.(records);
+    if (result !== 'saved' && result !== 'restored') return result;
+    this.#prerequisite?.saved?.(records);
+    if (this.#letters !== null) await this.#letters.committed();
     return result;
   }
 

@@ -11,6 +11,7 @@ import { OffsetClaim } from '../checkpoint/offset-claim.js';
 import { inOperation } from '../checkpoint/operation.js';
 import { checkpointsOf } from '../checkpoint/progress.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
+import { unknownLetters } from '../checkpoint/waiting-letters.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
@@ -207,6 +208,9 @@ export class LogRunner implements Runner {
       hasRun: claim.hasRun,
       claim: (seed, server) => {
         claim.server = server;
+        // The claim removes the records that show this.
+        const hazard = unknownLetters(config, claim.progress.saved);
+        if (hazard !== null) log.warn({ remedy: hazard.remedy }, hazard.problem);
         return claim.claim(seed);
       },
       standby: (owner) => {

@@ -11,6 +11,7 @@ import { firstCheckpoint } from '../checkpoint/first-checkpoint.js';
 import { versionOf, type ControlMemory } from '../checkpoint/control-memory.js';
 import { deadLetterPages, moveEarlierDeadLetters } from '../checkpoint/earlier-dead-letters.js';
 import type { ClaimedProgress } from '../checkpoint/progress.js';
+import { lettersWait } from '../checkpoint/waiting-letters.js';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
 import { RenumberedDeadLetters } from '../dead-letters/renumbered.js';
@@ -75,7 +76,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   };
   return {
     stream,
-    claimed,
+    claimed: claimed && { ...claimed, wereWaiting: await lettersWait(config, progress.saved) },
     recording,
     controls,
     checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, records)),

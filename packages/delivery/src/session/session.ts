@@ -8,6 +8,7 @@ import {
 } from '@strandline/core';
 import { Checkpointer } from '../checkpoint/checkpointer.js';
 import type { FirstCheckpoint } from '../checkpoint/first-checkpoint.js';
+import { WaitingLetters } from '../checkpoint/waiting-letters.js';
 import { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { ClaimedTable } from '../dead-letters/table.js';
 import { Committer } from '../engine/committer.js';
@@ -98,7 +99,16 @@ export class Session implements SessionView {
       ? new Checkpointer(context, checkpoint, recorder, obeyed, claimed?.renumbered)
       : null;
     const prerequisite = this.#checkpointer ?? recorder;
-    this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, prerequisite);
+    const letters =
+      claimed &&
+      new WaitingLetters(context.config, claimed.wereWaiting, () => this.deadLetters?.hasKeys === true);
+    this.committer = new Committer(
+      context,
+      () => this.admission.checkpoint(),
+      this.#confirm,
+      prerequisite,
+      letters,
+    );
     this.halted = new HaltedKeys(context);
     const { committer, halted, stream } = this;
     const earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));

@@ -2,7 +2,10 @@ import { PermanentError, readThrown, StrandlineError } from '@strandline/core';
 
 /** The error codes of this package. They are stable, so scripts and alerts may match on them. */
 export type PipelineErrorCode =
-  /** An option is invalid, or an environment variable is not set. Correct the option that the message names. */
+  /**
+   * An option is invalid, an environment variable is not set, or the config lacks the SQL store in which events wait. Correct the
+   * option that the message names.
+   */
   | 'PIPELINE_CONFIG'
   /** The call is not valid in the pipeline's state, such as a second `start()`. Call `definePipeline()` again. */
   | 'PIPELINE_STATE'

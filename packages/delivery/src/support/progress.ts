@@ -29,6 +29,8 @@ export interface Records {
   readonly isRenumbered?: boolean | undefined;
   /** The database in the URL that the pipeline belongs to. See `checkpoint/url-database.ts`. */
   readonly urlDatabase?: string | undefined;
+  /** Whether any key has events in the dead-letter table. See `checkpoint/waiting-letters.ts`. */
+  readonly lettersWait?: boolean | undefined;
 }
 
 export interface Ahead {
@@ -63,6 +65,7 @@ const FIELDS: readonly string[] = [
   'controls',
   'history',
   'urlDatabase',
+  'lettersWait',
   SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
@@ -83,6 +86,7 @@ export function asCommitted(offset: Offset): Offset {
 
 export function recordsOf(identity: SourceIdentity): Records {
   const { checkpoint, ahead, controls, history, urlDatabase, [RENUMBERED_FIELD]: renumbered } = identity;
+  const { lettersWait } = identity;
   const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
   return {
     checkpoint,
@@ -91,6 +95,7 @@ export function recordsOf(identity: SourceIdentity): Records {
     historyMark: history,
     isRenumbered: renumbered === undefined ? undefined : renumbered === 'yes',
     urlDatabase,
+    lettersWait: lettersWait === undefined ? undefined : lettersWait === 'yes',
   };
 }
 
@@ -101,8 +106,10 @@ export function fieldsOf({
   historyMark,
   isRenumbered,
   urlDatabase,
+  lettersWait,
 }: Records): SourceIdentity {
   return {
+    ...(lettersWait !== undefined && { lettersWait: lettersWait ? 'yes' : 'no' }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
     ...(isRenumbered !== undefined && { [RENUMBERED_FIELD]: isRenumbered ? 'yes' : 'no' }),
@@ -134,14 +141,15 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
 }
 
 /**
- * The identity for an offset that an operator puts in place of another. The pause and holds stay the same.
+ * The identity for an offset that an operator puts in place of another. The pause, the holds and the dead letters stay the same.
  *
  * @param database replaces the recorded database. Otherwise that stays in the checkpoint or, without one, in the offset.
  */
 export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
   const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
+  const { lettersWait } = recordsOf(saved?.identity ?? identity);
   const kept = checkpoint === undefined ? urlDatabase : undefined;
-  return withRecords(unbound(identity), { controls, urlDatabase: database ?? kept });
+  return withRecords(unbound(identity), { controls, lettersWait, urlDatabase: database ?? kept });
 }
 
 /** Checkpoints are ordered by the epoch and revision of the commit that wrote them. */

@@ -18,6 +18,7 @@ import {
   previewKeyMapping,
   repairOf,
   requireProgress,
+  unknownLetters,
   type PipelineConfig,
 } from '@strandline/delivery';
 import { isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
@@ -95,7 +96,7 @@ export async function diagnoseStores(
         judge: () => environment,
       },
       {
-        /** The stores agree on where to resume. If one has lost writes that the checkpoint covers, it warns. */
+        /** The stores agree on where to resume. If one has lost writes that the checkpoint covers, it warns. Without a SQL store, no events wait in a former one. */
         check: 'pipeline-checkpoint',
         why: "A start compares the offset with the SQL store's checkpoint, to find out whether either has lost writes.",
         judge: () => checkpoint,
@@ -140,6 +141,8 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
     if (lists === undefined) throw planLost(repair);
     await new RepairPlan(lists, config.name, repair.plan).size(repair);
   }
+  const hazard = unknownLetters(config, saved);
+  if (hazard !== null) return warn(hazard.problem, hazard.remedy);
   if (owner === null) return null;
   // While an owner runs, the saved offset always seems a little older than the checkpoint.
   if (saved !== null && behind !== 'SQL store')
