@@ -200,7 +200,8 @@ export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './inbox-needs.js';
 export {
   databaseOf,
   defaultsOf,
-  RESET_REMEDY,
+  resetRemedy,
+  SHARED_OFFSET_REMEDY,
   schemaOf,
   SOURCE_DATABASE,
   SOURCE_DEFAULTS,

@@ -36,7 +36,7 @@ export type { PayloadView } from './commands/keys.js';
 export type { RetriedKeys } from './commands/retry-all.js';
 export type { BatchOptions, CrossKeyBatchOptions, PerKeyBatchOptions } from './config/batch.js';
 export type { BreakerOptions } from './config/breaker.js';
-export { storedAs, type PipelineConfig } from './config/config.js';
+export { storedAs, type FormerOffset, type PipelineConfig } from './config/config.js';
 export { env } from './config/environment.js';
 export { PipelineFilter, type FilterOption } from './config/filter.js';
 export type { GroupsOptions } from './config/groups.js';

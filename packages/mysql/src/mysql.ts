@@ -37,7 +37,9 @@ export function mysql(options: MysqlSourceOptions): Source {
 
 function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' | 'connection'>): Source {
   const load = async (defaults?: SourceDefaults): Promise<MysqlSource> =>
-    new (await import('./source.js')).MysqlSource(defaults === undefined ? config : withDefaults(config));
+    new (await import('./source.js')).MysqlSource(
+      defaults === undefined ? config : withDefaults(config, defaults),
+    );
   const login = config.connection.settings.options;
   const { database: name = '' } = login;
   const urlDatabase: UrlDatabase = {

@@ -30,7 +30,7 @@ export function findResources(
       throw new MysqlSourceError(
         'MYSQL_OFFSET_FOREIGN',
         `The saved offset belongs to ${String(foreign['table'])} on the server ${String(foreign['server'])}, and this is ${label} on ${server}. Nothing was removed.`,
-        'Correct the connection or the name of the pipeline. If this server or table has replaced that one, run `strandline offsets reset` first.',
+        'Correct the connection. If this server or table has replaced that one, run `strandline offsets reset` first.',
       );
     }
     const holder = await lockHolder(sql, lockName(label, pipeline));

@@ -142,7 +142,9 @@ export class MysqlSource implements Source {
       // Whoever reads from a time or from the oldest binlog continues no position that a drop could have outdated.
       const { from } = request;
       const config =
-        typeof from === 'object' && 'after' in from ? live.config : { ...live.config, stopsAtDrop: false };
+        typeof from === 'object' && 'after' in from
+          ? live.config
+          : { ...live.config, stopsAtDrop: undefined };
       const ownLive = { ...live, config, serverId: randomServerId(live.serverId) };
       return MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
     });

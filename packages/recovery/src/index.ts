@@ -56,4 +56,6 @@ export type {
   VerifyOptions,
   VerifyReport,
 } from './verify/report.js';
+export { checkFirstStart } from './first-start/first-start.js';
+export { countUnread } from './repair/unread-ids.js';
 export { recordSetup } from './first-start/setup-record.js';

@@ -18,7 +18,7 @@ import { environmentServer, type EnvironmentServer } from '../shared/environment
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' };
-const RESTORE_THEN_RESET = /restore[^]*strandline setup --reset/;
+const RESTORE_THEN_RESET = /restore[^]*`strandline setup --reset --pipeline orders`/;
 
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120_000 }, (kind) => {
   const isPostgres = kind === 'postgres';
@@ -233,7 +233,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
           await transfer(`${prefix}copied`, `${prefix}copied_staging`, 'copy');
       const copy = environment('copied_staging');
       await copy.setUp();
-      expect(await copy.refusal()).toContain('setup --reset');
+      expect(await copy.refusal()).toContain('setup --reset --pipeline orders');
       await copy.setUp(true);
       await copy.delivers([11]);
       expect(await live.offsets()).toEqual(expect.arrayContaining([...before]));

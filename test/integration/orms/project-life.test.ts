@@ -105,7 +105,9 @@ test.each(['postgres', 'mysql'] as const)(
     // A reset. The unread event must not arrive, and the new rows have the ids and payloads of the old ones.
     await first.pay(3);
     await server.recreate('shop_dev', 'schema');
-    expect(await first.ends(1, first.run())).toMatch(/verify --repair[^]*`strandline setup --reset`/);
+    expect(await first.ends(1, first.run())).toMatch(
+      /verify --repair[^]*`strandline setup --reset --pipeline \S+`/,
+    );
     expect(await first.ends(2, first.start(['setup', '--reset', '--url', server.url('shop_dev')]))).toContain(
       '--yes',
     );

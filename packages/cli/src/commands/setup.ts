@@ -2,14 +2,14 @@ import path from 'node:path';
 import type { Pipeline } from '@strandline/pipeline';
 import { SetupError } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
-import { confirm } from '../command-kit/confirm.js';
+import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
 import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
-import type { CommandRunner } from '../command-kit/runner.js';
+import type { CommandRunner, Invocation } from '../command-kit/runner.js';
 import { findConfig } from '../config/find-config.js';
 import { configuredOf } from '../init/configured.js';
 import { shownUrl } from '../init/connection-url.js';
 import { DEFAULT_ENV_FILE } from '../init/options.js';
-import { isOfDatabase } from '../init/report.js';
+import { FIRST_START_CHECK, isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
 import { examineAll } from '../inspect/examine.js';
@@ -18,6 +18,7 @@ import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { findLogins, type Logins } from '../setup/login.js';
+import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
 import { Setup } from '../setup/setup.js';
 import { reportText, scriptText } from '../setup/text.js';
 
@@ -26,6 +27,7 @@ interface SetupFlags extends PipelineOptions {
   readonly variables: string;
   readonly sql?: true;
   readonly reset?: true;
+  readonly newEnvironment?: true;
   readonly yes?: true;
 }
 
@@ -37,7 +39,11 @@ The role and its password are those in STRANDLINE_DATABASE_URL. If that is not s
 generated and saved there.
 
 --reset is for a database that was recreated or copied for development or tests. It discards the progress, dead letters and
-history that the pipelines have in this database. After a restore of production, use verify --repair instead.
+history that the pipelines have in this database: all of them, or the one that --pipeline names. It first shows what each would
+lose, and whether it could continue. After a restore of production, use verify --repair instead.
+
+--new-environment answers a first start that has found the pipeline's offset for another database of this name. It discards
+nothing, and lets that start skip the existing rows. Do not use it if production has moved here.
 
 Exit codes:
   0    the database fits the config; Redis or a receiver may not be running yet
@@ -60,6 +66,11 @@ export function addSetup(program: Command, runner: CommandRunner): void {
       ]),
     )
     .option('--reset', 'also discard what the pipelines have stored for this database; asks first')
+    .addOption(
+      new Option('--new-environment', 'confirm that this database has not replaced another one').conflicts(
+        'sql',
+      ),
+    )
     .addHelpText('after', HELP)
     .action(async (flags: SetupFlags) => {
       let logins: Logins;
@@ -72,12 +83,8 @@ export function addSetup(program: Command, runner: CommandRunner): void {
           error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
         return;
       }
-      const spec = {
-        allPipelines: true,
-        checksEnvironment: true,
-        confirms: flags.reset && 'A reset',
-      } as const;
-      await runner.run(flags, spec, ({ streams }, pipelines) => run(pipelines, logins, flags, streams));
+      const spec = { allPipelines: true, checksEnvironment: true } as const;
+      await runner.run(flags, spec, (context, pipelines) => run(pipelines, logins, flags, context));
     });
 }
 
@@ -85,7 +92,7 @@ async function run(
   pipelines: readonly Pipeline[],
   logins: Logins,
   flags: SetupFlags,
-  streams: Streams,
+  { streams, flagsFor }: Invocation & { readonly streams: Streams },
 ): Promise<ExitCode> {
   const { stdout } = streams;
   const setup = await Setup.open(pipelines, logins.admin?.url);
@@ -97,6 +104,7 @@ async function run(
   const isUsed = pipelines.some((one) => configuredOf(one)?.settings.url === logins.chosen?.url);
   const chosen = isUsed ? logins.chosen : null;
   const knowsLogin = chosen?.hasPassword !== false;
+  const plans: ResetPlan[] = [];
   if (flags.reset === true) {
     if (!knowsLogin)
       throw new SetupError(
@@ -104,7 +112,18 @@ async function run(
         "A reset needs the role's password. Nothing was changed.",
         `Set ${logins.variable}. A new role in that URL is created.`,
       );
-    const names = pipelines.map(({ name }) => name).join(', ');
+    for (const one of pipelines) if (configuredOf(one) !== null) plans.push(await planReset(one));
+    await written(
+      flags.json === true ? streams.stderr : stdout,
+      resetPlanText(plans, setup.address, flagsFor),
+    );
+    try {
+      mustBeConfirmable('A reset', flags.yes, streams);
+    } catch (error) {
+      streams.stderr.write(describeError(error, { verbose: false }));
+      return exitCodes.usage;
+    }
+    const names = plans.map(({ pipeline }) => pipeline).join(', ');
     const question = `Discard the undelivered events, dead letters and history of ${names} in ${setup.address}? If this is production after a restore, answer no.`;
     await confirm(question, flags.yes, streams);
   }
@@ -116,25 +135,37 @@ async function run(
   if (knowsLogin && logins.maySave) setup.beforeNewRole = keepLogin;
   else keepLogin();
   const colors = colorsFor(stdout);
-  const applied = await setup.apply(flags.reset === true, knowsLogin).catch(async (error: unknown) => {
-    if (flags.json !== true && setup.report.steps.length > 0)
-      await written(stdout, reportText(setup.report, colors));
-    throw error;
-  });
+  const applied = await setup
+    .apply(flags.reset === true, knowsLogin, flags.newEnvironment)
+    .catch(async (error: unknown) => {
+      if (flags.json !== true && setup.report.steps.length > 0)
+        await written(stdout, reportText(setup.report, colors));
+      throw error;
+    });
   const examined = knowsLogin && applied.complete ? await examineAll(pipelines) : [];
   const failures = examined
     .map((one) => ({ ...one, findings: one.findings.filter(({ result }) => result === 'fail') }))
     .filter(({ findings }) => findings.length > 0);
   const complete = applied.complete && !failures.some(({ findings }) => findings.some(isOfDatabase));
   const report = { ...applied, complete, notes: [...loginNotes, ...applied.notes] };
+  const refused = failures.filter(({ findings }) =>
+    findings.some(({ check }) => check === FIRST_START_CHECK),
+  );
+  const proviso =
+    refused.length === 0
+      ? ''
+      : `, but ${refused.map(({ pipeline }) => pipeline).join(', ')} will not start until you do what is listed above`;
   const text = [
     reportText(report, colors),
     ...failures.map((one) => `\n${examinationText(one, colors)}`),
     complete
-      ? `\n${setup.address} fits the config.\n`
+      ? `\n${setup.address} fits the config${proviso}.\n`
       : '\nThe set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.\n',
   ];
-  await written(stdout, flags.json === true ? json({ ...report, failures }) : text.join(''));
+  await written(
+    stdout,
+    flags.json === true ? json({ ...report, failures, ...(flags.reset && { reset: plans }) }) : text.join(''),
+  );
   return complete ? exitCodes.stopped : exitCodes.fault;
 }
 

@@ -88,9 +88,12 @@ const EXTERNAL: readonly Component[] = ['offsets', 'handler'];
 /** The pipeline runs although this fails, and the optional step on retention corrects it. */
 const RETENTION_CHECK = 'mysql-binlog-age';
 
+/** The database fits the config although this fails. Only an operator can say which environment it is. */
+export const FIRST_START_CHECK = 'pipeline-first-start';
+
 /** Whether the failure of this check means that the set-up is not finished. */
 export function isOfDatabase({ place, check }: ComponentFinding): boolean {
-  return !EXTERNAL.includes(place) && check !== RETENTION_CHECK;
+  return !EXTERNAL.includes(place) && check !== RETENTION_CHECK && check !== FIRST_START_CHECK;
 }
 
 /** The checks that try a capability. */

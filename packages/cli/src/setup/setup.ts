@@ -92,8 +92,9 @@ export class Setup {
    * The grants come first, because everything else is done as the role or through the handler's client.
    *
    * @param knowsLogin false if the role exists, and the pipelines' URL lacks its password
+   * @param isNew the operator says that this database has replaced no other
    */
-  async apply(reset: boolean, knowsLogin = true): Promise<SetupReport> {
+  async apply(reset: boolean, knowsLogin = true, isNew = false): Promise<SetupReport> {
     const { admin, place } = this.#target;
     for (const [one, choice] of this.#choices(false)) {
       // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
@@ -110,7 +111,12 @@ export class Setup {
       if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
       else if (reset)
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
-      const note = await noteFirstStart(one, choice, knowsLogin ? { admin } : { admin, url: null }, resets);
+      const note = await noteFirstStart(
+        one,
+        choice,
+        knowsLogin ? { admin } : { admin, url: null },
+        resets || isNew,
+      );
       if (note !== null) this.#notes.push(note);
     }
     return this.report;
@@ -186,7 +192,10 @@ export class Setup {
   }
 
   async #reset(one: Configured, { name, storeSchema = null }: Choice, keepsInbox: boolean): Promise<void> {
-    const items = await one.reset(keepsInbox);
+    const items = await one.reset(
+      keepsInbox,
+      this.#pipelines.map(({ options }) => options.name),
+    );
     const denied = items.flatMap((item) => (item.outcome === 'denied' ? (item.statement ?? []) : []));
     await this.#run(
       denied.map((text) => statement(text, "The pipeline's role may not remove this.")),
@@ -203,6 +212,9 @@ export class Setup {
       );
     const removed = items.filter(({ outcome }) => outcome !== 'kept').map((item) => item.name);
     this.#notes.push(`The pipeline ${name} was reset. Removed: ${removed.join('; ') || 'nothing'}.`);
+    for (const item of items)
+      if (item.outcome === 'kept')
+        this.#notes.push(`The ${item.name} was kept, because ${item.reason ?? ''}.`);
   }
 }
 

@@ -1,5 +1,5 @@
 import {
-  RESET_REMEDY,
+  resetRemedy,
   StrandlineError,
   type Logger,
   type OffsetSeed,
@@ -127,7 +127,7 @@ export class EnvironmentGuard {
       // A store that follows from the URL cannot be shared, so it is a copy.
       remedy:
         this.#config.environment?.hasOwnStore === true
-          ? `${MOVED} ${RESET_REMEDY}`
+          ? `${MOVED} ${resetRemedy(pipeline)}`
           : `${separate(database.name)} ${MOVED} Without a history, use \`strandline offsets set\` with --force.`,
     };
   }

@@ -1,6 +1,6 @@
 import {
   databaseOf,
-  RESET_REMEDY,
+  resetRemedy,
   StrandlineError,
   type CheckpointStore,
   type LogReaderRequest,
@@ -126,7 +126,7 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +
       'it is another database, was emptied, or was restored from an old backup. Dead letters may be missing.',
-    `Correct deadLetters, or restore a newer backup. ${databaseOf(config.source) === undefined ? '' : `${RESET_REMEDY} `}` +
+    `Correct deadLetters, or restore a newer backup. ${databaseOf(config.source) === undefined ? '' : `${resetRemedy(config.name)} `}` +
       `If only the store was lost, and you want to continue without what it held, run: strandline offsets set '${saved?.watermark ?? ''}'`,
   );
 }

@@ -1,4 +1,4 @@
-import { StrandlineError, type IdentityMismatch, type Offset } from '@strandline/core';
+import { SHARED_OFFSET_REMEDY, StrandlineError, type IdentityMismatch, type Offset } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { EnvironmentGuard, Intent } from '../checkpoint/environment-guard.js';
 import { loadProgress } from '../checkpoint/progress.js';
@@ -146,7 +146,7 @@ export class IdentityGuard implements IdentityCheck {
     return new PipelineError(
       'PIPELINE_IDENTITY',
       `The pipeline ${this.#config.name} in ${this.#config.offsets.name} belongs to another source: ${differences.join('; ')}. Nothing was changed.`,
-      `Correct the connection, or give each environment its own pipeline name or key prefix. ${advice}`,
+      `Correct the connection. ${SHARED_OFFSET_REMEDY} ${advice}`,
     );
   }
 }

@@ -57,8 +57,17 @@ interface Environment {
   readonly isStoreImplied: boolean;
   /** The SQL store follows from the source's URL, so no other environment uses it. */
   readonly hasOwnStore: boolean;
-  /** The pipeline's offset for a database that this one may have replaced; null if there is none. */
-  readonly formerOffset: () => Promise<RegisteredPipeline | null>;
+  /** The pipeline's offsets for databases that this one may have replaced. */
+  readonly formerOffsets: () => Promise<readonly FormerOffset[]>;
+}
+
+export interface FormerOffset extends RegisteredPipeline {
+  /** The other pipelines whose checkpoint in the SQL store is this database's own. Empty if the offset is this database's too. */
+  readonly neighbours: readonly {
+    readonly pipeline: string;
+    /** It also has an offset for that other database. */
+    readonly runsInBoth: boolean;
+  }[];
 }
 
 /** The name under which the offset and dead letters are stored, such as `orders@3`. Controls use the pipeline's name. */

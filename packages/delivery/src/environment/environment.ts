@@ -6,11 +6,10 @@ import {
   SOURCE_DEFAULTS,
   type DatabaseIdentity,
   type OperationCheckpoints,
-  type RegisteredPipeline,
   type Source,
   type SourceDefaults,
 } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
+import type { FormerOffset, PipelineConfig } from '../config/config.js';
 import { overlay } from '../support/overlay.js';
 import { withRequestFields } from '../support/request-fields.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
@@ -49,12 +48,32 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       return parts.offsets.close();
     },
   });
-  const formerOffset = async (): Promise<RegisteredPipeline | null> => {
-    for (const one of (await names.list()).elsewhere)
-      if ((await (await identify()).relate(one.offset)) !== 'other') return one;
-    return null;
+  const formerOffsets = async (): Promise<FormerOffset[]> => {
+    const here = await identify();
+    const found: FormerOffset[] = [];
+    for (const one of (await names.list()).elsewhere) {
+      const relation = await here.relate(one.offset);
+      if (relation === 'other') continue;
+      const owners = relation === 'same' ? [] : ((await deadLetters.checkpoints?.list()) ?? []);
+      const neighbours = [];
+      for (const { pipeline: name, checkpoint } of owners) {
+        if (checkpoint === null || (await here.relate(checkpoint)) !== 'same') continue;
+        const there = await offsets.load(name + one.pipeline.slice(pipeline.length));
+        neighbours.push({
+          pipeline: name,
+          runsInBoth: there !== null && (await here.relate(there)) === 'former',
+        });
+      }
+      found.push({ ...one, neighbours });
+    }
+    return found;
   };
   const defaults: SourceDefaults = {
+    pipeline,
+    async sharedOffset() {
+      const plain = await parts.offsets.load(pipeline);
+      return plain && (await (await identify()).relate(plain)) === 'other' ? plain : null;
+    },
     savedIdentity: async (name) =>
       ((await offsets.load(name)) ?? (await checkpoints?.load(name, 'any server'))?.checkpoint)?.identity ??
       null,
@@ -65,7 +84,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
     environment: {
       isStoreImplied,
       hasOwnStore: isStoreImplied || followsUrl(deadLetters, database),
-      formerOffset,
+      formerOffsets,
     },
     source: withRequestFields(source, () => ({ [SOURCE_DEFAULTS]: defaults })),
   };

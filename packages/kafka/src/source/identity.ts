@@ -35,6 +35,6 @@ function anotherLog(topic: string, differs: readonly string[]): KafkaSourceError
   return new KafkaSourceError(
     'KAFKA_OFFSET_FOREIGN',
     `The saved offset does not belong to the topic ${topic} on this cluster (different: ${differs.join(', ')}).`,
-    'Correct the brokers or the topic. To switch to this topic, run `strandline offsets reset` or rename the pipeline.',
+    'Correct the brokers or the topic. To switch to this topic, run `strandline offsets reset`.',
   );
 }

@@ -23,7 +23,7 @@ export async function findResources(
     throw new KafkaSourceError(
       'KAFKA_OFFSET_FOREIGN',
       `The saved offset does not belong to the topic ${topic} on this cluster. Nothing was removed.`,
-      'Correct the brokers, the topic or the name of the pipeline.',
+      'Correct the brokers or the topic.',
     );
   }
   const coordinator = await cluster.coordinator(group);

@@ -1,3 +1,4 @@
+import type { SourceDefaults } from '@strandline/core';
 import {
   mappingsOf,
   outboxesSchema,
@@ -84,17 +85,20 @@ export interface MysqlConfig extends ReaderConfig {
   readonly serverId: number | null;
   readonly metadata: 'full' | 'minimal';
   readonly undecidedXa: 'refuse' | 'ignore';
-  /** Whether reading stops where the outbox was dropped. Otherwise that is a warning. Not an option. */
-  readonly stopsAtDrop?: boolean;
+  /** The pipeline's name, if reading stops where the outbox was dropped. Otherwise that is a warning. Not an option. */
+  readonly stopsAtDrop?: string | undefined;
+  /** Set for a pipeline with the option `defaults`. */
+  readonly defaults?: SourceDefaults;
 }
 
 /** For a pipeline with the option `defaults`. One that starts at the oldest binlog must pass the drops that preceded it. */
-export function withDefaults(config: MysqlConfig): MysqlConfig {
+export function withDefaults(config: MysqlConfig, defaults: SourceDefaults): MysqlConfig {
   const { start, firstStart = 'now' } = config;
   return {
     ...config,
+    defaults,
     ...(start === null && { firstStart }),
-    stopsAtDrop: (start ?? firstStart) !== 'earliest',
+    ...((start ?? firstStart) !== 'earliest' && { stopsAtDrop: defaults.pipeline }),
   };
 }
 

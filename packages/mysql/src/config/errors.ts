@@ -76,7 +76,7 @@ export type MysqlErrorCode =
   | 'MYSQL_GTID_MODE'
   /** A position, GTID set or time is malformed. Use a position that Strandline printed, or an ISO 8601 time. */
   | 'MYSQL_POSITION'
-  /** The offset belongs to another server or table. Correct the URL or pipeline name, or recover the gap. */
+  /** The offset belongs to another server or table. Correct the URL, or recover the gap. */
   | 'MYSQL_OFFSET_FOREIGN'
   /**
    * The pipeline has no offset, and may have run before. For a new pipeline, set `firstStart`. Otherwise restore the offset

@@ -1,4 +1,4 @@
-import { RESET_REMEDY, type Offset, type SourceIdentity } from '@strandline/core';
+import { SHARED_OFFSET_REMEDY, type Offset, type SourceIdentity } from '@strandline/core';
 import { movedTable } from '@strandline/source-kit';
 import type { ServerFacts } from '../catalog/server.js';
 import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
@@ -55,7 +55,7 @@ export function foreign(owner: string, position: string, advice = ''): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_FOREIGN',
     `The position belongs to ${owner}.`,
-    `Correct the connection or the name of the pipeline. ${advice}${RECOVER} ${RESET_REMEDY}`,
+    `If this is the wrong database, correct the connection. ${SHARED_OFFSET_REMEDY} ${advice}${RECOVER}`,
     { position },
   );
 }

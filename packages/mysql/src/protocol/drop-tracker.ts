@@ -1,4 +1,4 @@
-import { RESET_REMEDY } from '@strandline/core';
+import { resetRemedy } from '@strandline/core';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
 import { sameName, type TableFacts } from '../catalog/table.js';
@@ -46,11 +46,11 @@ export class DropTracker {
     return `The outbox ${this.#table.label} or its database was dropped, so the saved progress belongs to other rows.`;
   }
 
-  error(): Error {
+  error(pipeline: string): Error {
     return new MysqlSourceError(
       'MYSQL_TABLE_CHANGED',
       this.problem,
-      `After a restore or a migration, \`strandline verify --repair\` delivers the rows that are missing, and keeps the dead letters. ${RESET_REMEDY}`,
+      `After a restore or a migration, \`strandline verify --repair\` delivers the rows that are missing, and keeps the dead letters. ${resetRemedy(pipeline)}`,
     );
   }
 }

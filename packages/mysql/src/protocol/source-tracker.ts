@@ -10,17 +10,18 @@ export class SourceTracker {
   readonly #single: OutboxTracker | null;
   readonly #several: OutboxTracker | null;
   readonly #drops: DropTracker | null;
-  readonly #stopsAtDrop: boolean;
+  /** The pipeline that must stop where the outbox was dropped. Without one, that is a warning. */
+  readonly #stopping: string | null;
   readonly #warn: (message: string) => void;
 
   constructor(
     { table, outboxes }: SourceTables,
     flavour: Flavour,
     warn: (message: string) => void,
-    stopsAtDrop = false,
+    stopping: string | null = null,
   ) {
     this.#drops = table && new DropTracker(table);
-    this.#stopsAtDrop = stopsAtDrop;
+    this.#stopping = stopping;
     this.#warn = warn;
     this.#single = table && new OutboxTracker(table, flavour, warn);
     const several = outboxes && {
@@ -37,7 +38,7 @@ export class SourceTracker {
 
   /** Whether the outbox has lost its name. A dump that resumes meanwhile must read the statement that took it. */
   get renamed(): boolean {
-    return this.#single?.renamed === true || (this.#stopsAtDrop && this.#drops?.isDropped === true);
+    return this.#single?.renamed === true || (this.#stopping !== null && this.#drops?.isDropped === true);
   }
 
   isOutbox(name: QualifiedName): boolean {
@@ -47,7 +48,7 @@ export class SourceTracker {
   /** Returns the gap that the statement may leave in the stream, if any. Throws if reading must stop at a dropped outbox. */
   apply(statement: LoggedStatement): Gap | null {
     if (this.#drops?.apply(statement.query, statement.schema) === true) {
-      if (this.#stopsAtDrop) throw this.#drops.error();
+      if (this.#stopping !== null) throw this.#drops.error(this.#stopping);
       this.#warn(this.#drops.problem);
     }
     const gaps = [this.#single?.apply(statement), this.#several?.apply(statement)];

@@ -22,8 +22,9 @@ export async function refuseDroppedOutbox(
   from: LogPosition,
   signal: AbortSignal,
 ): Promise<void> {
-  const { table, config, facts } = live;
-  if (table === null || config.stopsAtDrop !== true) return;
+  const { table, facts } = live;
+  const { stopsAtDrop: pipeline } = live.config;
+  if (table === null || pipeline === undefined) return;
   if ((await readTableAge(sql, table)) > Date.now() - Date.parse(savedAt) + AGE_PRECISION) return;
   const { start } = await checkBeforeDump(live, sql, from);
   const end = await readLogEnd(sql, facts);
@@ -31,7 +32,7 @@ export async function refuseDroppedOutbox(
   const tracker = new DropTracker(table);
   const found = new AbortController();
   const statement = (text: string, database: string): void => {
-    if (tracker.apply(text, database)) found.abort(tracker.error());
+    if (tracker.apply(text, database)) found.abort(tracker.error(pipeline));
   };
   const scan = { start: facts.gtids ? start : start.at, end: end.at, statement };
   // The dump that follows meets any other failure too, and explains it.

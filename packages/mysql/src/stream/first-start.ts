@@ -5,6 +5,7 @@ import { MysqlSourceError } from '../config/errors.js';
 import { setOffset } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
+import { sharesHistory } from '../continuity/compare-identity.js';
 import { offsetLost, StartRecord } from '../continuity/start-record.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 
@@ -18,7 +19,15 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
   const startedAt = await withSession(connector, async (sql) =>
     (await StartRecord.find(sql, table, pipeline)).startedAt(),
   );
-  if (startedAt !== null) throw offsetLost(pipeline, startedAt);
+  if (startedAt !== null) {
+    const shared = await sharedTable(live);
+    if (shared === null) throw offsetLost(pipeline, startedAt);
+    live.log.warn(
+      { startedAt },
+      `This environment has shared the pipeline ${pipeline} of ${shared}. It now starts a pipeline of its own.`,
+    );
+    return open;
+  }
   const claim = (seed: OffsetSeed): Promise<Offset> =>
     withSession(connector, async (sql) => {
       endDryRun(open);
@@ -29,6 +38,19 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
       return offset;
     });
   return { ...open, claim };
+}
+
+/**
+ * The outbox of another database that this environment has read under the pipeline's name; null if there is no sign of that. A start
+ * record is kept for the URL's database, and names the table without its own. So a staging process that once took over `shop.outbox`
+ * has left a record that seems to be about `shop_staging.outbox`. From the first start under `defaults` on, the checkpoint shows a lost
+ * offset.
+ */
+async function sharedTable(live: LogOptions): Promise<string | null> {
+  const shared = await live.config.defaults?.sharedOffset();
+  const table = shared?.identity['table'] ?? '';
+  if (!shared || !table.endsWith(`.${anchorOf(live).name}`)) return null;
+  return (await withSession(live.connector, (sql) => sharesHistory(sql, live.facts, shared))) ? table : null;
 }
 
 /**

@@ -5,7 +5,14 @@ import {
   StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
-import type { Logger, Offset, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
+import {
+  resetRemedy,
+  type Logger,
+  type Offset,
+  type OffsetSeed,
+  type Position,
+  type SourceIdentity,
+} from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { readLogEnd, readLogStart } from '../catalog/binlog.js';
 import type { MatchedTables } from '../catalog/outboxes.js';
@@ -83,7 +90,18 @@ export async function startingPoint(
     return firstRun(live, identity, await onlyOnce(live, open), firstStart);
   }
   if (firstStart !== undefined && open.dryRun !== true) await recordLate(live, open.pipeline);
-  return saved === null ? firstRun(live, identity, open, start) : resume(live, identity, server, saved, open);
+  if (saved === null) return firstRun(live, identity, open, start);
+  return resume(live, identity, server, saved, open).catch((error: unknown) => {
+    throw live.config.defaults === undefined ? error : withReset(error, open.pipeline);
+  });
+}
+
+/** Only under `defaults` does a reset of a copy leave the original's offset alone. */
+function withReset(error: unknown, pipeline: string): unknown {
+  if (!(error instanceof MysqlSourceError) || error.code !== 'MYSQL_OFFSET_FOREIGN') return error;
+  const { code, message, remedy, position, cause } = error;
+  const problem = message.replace(remedy, '').trim();
+  return new MysqlSourceError(code, problem, `${remedy} ${resetRemedy(pipeline)}`, { position, cause });
 }
 
 async function resume(

@@ -15,6 +15,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import {
+  countUnread,
   OnGap,
   openWork,
   partitionedOpener,
@@ -182,7 +183,12 @@ class PipelineFacade extends LivePipeline implements Pipeline {
       return (await Promise.all(config.code.parts.flatMap((parts) => inboxNeedsOf(parts) ?? []))).flat();
     };
     return (
-      options && { options, inboxNeeds, reset: (keepsInbox) => destroy(context, config, {}, { keepsInbox }) }
+      options && {
+        options,
+        inboxNeeds,
+        reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
+        unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),
+      }
     );
   }
 

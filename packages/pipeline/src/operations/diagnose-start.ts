@@ -21,7 +21,7 @@ import {
   unknownLetters,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
+import { checkFirstStart, isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
 import { checkRepairCost } from './diagnose-repair.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
@@ -83,6 +83,7 @@ export async function diagnoseStores(
     verdictOf(checkEnvironment(config, request)),
     verdictOf(checkProgress(config)),
   ]);
+  const firstStart = await verdictOf(checkFirstStart(config, request.log).then(() => null));
   const mapping = await verdictOf(checkKeys(config, request));
   const origin = await verdictOf(checkOrigin(config, request));
   // The source's checks report why the table cannot be read.
@@ -100,6 +101,12 @@ export async function diagnoseStores(
         check: 'pipeline-checkpoint',
         why: "A start compares the offset with the SQL store's checkpoint, to find out whether either has lost writes.",
         judge: () => checkpoint,
+      },
+      {
+        /** With `defaults`: appears if a first start would stop, because the pipeline may have run in a database that this one replaces. */
+        check: 'pipeline-first-start',
+        why: 'A first start skips the existing rows, which after a move include the undelivered events.',
+        judge: () => firstStart,
       },
       {
         /** The key mapping gives waiting dead letters the keys that they were stored with. */

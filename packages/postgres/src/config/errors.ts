@@ -77,7 +77,7 @@ export type PostgresErrorCode =
    */
   | 'PG_OFFSET_MISSING'
   /**
-   * The offset belongs to another server, database or slot, as after a major upgrade. Correct the URL or pipeline name, or
+   * The offset belongs to another server, database or slot, as after a major upgrade. Correct the URL, or
    * recover the gap.
    */
   | 'PG_OFFSET_FOREIGN'

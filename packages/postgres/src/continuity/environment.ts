@@ -4,7 +4,7 @@ import { DATABASE_PLACE } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
 import { inspectServer, readServer } from '../catalog/server.js';
-import { hasSlot, readSlots } from '../catalog/slot.js';
+import { readSlots } from '../catalog/slot.js';
 import { serverNameOf } from '../config/config.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -55,6 +55,7 @@ export function slotInDatabase(pipeline: string, database: string): string {
 /**
  * The slot of a pipeline with `defaults`. An existing pipeline keeps its name, also while a failover has lost the slot, and after
  * its database was renamed. A copy of the database has the same record but not the slot, and gets a name of its own.
+ * If the copy has also taken the original's name, the original keeps the slot of that name, so the copy's ends with its OID.
  *
  * @param savedIdentity is asked only if the server's slots do not decide
  */
@@ -66,18 +67,29 @@ export async function chooseSlot(
   const [{ database }, slots] = [await readServer(sql), await readSlots(sql)];
   const isHere = (name: string): boolean | undefined =>
     slots.find((slot) => slot.name === name)?.isInThisDatabase;
-  const fresh = slotInDatabase(pipeline, database);
-  const [found, other] = [fresh, serverNameOf(pipeline)].filter((name) => isHere(name) === true);
+  const [usual, spare] = await slotsOfDatabase(sql, pipeline);
+  const fresh = isHere(usual) === false ? spare : usual;
+  const [found, other] = [usual, spare, serverNameOf(pipeline)].filter((name) => isHere(name) === true);
   if (found !== undefined && other === undefined) return found;
   const saved = await savedIdentity();
   const recorded = saved?.['slot'];
   return recorded !== undefined && (isHere(recorded) ?? saved?.['database'] === database) ? recorded : fresh;
 }
 
+/** The names that `chooseSlot` gives new slots. */
+async function slotsOfDatabase(sql: pg.Client, pipeline: string): Promise<readonly [string, string]> {
+  const { name, oid } = await selectRow<{ name: string; oid: string }>(
+    sql,
+    'select datname as name, oid::text from pg_database where datname = current_database()',
+  );
+  return [slotInDatabase(pipeline, name), slotInDatabase(pipeline, `${name}__${oid}`)];
+}
+
 /** A pipeline that began with `defaults` and has lost the option would create a second slot, and skip the events in the first. */
 export async function refuseSecondSlot(sql: pg.Client, pipeline: string): Promise<void> {
-  const slot = slotInDatabase(pipeline, (await readServer(sql)).database);
-  if (!(await hasSlot(sql, slot))) return;
+  const [names, slots] = [await slotsOfDatabase(sql, pipeline), await readSlots(sql)];
+  const slot = slots.find(({ name, isInThisDatabase }) => isInThisDatabase && names.includes(name))?.name;
+  if (slot === undefined) return;
   throw new PostgresSourceError(
     'PG_CONFIG',
     `The pipeline ${pipeline} has the replication slot ${slot}, which it created with the option defaults.`,

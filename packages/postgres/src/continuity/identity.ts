@@ -1,4 +1,10 @@
-import { RESET_REMEDY, SNAPSHOT_PREFIX, type OffsetSeed, type SourceIdentity } from '@strandline/core';
+import {
+  resetRemedy,
+  SHARED_OFFSET_REMEDY,
+  SNAPSHOT_PREFIX,
+  type OffsetSeed,
+  type SourceIdentity,
+} from '@strandline/core';
 import type { Coverage } from '../catalog/coverage.js';
 import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from '../config/remedies.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -34,13 +40,13 @@ const FIELD_NAMES: Readonly<Record<(typeof OWNER_FIELDS)[number], string>> = {
 /**
  * Throws unless the saved offset belongs to this log.
  *
- * @param isScoped the pipeline has `defaults`, so a reset would leave the other database's offset alone
+ * @param scoped the pipeline's name if it has `defaults`, under which a reset would leave the other database's offset alone
  */
 export function checkOwner(
   { identity: saved, watermark }: OffsetSeed,
   here: Pick<PostgresIdentity, (typeof OWNER_FIELDS)[number]>,
   hasSlot: boolean,
-  isScoped = false,
+  scoped?: string,
 ): void {
   for (const field of OWNER_FIELDS) {
     if (saved[field] === here[field]) continue;
@@ -48,7 +54,7 @@ export function checkOwner(
       'PG_OFFSET_FOREIGN',
       `The saved offset belongs to another ${FIELD_NAMES[field]}: ` +
         `it was saved for ${String(saved[field])}, but this is ${here[field]}.`,
-      `${foreignRemedy(watermark, hasSlot ? here.slot : null)}${isScoped ? ` ${RESET_REMEDY}` : ''}`,
+      `${foreignRemedy(watermark, hasSlot ? here.slot : null)}${scoped === undefined ? '' : ` ${resetRemedy(scoped)}`}`,
       { position: watermark },
     );
   }
@@ -56,7 +62,7 @@ export function checkOwner(
 
 /** A new pipeline name does not help: its new slot would skip the rows that the existing one holds. */
 function foreignRemedy(watermark: string, slot: string | null): string {
-  const mistake = 'If this is the wrong database, correct the connection or the name of the pipeline.';
+  const mistake = `If this is the wrong database, correct the connection. ${SHARED_OFFSET_REMEDY}`;
   if (slot === null)
     return `${mistake} Otherwise note that this server does not have the slot. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`;
   if (watermark.startsWith(SNAPSHOT_PREFIX)) return `${mistake} ${snapshotRemedy(slot)}`;

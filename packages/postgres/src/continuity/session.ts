@@ -63,7 +63,7 @@ export async function openSession(
         saved,
         ownerOf(server, request),
         await hasSlot(sql, request.slot),
-        request.config.defaults !== undefined,
+        request.config.defaults?.pipeline,
       );
     if (resumption !== null) await refuseLostCommits({ sql, server }, request, resumption);
     const table = request.config.outbox && (await findOutboxTable(sql, request.config.outbox));

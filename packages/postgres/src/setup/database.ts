@@ -35,7 +35,7 @@ import { directAddress } from '../config/advice.js';
 import { queryRows } from '../connection/connection.js';
 import { isBehindPooler } from '../connection/pooler.js';
 import { chooseSlot } from '../continuity/environment.js';
-import { refuseTakenName } from './name-conflict.js';
+import { formerSlotSteps, refuseTakenName } from './name-conflict.js';
 import { readNeeds } from './needs.js';
 import { plan } from './plan.js';
 import { scramVerifier } from './scram.js';
@@ -107,7 +107,10 @@ export class PostgresDatabase implements Database {
         : choice;
       const needs = await readNeeds(client, named);
       await refuseTakenName(client, needs, named, saved);
-      return plan(server, needs, named);
+      return [
+        ...plan(server, needs, named),
+        ...(isOpen ? await formerSlotSteps(client, server, choice) : []),
+      ];
     });
   }
 

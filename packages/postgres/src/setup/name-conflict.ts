@@ -1,13 +1,23 @@
 import type { SourceIdentity } from '@strandline/core';
-import { nameInUse, tableFieldsOf, type Choice } from '@strandline/source-kit/setup';
+import {
+  nameInUse,
+  optional,
+  SetupError,
+  tableFieldsOf,
+  type Choice,
+  type Step,
+} from '@strandline/source-kit/setup';
 import { listTables } from '@strandline/source-kit';
 import { quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { readPublishedTables } from '../catalog/publication.js';
-import { readSlot, slotMismatch } from '../catalog/slot.js';
+import { readSlot, slotMismatch, type SlotFacts } from '../catalog/slot.js';
 import { describeReader } from '../catalog/slot-owner.js';
+import { slotInDatabase } from '../continuity/environment.js';
 import { findOtherPipeline } from '../continuity/other-pipeline.js';
+import { namedRole, step } from './executors.js';
 import { publicationOf, slotOf, type Needs } from './needs.js';
+import type { SetupServer } from './server.js';
 
 /**
  * Throws `SETUP_CHOICE` if the offset, the slot or the publication that is named after the pipeline serves something else. Two
@@ -25,9 +35,9 @@ export async function refuseTakenName(
   const slot = await readSlot(sql, slotOf(choice));
   if (slot !== null) {
     const mismatch = slotMismatch(slot);
-    if (mismatch !== null) throw taken(`the replication slot ${slot.name} ${mismatch}`);
+    if (mismatch !== null) throw slotTaken(slot, mismatch);
     if (publication === null && slot.reader !== null)
-      throw taken(`${describeReader(slot.reader)} is reading the replication slot ${slot.name}`);
+      throw slotTaken(slot, `is being read by ${describeReader(slot.reader)}`);
   }
   const theirs = saved && (await findOtherPipeline(sql, saved, tableFieldsOf(choice)));
   if (theirs !== null) throw taken(`its pipeline reads ${theirs}`);
@@ -40,7 +50,7 @@ export async function refuseTakenName(
   )
     throw taken(
       `the replication slot ${slot.name} exists, and ${choice.role} was not set up for ${outboxes}`,
-      'If this is the same pipeline, give its role with --role.',
+      'Give its role with --role.',
     );
   // A config can name one publication for several pipelines.
   if (choice.publication !== undefined) return;
@@ -51,6 +61,32 @@ export async function refuseTakenName(
   if (others.length === 0) return;
   throw taken(
     `the publication ${name} is for ${listTables(others)}`,
-    `If this is the same pipeline and its outbox has changed, first run: alter publication ${quoteName(name)} set table ${outboxes};`,
+    `If its outbox has changed, first run: alter publication ${quoteName(name)} set table ${outboxes};`,
   );
+}
+
+/** Under `defaults`, the slot of a database that had this one's name is not in the way. Nothing else would say that it retains WAL. */
+export async function formerSlotSteps(sql: pg.Client, server: SetupServer, choice: Choice): Promise<Step[]> {
+  const slot = await readSlot(sql, slotInDatabase(choice.name, server.database));
+  if (slot === null || slot.database === null || slot.isInThisDatabase || slot.reader !== null) return [];
+  const drop = step(
+    `select pg_drop_replication_slot('${slot.name}');`,
+    `The database ${slot.database} had this one's name, and its slot retains the WAL of the whole server.`,
+    namedRole(
+      server.mayReplicate ? server.user : choice.role,
+      `if no pipeline will read ${slot.database} again`,
+    ),
+  );
+  return [optional(drop)];
+}
+
+/** After a restore with swapped names, the slot stays with the former database. A new pipeline name would skip the waiting events. */
+function slotTaken({ name, database, isInThisDatabase, reader }: SlotFacts, problem: string): Error {
+  const remedies = ["If something else uses it, give the source another slot with postgres({ slot: '…' })."];
+  if (isInThisDatabase && reader !== null) remedies.unshift('If this pipeline reads it, stop it first.');
+  if (!isInThisDatabase && database !== null && reader === null)
+    remedies.unshift(
+      `If this database has replaced ${database}, drop the slot (select pg_drop_replication_slot('${name}');), repeat this command, and run \`strandline verify --repair\`.`,
+    );
+  return new SetupError('SETUP_CHOICE', `The replication slot ${name} ${problem}.`, remedies.join(' '));
 }

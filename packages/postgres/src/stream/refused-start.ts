@@ -1,4 +1,4 @@
-import { RESET_REMEDY, type OpenRequest } from '@strandline/core';
+import { resetRemedy, type OpenRequest } from '@strandline/core';
 import { findRecreated } from '../catalog/dropped-outbox.js';
 import type { PostgresConfig } from '../config/config.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -39,7 +39,7 @@ export async function explainRefusal(
   return new PostgresSourceError(
     code,
     `${message.replace(remedy, '')}The outbox's ${recreated} was dropped and created again.`,
-    `${recreated === 'schema' && config.defaults !== undefined ? RESTORED : remedy} ${RESET_REMEDY}`,
+    `${recreated === 'schema' && config.defaults !== undefined ? RESTORED : remedy} ${resetRemedy(open.pipeline)}`,
     { position, cause },
   );
 }

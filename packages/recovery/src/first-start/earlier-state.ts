@@ -1,11 +1,7 @@
-import {
-  databaseOf,
-  RESET_REMEDY,
-  StrandlineError,
-  type Logger,
-  type SourceIdentity,
-} from '@strandline/core';
-import { checkpointsOf, PipelineError, type PipelineConfig } from '@strandline/delivery';
+import { databaseOf, resetRemedy, StrandlineError, type Logger, type SourceIdentity } from '@strandline/core';
+import { checkpointsOf, PipelineError, type FormerOffset, type PipelineConfig } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
+import { beganEmpty } from '../repair/baseline.js';
 
 /*
  * A pipeline without an offset and a checkpoint looks new, and a new pipeline skips the rows that are in the table. These checks look
@@ -31,31 +27,46 @@ export async function refuseOtherStore({ name, source }: PipelineConfig): Promis
 /**
  * Throws if the database has the pipeline's history, or may have replaced one in which the pipeline has run.
  *
- * @param isConfirmed a set-up has found the outbox empty, or an operator has reset the pipeline
+ * @param isConfirmed a set-up has found the outbox empty, or an operator has reset the pipeline or called the environment new
  */
 export async function refuseMovedPipeline(
-  { name, history, environment, offsets }: PipelineConfig,
+  config: PipelineConfig,
   isConfirmed: boolean,
   log: Logger,
 ): Promise<void> {
+  const { name, history, environment, offsets } = config;
   if (((await history?.store.state(name))?.spans.length ?? 0) > 0)
     throw new PipelineError(
       'PIPELINE_STORE_BEHIND',
       `The SQL store has a history of the pipeline ${name}, but no record of its progress.`,
-      `Restore all tables of the SQL store from one backup. ${RESET_REMEDY}`,
+      `Restore all tables of the SQL store from one backup. ${resetRemedy(name)}`,
     );
-  const former = (await environment?.formerOffset().catch(unlessTransient)) ?? null;
-  if (former === null) return;
-  const problem = `This database has no record of the pipeline ${name}, but may have replaced the one whose offset is ${former.pipeline.replace(/\/$/, '')} in ${offsets.name}.`;
-  const remedy =
-    'If it was moved, renamed or restored, bring the SQL store along, and continue with `strandline verify --repair`.';
-  if (isConfirmed) log.warn({ remedy }, `${problem} Starting as a new environment.`);
-  else
-    throw new PipelineError(
-      'PIPELINE_IDENTITY',
-      `${problem} A first start would skip the undelivered rows.`,
-      `${remedy} If it is another environment, run \`strandline setup --reset\` to confirm that.`,
-    );
+  for (const former of (await environment?.formerOffsets().catch(unlessTransient)) ?? []) {
+    if (await isKnownEnvironment(config, former)) continue;
+    const problem = `This database has no record of the pipeline ${name}, but may have replaced the one whose offset is ${former.pipeline.replace(/\/$/, '')} in ${offsets.name}.`;
+    const remedy =
+      'If it was moved, renamed or restored, bring the SQL store along, and continue with `strandline verify --repair`.';
+    if (!isConfirmed)
+      throw new PipelineError(
+        'PIPELINE_IDENTITY',
+        `${problem} A first start would skip the undelivered rows.`,
+        `${remedy} If it is another environment, run \`strandline setup --new-environment --pipeline ${name}\`, which discards nothing.`,
+      );
+    log.warn({ remedy }, `${problem} Starting as a new environment.`);
+    return;
+  }
+}
+
+/**
+ * Whether another pipeline of the SQL store shows that this database has not replaced the other one. It does if it has run in both, or
+ * has found the outbox empty here. Its checkpoint alone is not enough: a team may move production without the SQL store and add a
+ * pipeline in the same deploy. That one starts, because it has no offset anywhere, and must not let the others skip their events.
+ */
+async function isKnownEnvironment(config: PipelineConfig, { neighbours }: FormerOffset): Promise<boolean> {
+  const lists = listsOf(config);
+  for (const { pipeline, runsInBoth } of neighbours)
+    if (runsInBoth || (lists !== undefined && (await beganEmpty(lists, pipeline)))) return true;
+  return false;
 }
 
 /** Warns of each pipeline that has read this outbox and does not run, as after a renaming. It is only a hint, so a failure is ignored. */
@@ -65,11 +76,8 @@ export async function warnOfInactivePipelines(
   log: Logger,
 ): Promise<void> {
   const { name, offsets } = config;
-  const owners =
-    (await checkpointsOf(config)
-      ?.list()
-      .catch(() => [])) ?? [];
-  const saved = await offsets.list().catch(() => []);
+  const owners = await orNone(() => checkpointsOf(config)?.list());
+  const saved = await orNone(() => offsets.list());
   const known = new Map([
     // The offset store may also have the pipelines of another MySQL server.
     ...saved
@@ -84,7 +92,7 @@ export async function warnOfInactivePipelines(
       (field) => identity[field] === here[field],
     );
     if (other === name || !isSameOutbox || 'replay' in identity) continue;
-    const reports = await offsets.instances.list(other).catch(() => []);
+    const reports = await orNone(() => offsets.instances.list(other));
     if (reports.some(({ state }) => state !== 'failed' && state !== 'stopped')) continue;
     const { slot } = identity;
     log.warn(
@@ -93,6 +101,15 @@ export async function warnOfInactivePipelines(
         `If you have renamed it, go back to the name ${other}: its undelivered events and dead letters are not carried over. ` +
         `If it is retired, run strandline destroy with its config${slot === undefined ? '' : ', because its slot retains WAL'}.`,
     );
+  }
+}
+
+/** A user's store may throw instead of rejecting, as one does that has left the method unimplemented. */
+async function orNone<T>(list: () => Promise<readonly T[]> | undefined): Promise<readonly T[]> {
+  try {
+    return (await list()) ?? [];
+  } catch {
+    return [];
   }
 }
 

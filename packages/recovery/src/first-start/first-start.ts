@@ -1,17 +1,21 @@
 import {
   databaseOf,
   OwnershipLostError,
-  RESET_REMEDY,
+  resetRemedy,
+  type Logger,
   type LogReaderRequest,
   type StrandlineError,
 } from '@strandline/core';
 import {
   checkpointsOf,
+  loadProgress,
   requireProgress,
   type PipelineConfig,
   type SavedProgress,
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
+import { Ledger } from '../ledger/ledger.js';
+import { SET_UP } from '../ledger/records.js';
 import { planFirstStart } from '../start-from/first-start.js';
 import { addToProblem } from '../support/add-to-problem.js';
 import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
@@ -25,6 +29,20 @@ const NOT_SET_UP =
   /_(PRIVILEGE|AUTHENTICATION|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
 /** Those with which a running pipeline meets a dropped schema. */
 const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
+
+/** For `doctor`: throws what a first start under `defaults` would throw because the pipeline may have run in another database. */
+export async function checkFirstStart(config: PipelineConfig, log: Logger): Promise<void> {
+  const [lists, database] = [listsOf(config), databaseOf(config.source)];
+  if (config.environment === undefined || lists === undefined || database === undefined) return;
+  const { owner, offset } = await loadProgress(config);
+  if (owner !== null || offset !== null) return;
+  // A database that was never set up has no tables, and a check must not create them.
+  const note = await Ledger.read(lists, config.name).then(
+    (ledger) => ledger.get(SET_UP),
+    () => null,
+  );
+  await refuseMovedPipeline(config, note !== null && unseenTables(note, database).length === 0, log);
+}
 
 /** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
 export class FirstStart {
@@ -76,10 +94,10 @@ export class FirstStart {
     if (this.#config.environment === undefined) return;
     if (!this.#hasRun && NOT_SET_UP.test(error.code))
       addToProblem(error, 'If this database is not set up for the config yet, `strandline setup` does that.');
-    else if (DROPPED.test(error.code) && !error.message.includes(RESET_REMEDY))
+    else if (DROPPED.test(error.code) && !error.message.includes(resetRemedy(this.#config.name)))
       addToProblem(
         error,
-        `If a restore or a migration has removed the grants, \`strandline setup\` brings them back. ${RESET_REMEDY}`,
+        `If a restore or a migration has removed the grants, \`strandline setup\` brings them back. ${resetRemedy(this.#config.name)}`,
       );
   }
 

@@ -177,6 +177,7 @@ const setUp = z.object({
   /** They had no rows, so the first start delivers all that it finds. */
   wasEmpty: z.boolean(),
   /** An operator has confirmed that the pipeline begins anew in this database. */
+  /** An operator has reset the pipeline, or has called the environment new. */
   wasReset: z.boolean(),
   /** The offset that a first start has planned, in case the offset store loses it before there is a checkpoint. */
   offset: z.optional(z.object({ identity: z.record(text, text), watermark: text })),

@@ -54,6 +54,14 @@ export async function baselineLists(lists: IdListStore, pipeline: string): Promi
   return (await Ledger.read(lists, pipeline)).each(BASELINE).map(([list, note]) => ({ ...note, list }));
 }
 
+/** Whether no row of the outbox precedes the pipeline's history. */
+export async function beganEmpty(lists: IdListStore, pipeline: string): Promise<boolean> {
+  return (await baselineLists(lists, pipeline)).some(
+    ({ scope, takenAt, sample = {} }) =>
+      scope === 'all' && takenAt !== null && Object.keys(sample).length === 0,
+  );
+}
+
 /** The ids of one list, in pages. */
 export function idsOf(lists: IdListStore, pipeline: string, list: string): AsyncGenerator<readonly string[]> {
   return listOf(lists, pipeline, list).pages();

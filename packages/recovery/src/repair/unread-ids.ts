@@ -11,6 +11,7 @@ import {
 import {
   AlreadySettled,
   inLog,
+  isLogPosition,
   loadProgress,
   type PipelineConfig,
   type ProgressConfig,
@@ -59,6 +60,23 @@ export async function readUnreadIds(
       offset = newer;
     }
   }
+}
+
+/** How many events of the log a start would deliver. Null if it would not begin in the log. */
+export async function countUnread(
+  config: UnreadConfig,
+  request: Omit<LogReaderRequest, 'from'>,
+): Promise<number | null> {
+  const { offset } = await loadProgress(config);
+  if (offset === null || !isLogPosition(offset.watermark)) return null;
+  let count = 0;
+  const onIds: OnIds = (ids, state) => {
+    if (state === 'pending') count += ids.length;
+    return Promise.resolve();
+  };
+  const { head } = await config.source.inspect(request);
+  await readUnreadIds(config, request, head, onIds, { completed: offset.completed });
+  return count;
 }
 
 interface ReadOptions {

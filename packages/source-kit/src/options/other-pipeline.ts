@@ -40,7 +40,7 @@ export function tableMismatch(tables: string | null): IdentityMismatch | null {
 export function nameTaken(tables: string, watermark: string): readonly [string, string] {
   return [
     `The saved offset belongs to a pipeline of the same name that reads ${tables}, and this config reads none of its tables.`,
-    'Give this pipeline another name. If it is the same pipeline, and all rows of those tables have been handled, ' +
-      `stop it and run \`strandline offsets set '${watermark}'\`.`,
+    'If this is the same pipeline, keep its name. Once all rows of those tables have been handled, ' +
+      `stop it and run \`strandline offsets set '${watermark}'\`. If it is a second one that has never run, give it another name.`,
   ];
 }

@@ -73,9 +73,17 @@ export function tableFieldsOf({ table, several }: Choice): SourceIdentity {
   };
 }
 
-/** @param advice what to do if it is the same pipeline after all */
-export function nameInUse({ name }: Choice, problem: string, advice = ''): SetupError {
-  const remedy = `Choose another pipeline name in the config, or with init --name. ${advice}`.trim();
+/**
+ * For a name under which other tables were read. The servers cannot tell a second pipeline from a changed one.
+ *
+ * @param advice what to do if it is the same pipeline after all
+ */
+export function nameInUse(
+  { name }: Choice,
+  problem: string,
+  advice = 'Give it its former tables again.',
+): SetupError {
+  const remedy = `If this is the same pipeline, keep its name, or its undelivered events would be skipped. ${advice} If it is a second one that has never run, name it differently, in the config or with init --name.`;
   return new SetupError('SETUP_CHOICE', `The pipeline name ${name} is in use: ${problem}.`, remedy);
 }
 

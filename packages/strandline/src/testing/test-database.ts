@@ -32,15 +32,27 @@ export async function throwawaySource(
   const real = url === undefined ? (options.source as Source) : configured.at(url);
   const database = databaseOf(real) ?? configured;
   const foreign = real.urlDatabase?.foreignTable ?? null;
-  if (foreign !== null) throw inUse(`The config reads ${foreign}, whichever database its URL names.`);
+  if (foreign !== null)
+    throw inUse(
+      `The config reads ${foreign}, whichever database its URL names.`,
+      'Name the table without its database.',
+    );
   const found = await resourcesOf(real, options.name).catch((error: unknown) => {
     const isRunning =
       error instanceof StrandlineError && /_(SLOT_IN_USE|LOCK_HELD)$/.test(String(error.code));
-    throw isRunning ? inUse(`The pipeline ${options.name} is running in this database.`) : error;
+    throw isRunning
+      ? inUse(
+          `The pipeline ${options.name} is running in this database.`,
+          'If this is the test database, stop that pipeline.',
+        )
+      : error;
   });
   const publication = found.find((one) => one.name.startsWith(PUBLICATION));
   if (found.some((one) => one !== publication) || (await hasCheckpoint(options, database)))
-    throw inUse(`The pipeline ${options.name} has run in this database.`);
+    throw inUse(
+      `The pipeline ${options.name} has run in this database.`,
+      `If this is the test database, clear it with strandline setup --reset --pipeline ${options.name}.`,
+    );
   // The role of `setup` may not create a publication.
   const source = database.throwaway(publication?.name.slice(PUBLICATION.length) ?? null);
   return {
@@ -76,10 +88,10 @@ async function hasCheckpoint(
   }
 }
 
-function inUse(problem: string): Error {
+function inUse(problem: string, advice: string): Error {
   return new PipelineError(
     'PIPELINE_IDENTITY',
     `${problem} testPipeline needs a database that only tests use.`,
-    "Pass that database's URL as the option url. If this is the test database, clear it with strandline setup --reset.",
+    `Pass that database's URL as the option url. ${advice}`,
   );
 }

@@ -4,7 +4,7 @@ import {
   type RegisteredPipeline,
   type SourceResources,
 } from '@strandline/core';
-import type { OperationsContext, PipelineConfig } from '@strandline/delivery';
+import { checkpointsOf, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
@@ -12,6 +12,8 @@ import { offsetResource, sqlResources } from './stored-state.js';
 export interface Reset {
   /** The handler's client leads to another database, which may be another environment's. */
   readonly keepsInbox: boolean;
+  /** The other pipelines that the same command resets. */
+  readonly together: readonly string[];
 }
 
 /**
@@ -55,13 +57,17 @@ export async function planRemoval(
     ...others.map(nameOf),
     ...replays.flatMap((one) => (one.shared ? [one.name] : [])),
   ]);
+  // An inbox with a name may also have the records of a pipeline that continues, which would then repeat effects after a crash.
+  const owners = reset && (await checkpointsOf(config)?.list());
+  const clearsShared =
+    reset !== undefined &&
+    (owners ?? []).every(({ pipeline }) => pipeline === name || reset.together.includes(pipeline));
   // An inbox's records must go too, or a new pipeline of this name would skip their events.
   await config.code.load({ pipeline: name, signal, log });
   signal.throwIfAborted();
   for (const handler of reset?.keepsInbox === true ? [] : config.code.parts) {
     const records = (await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? [];
-    // Whoever shares an inbox has its records of the former rows there too.
-    resources.push(...records.map((one) => (reset ? { ...one, shared: undefined } : one)));
+    resources.push(...records.map((one) => (clearsShared ? { ...one, shared: undefined } : one)));
   }
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
   for (const { name: replay, stored, shared } of replays) {
