@@ -229,11 +229,13 @@ handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32
     const reading = (name: string, table: string) =>
       released('0.6.0', name).replace("table: 'outbox'", `table: '${table}'`);
 
-    test('grants that table if this database has none of its name', async () => {
+    test('grants that table with a warning if this database has none of its name', async () => {
       await server.create('billing');
       const shop = await project('reader', reading('reader', 'billing.outbox'));
       await server.run('drop table reader.outbox');
-      expect(await shop.apply()).toMatchObject({ complete: true, outbox: { table: 'billing.outbox' } });
+      const report = await shop.apply();
+      expect(report).toMatchObject({ complete: true, outbox: { table: 'billing.outbox' } });
+      expect(report.notes.join()).toContain('it would take the events of billing');
     });
 
     test('otherwise needs the flag of its remedy once', async () => {
