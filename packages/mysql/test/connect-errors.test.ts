@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { errnoOf } from '@strandline/sql';
 import { connectError, isTransient } from '../src/connection/connect-errors.js';
 import { MysqlSourceError } from '../src/config/errors.js';
+import { streamError } from '../src/continuity/stream-errors.js';
 import { containing } from './matchers.js';
 
 const TARGET = 'db.example:3306';
@@ -90,4 +91,9 @@ describe('isTransient', () => {
 
 it('errnoOf returns 0 for an error without a number', () => {
   expect([errnoOf(serverError(1236)), errnoOf(new Error('x')), errnoOf('text')]).toEqual([1236, 0, 0]);
+});
+
+it.each([3024, 1969])('names the time limit that has ended a query with error %i', (errno) => {
+  const error = streamError(Object.assign(new Error('Query execution was interrupted'), { errno }), '');
+  expect(error.message).toMatch(/^The server's time limit has ended a query.*max_execution_time/s);
 });

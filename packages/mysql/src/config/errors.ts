@@ -118,7 +118,7 @@ export type MysqlErrorCode =
    * that the message names.
    */
   | 'MYSQL_DECODE'
-  /** The server refused to stream the binlog. Transient unless known to be final. Check the server's log. */
+  /** The server refused to stream the binlog, or its time limit ended a query. Transient unless known to be final. Check the server's log. */
   | 'MYSQL_STREAM';
 
 export class MysqlSourceError extends StrandlineError<MysqlErrorCode> {

@@ -9,6 +9,7 @@ import {
   messageOf,
   mysqlErrorKind,
   ServerChange,
+  TIME_LIMIT_REMEDY,
 } from '@strandline/sql';
 import { GRANT_REPLICATION } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
@@ -73,6 +74,15 @@ export function statementError(cause: unknown, target: string): MysqlSourceError
     `The server at ${target} did not grant a lock in time (${messageOf(cause)}).`,
     BLOCKED_REMEDY,
     { cause, transient: true, blocked: true },
+  );
+}
+
+export function timeLimitError(cause: unknown): MysqlSourceError {
+  return new MysqlSourceError(
+    'MYSQL_STREAM',
+    `The server's time limit has ended a query (${messageOf(cause)}).`,
+    TIME_LIMIT_REMEDY,
+    { cause },
   );
 }
 

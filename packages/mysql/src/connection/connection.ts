@@ -5,6 +5,7 @@ import {
   mysqlLiteral,
   type MysqlClientSettings,
   type MysqlEndpoint,
+  NO_MYSQL_TIME_LIMITS,
 } from '@strandline/sql';
 import { connectError, isTransient } from './connect-errors.js';
 
@@ -24,7 +25,7 @@ const LOSSLESS = {
 
 /** Settings that fix how values are printed, and lift the server's defaults that would cut a scan short or keep a transaction open. */
 const SESSION_SETTINGS = `time_zone = '+00:00', sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES', autocommit = 1,
-  wait_timeout = 31536000, net_write_timeout = 3600, sql_select_limit = 18446744073709551615`;
+  wait_timeout = 31536000, net_write_timeout = 3600, sql_select_limit = 18446744073709551615 ${NO_MYSQL_TIME_LIMITS}`;
 /** One statement then reads one snapshot of committed rows, whatever the server's default is. */
 const ISOLATION = 'set session transaction isolation level read committed';
 

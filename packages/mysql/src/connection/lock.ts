@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { OwnershipLostError } from '@strandline/core';
-import type { MysqlClient } from '@strandline/sql';
+import { mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import { queryRows, type Connector } from './connection.js';
 import { MysqlSourceError } from '../config/errors.js';
 
@@ -65,7 +65,8 @@ export class Ownership {
         if (mode === 'fail') throw lockHeld(pipeline, owner);
         standby(owner);
         // GET_LOCK returns as soon as the lock is free, so this does not poll.
-        while (!(await tryLock(session, name, WAIT_SECONDS, timeout))) signal.throwIfAborted();
+        while (!(await tryLock(session, name, WAIT_SECONDS, timeout).catch(unlessTimeLimit)))
+          signal.throwIfAborted();
       }
       return new Ownership(session, timeout);
     } catch (error) {
@@ -150,6 +151,12 @@ async function tryLock(
   const sql = 'select get_lock(?, ?) as locked';
   const [row] = await queryRows(session, sql, [name, seconds], seconds * 1_000 + timeout);
   return Number(row?.['locked']) === 1;
+}
+
+/** Behind a proxy that ignores the session's settings, the server's limit on a query only shortens each wait. */
+function unlessTimeLimit(error: unknown): false {
+  if (mysqlErrorKind(error) !== 'time-limit') throw error;
+  return false;
 }
 
 /** The id of the connection that holds a lock; null if the lock is free. */

@@ -3,6 +3,7 @@ import { errnoOf, mayPass, mysqlErrorKind } from '@strandline/sql';
 import { GRANT_REPLICATION } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RECOVER } from '../config/remedies.js';
+import { timeLimitError } from '../connection/connect-errors.js';
 import { purged } from '../protocol/log-errors.js';
 
 /** ER_MASTER_FATAL_ERROR_READING_BINLOG / ER_SOURCE_FATAL_ERROR_READING_BINLOG: used for many unrelated faults. */
@@ -22,6 +23,7 @@ export function streamError(error: unknown, position: string): Error {
   if (SAME_ID.test(message)) return serverIdInUse(message, position, error);
   if (errnoOf(error) === FATAL_READING_BINLOG) return fatalReading(message, position, error);
   const kind = mysqlErrorKind(error);
+  if (kind === 'time-limit') return timeLimitError(error);
   if (kind === 'privilege' || kind === 'login') {
     return new MysqlSourceError(
       'MYSQL_PRIVILEGE',

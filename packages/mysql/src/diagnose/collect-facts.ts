@@ -1,6 +1,6 @@
 import type { Asked, DiagnosisRequest } from '@strandline/core';
 import { DiagnosticQueries, DIAGNOSTIC_TIMEOUT, type StartOutcome } from '@strandline/source-kit';
-import { errnoOf, type MysqlClient } from '@strandline/sql';
+import { errnoOf, MYSQL_TIME_LIMITS, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES, readBinlogStatus } from '../catalog/binlog.js';
 import { isPartitioned } from '../catalog/definitions.js';
 import { readOwnGrants } from '../catalog/privileges.js';
@@ -45,13 +45,7 @@ export interface Diagnosis extends Pick<
 
 const GLOBAL = [...SERVER_VARIABLES, ...PURGE_VARIABLES, 'max_binlog_total_size'];
 
-const SESSION = [
-  'wait_timeout',
-  'net_write_timeout',
-  'max_execution_time',
-  'max_statement_time',
-  'max_user_connections',
-];
+const SESSION = ['wait_timeout', 'net_write_timeout', ...MYSQL_TIME_LIMITS, 'max_user_connections'];
 
 const NO_TABLE: Refusal = {
   code: 'MYSQL_TABLE_MISSING',

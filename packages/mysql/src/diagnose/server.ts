@@ -9,7 +9,7 @@ import {
   type Verdict,
 } from '@strandline/core';
 import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
-import { ADVISED_CONNECTIONS, balanceCheck } from '@strandline/sql';
+import { ADVISED_CONNECTIONS, balanceCheck, MYSQL_TIME_LIMITS } from '@strandline/sql';
 import { isSupported, isWritable, productName } from '../catalog/server.js';
 import { changeSetting } from '../config/advice.js';
 import type { MysqlFacts } from './facts.js';
@@ -59,7 +59,7 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
     check: 'mysql-session-limits',
     why:
       'The pipeline sets these timeouts for its sessions. ' +
-      'If a proxy ignores them, the server can close a session that is waiting.',
+      'If a proxy ignores them, the server can close a session that is waiting, or end a long query.',
     judge: sessionLimits,
   },
   /** The account allows enough connections. */
@@ -87,9 +87,7 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
 function sessionLimits({ server: { session, flavour }, config, service }: MysqlFacts): Verdict {
   const seconds = config.silenceTimeout / 1_000;
   const short = ['wait_timeout', 'net_write_timeout'].filter((name) => Number(session.get(name)) <= seconds);
-  const ending = ['max_execution_time', 'max_statement_time'].filter(
-    (name) => Number(session.get(name) ?? 0) !== 0 && config.start === 'snapshot',
-  );
+  const ending = MYSQL_TIME_LIMITS.filter((name) => Number(session.get(name) ?? 0) !== 0);
   const found = [...short, ...ending].map((name) => `${name} ${session.get(name) ?? '?'}`).join(', ');
   if (found === '') return pass(`no session timeout is shorter than silenceTimeout (${String(seconds)} s)`);
   return warn(

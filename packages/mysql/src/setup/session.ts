@@ -4,7 +4,13 @@ import {
   STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
-import { isRefusedLogin, type MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
+import {
+  isRefusedLogin,
+  type MysqlClient,
+  MysqlEndpoint,
+  mysqlErrorKind,
+  NO_MYSQL_TIME_LIMITS,
+} from '@strandline/sql';
 import { lockWaits } from '../connection/connection.js';
 
 type Work<T> = (sql: MysqlClient) => Promise<T>;
@@ -31,7 +37,10 @@ async function withClient<T>(
       options: { charset: 'utf8mb4', connectTimeout: QUERY_TIMEOUT, typeCast: (field) => field.string() },
       queryTimeout,
       prepare: (client) =>
-        client.run(`${lockWaits(queryTimeout)}, sql_mode = 'NO_BACKSLASH_ESCAPES'`, QUERY_TIMEOUT),
+        client.run(
+          `${lockWaits(queryTimeout)}, sql_mode = 'NO_BACKSLASH_ESCAPES' ${NO_MYSQL_TIME_LIMITS}`,
+          QUERY_TIMEOUT,
+        ),
     });
   } catch (cause) {
     throw connectError(cause, target);

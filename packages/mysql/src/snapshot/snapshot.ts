@@ -41,10 +41,6 @@ export async function openSnapshot(
   signal: AbortSignal,
 ): Promise<LogPoint> {
   await sql.run('set session transaction isolation level repeatable read');
-  // A query of large rows lasts until the handler has made room for its last page.
-  await sql.run(
-    `set session ${facts.flavour === 'mariadb' ? 'max_statement_time' : 'max_execution_time'} = 0`,
-  );
   if (facts.flavour === 'mariadb') {
     await sql.run('start transaction with consistent snapshot, read only');
     const at = await snapshotPosition(sql);

@@ -2,6 +2,7 @@ import {
   endClient,
   isRefusedLogin,
   isRelayed,
+  messageOf,
   PostgresEndpoint,
   postgresErrorKind,
   watchSocket,
@@ -64,11 +65,21 @@ async function withClient<T>(
     return await work(sql);
   } catch (cause) {
     const kind = postgresErrorKind(cause instanceof SetupError ? cause.cause : cause);
-    const isUnanswered = kind === 'unreachable' || kind === 'canceled' || kind === 'locked';
-    throw isUnanswered ? connectError(cause, target) : cause;
+    if (kind === 'canceled' || kind === 'locked') throw canceled(cause, target);
+    throw kind === 'unreachable' ? connectError(cause, target) : cause;
   } finally {
     await endClient(sql);
   }
+}
+
+/** An administrator's own limits stay in force, because DDL that waits for a lock blocks the application behind it. */
+function canceled(cause: unknown, target: string): Error {
+  return new SetupError(
+    'SETUP_UNREACHABLE',
+    `Postgres at ${target} did not finish a statement in time (${messageOf(cause instanceof SetupError ? cause.cause : cause)}).`,
+    'Run the command again when no long transaction holds a lock on the table, or raise statement_timeout and lock_timeout for this user.',
+    { cause },
+  );
 }
 
 export function connectError(cause: unknown, target: string): Error {

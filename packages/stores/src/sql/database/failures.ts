@@ -1,4 +1,4 @@
-import { isRefusedLogin, mayPass, type SqlErrorKind } from '@strandline/sql';
+import { isRefusedLogin, mayPass, TIME_LIMIT_REMEDY, type SqlErrorKind } from '@strandline/sql';
 import { blocked, LettersError, notPrimary, unavailable } from './errors.js';
 
 /** Whether the store waits for the database. A time limit or an unknown error is no reason to reject a dead letter either. */
@@ -19,6 +19,13 @@ export function explain(
   const details = { cause, transient: mayPass(kind) };
   if (kind === 'read-only') return notPrimary(name, reason, cause);
   if (!isConnecting && (kind === 'locked' || kind === 'canceled')) return blocked(name, reason, cause);
+  if (kind === 'time-limit')
+    return new LettersError(
+      'LETTERS_UNAVAILABLE',
+      `The time limit of the dead-letter database at ${name} has ended a statement (${reason}).`,
+      TIME_LIMIT_REMEDY,
+      { cause, transient: true },
+    );
   // These two are retried as well, but under codes that do not claim an outage.
   if (isUnavailable(kind) && kind !== 'unlisted' && kind !== 'locked-out')
     return unavailable(name, reason, cause);
