@@ -1,5 +1,5 @@
 import type { NewDeadLetter } from './dead-letters.js';
-import type { OutboxEvent } from './event.js';
+import type { OutboxEvent, Transaction } from './event.js';
 import { canonicalJson } from './json-spellings.js';
 import type { Position } from './position.js';
 
@@ -14,6 +14,22 @@ export function identityOf({ table, id, position, transaction }: OutboxEvent): r
   return position.startsWith(SNAPSHOT_PREFIX)
     ? [table, id]
     : [table, id, transaction.id, String(transaction.ordinal)];
+}
+
+/**
+ * The time by which stored records name a transaction. Releases up to 0.6.0 took a binlog's statement time for the commit time. They
+ * share the records during an upgrade and after a rollback, and would take a record with another time for that of another event.
+ */
+export function recordedTimeOf({ commitTime, statementTime }: Transaction): string {
+  return statementTime ?? commitTime;
+}
+
+/**
+ * Whether the times can be those of one transaction. A record may have only one of its two times, and a replica can log another
+ * statement time than its source.
+ */
+export function isSameTime(a: Transaction, b: Transaction): boolean {
+  return [a.commitTime, recordedTimeOf(a)].some((time) => time === b.commitTime || time === b.statementTime);
 }
 
 type Letter = Pick<NewDeadLetter, 'event' | 'reason'>;

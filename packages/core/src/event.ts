@@ -11,6 +11,11 @@ export interface Transaction {
    * record's timestamp.
    */
   readonly commitTime: string;
+  /**
+   * The time of the transaction's statements in the binlog, if it differs from `commitTime`. For example, an insert began in one
+   * second, and committed in a later one. A dead letter has this time as its `commitTime`.
+   */
+  readonly statementTime?: string;
 }
 
 /** How `event.payload` is decoded: parsed as JSON, as a Buffer, or left as text. */

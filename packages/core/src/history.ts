@@ -36,6 +36,8 @@ export interface HistoryEntry {
   readonly checksum: number;
   /** The pipeline's `filter` dropped the event, so no handler got it. Absent otherwise. */
   readonly filtered?: true;
+  /** A release up to 0.6.0 recorded the entry. If it is from a binlog, it may have committed after its `commitTime`. See `marksOldTimes`. */
+  readonly hasOldTime?: true;
   /** Null unless payloads are kept. */
   readonly content: EventContent | null;
 }
@@ -94,7 +96,7 @@ export interface HistorySegment {
   /** The position before its first entry, and that of its last one. */
   readonly after: Position;
   readonly last: Position;
-  /** The latest commit time in this segment or an earlier one of the span. */
+  /** The latest commit time in this segment or an earlier one of the span. A transaction's `statementTime` may stand in for it. */
   readonly latest: string;
   /** When its last entry was written, in Unix milliseconds. The retention counts from then. */
   readonly writtenAt: number;
@@ -120,6 +122,8 @@ export interface HistoryRead {
   readonly keys?: readonly string[] | undefined;
   /** Whether to load `content`. Without it, `content` is always null. */
   readonly content: boolean;
+  /** Whether to set `hasOldTime`. Not for a read of keys. */
+  readonly marksOldTimes?: boolean;
 }
 
 /** Names an event whose dead letter was discarded. The key tells it from most events that reuse its id. */

@@ -45,6 +45,8 @@ export {
   isOtherRow,
   isRedelivery,
   isReusableId,
+  isSameTime,
+  recordedTimeOf,
   SNAPSHOT_PREFIX,
   type EventOrigin,
 } from './event-identity.js';

@@ -67,6 +67,8 @@ export interface LogState {
   readonly safeBytes?: number | null;
   /** Milliseconds for which settled log stays readable. Absent if retention is not by age, or is unknown. */
   readonly retention?: number;
+  /** A warning for whoever starts from a time, if the server does not log the true commit time of every transaction. */
+  readonly timeWarning?: string;
   /** Whether a process of the pipeline holds the source's lock. Absent if that is unknown. */
   readonly isOwned?: boolean;
   /** The bytes of log from a position to the head; null if unknown. */

@@ -34,13 +34,13 @@ import {
   StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
-import { balancedAddress, ServerChange, type MysqlClient, type View } from '@strandline/sql';
+import { balancedAddress, mysqlErrorKind, ServerChange, type MysqlClient, type View } from '@strandline/sql';
 import { collationWarning } from './catalog/key-collation.js';
-import { inspectServer, readFacts, type ServerFacts } from './catalog/server.js';
+import { inspectServer, readFacts, type ServerFacts, timeWarningOf } from './catalog/server.js';
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
 import { MysqlSourceError } from './config/errors.js';
-import { isTransient, statementError } from './connection/connect-errors.js';
+import { isTransient, statementError, timeLimitError } from './connection/connect-errors.js';
 import { createConnector, randomServerId, withSession, type Connector } from './connection/connection.js';
 import { lockHolder, lockName, Ownership } from './connection/lock.js';
 import { compareIdentity } from './continuity/compare-identity.js';
@@ -145,6 +145,8 @@ export class MysqlSource implements Source {
         typeof from === 'object' && 'after' in from
           ? live.config
           : { ...live.config, stopsAtDrop: undefined };
+      const warning = typeof from === 'object' && 'time' in from ? timeWarningOf(live.facts) : undefined;
+      if (warning !== undefined) request.log.warn({}, warning);
       const ownLive = { ...live, config, serverId: randomServerId(live.serverId) };
       return MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
     });
@@ -163,7 +165,12 @@ export class MysqlSource implements Source {
             : null,
         );
       const server = { sql, facts, creationTimeOf: later };
-      return { ...(await readLogState(server, identity)), isOwned };
+      const timeWarning = timeWarningOf(facts);
+      return {
+        ...(await readLogState(server, identity)),
+        isOwned,
+        ...(timeWarning !== undefined && { timeWarning }),
+      };
     });
   }
 
@@ -408,5 +415,6 @@ function explain(
   refusal = (refused: Error): Error => streamError(refused, ''),
 ): unknown {
   if (error instanceof StrandlineError || !(error instanceof Error)) return error;
+  if (mysqlErrorKind(error) === 'time-limit') return timeLimitError(error);
   return isTransient(error) ? statementError(error, connector.target) : refusal(error);
 }

@@ -238,6 +238,26 @@ describe.each(sourceKinds)('history chunks on %s', (kind) => {
     expect(await one.number('sum(length(data)) from strandline_history')).toBeLessThan(20_000 * 15);
   });
 
+  test('a commit keeps both its times, and only the entries of an earlier release are marked', async () => {
+    await using one = await Recording.on(kind, DAY);
+    await one.appendAsVersionOne(one.entries(2));
+    const at = (second: number): string => `2026-01-31T12:00:${String(second)}.000000Z`;
+    const transactionOf = (n: number): HistoryEntry['transaction'] => {
+      const began = 30 + one.random.between(-2, 2);
+      return {
+        id: String(n),
+        ordinal: 1,
+        commitTime: at(30),
+        ...(began !== 30 && { statementTime: at(began) }),
+      };
+    };
+    await one.append(one.entries(5_000, (n) => ({ transaction: transactionOf(n) })));
+    await one.history.compact?.(fence);
+    await one.expectAnswers();
+    const marked = (await one.read({ marksOldTimes: true })).filter(({ hasOldTime }) => hasOldTime === true);
+    expect(marked.map(({ position }) => position)).toEqual(['1', '2']);
+  });
+
   test('a search finds the rows of version 1 that are converted while it runs, once', async () => {
     await using one = await Recording.on(kind, DAY);
     // Enough rows of the key that each segment is a page.

@@ -1,11 +1,11 @@
 import { startReplica } from '@strandline/servers';
-import { waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
-import { createConnection, type RowDataPacket } from 'mysql2/promise';
+import { createConnection } from 'mysql2/promise';
 import { afterAll, describe, expect, test } from 'vitest';
 import {
   binlogFiles,
   dumps,
   killDumps,
+  nextSecond,
   outboxDatabase,
   POSITION_KINDS,
   purgeAll,
@@ -19,20 +19,6 @@ import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 
 const own = new OwnMysqlServers();
 afterAll(() => own[Symbol.asyncDispose]());
-
-/** Waits for the next second of the server's clock, and returns it as ISO 8601. */
-async function nextSecond(db: TestMysqlDatabase): Promise<string> {
-  const now = async (): Promise<number> => {
-    const [rows] = await db.pool.query<RowDataPacket[]>('SELECT unix_timestamp() AS now');
-    return Number(rows[0]?.['now']);
-  };
-  const before = await now();
-  const next = await waitUntil('another second has begun', async () => {
-    const seconds = await now();
-    return seconds > before && seconds;
-  });
-  return new Date(Number(next) * 1_000).toISOString();
-}
 
 describe.each(POSITION_KINDS)('a log reader on %s', (_, kind, settings) => {
   test('starts at the first commit of a given time in any file, and reports that position as its start', async () => {

@@ -45,6 +45,11 @@ export class HistoryStage extends Stage<[options?: Options]> {
     return this.kind === 'postgres' ? postgres(options) : mysql(options);
   }
 
+  /** As if the log ended with the last event that was handled. */
+  releasedSource(): Source {
+    return releasedUpTo(this.source(), this.storage.get(this.name)?.watermark ?? '');
+  }
+
   store(url = this.outbox.url): ReturnType<typeof deadLetters> {
     return deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } });
   }
@@ -94,8 +99,7 @@ export class HistoryStage extends Stage<[options?: Options]> {
   /** Replays into a separate handler, one event at a time, as if the log ended with the last event that was handled. */
   async replay(request: ReplayOptions, options: Options = {}): Promise<OutboxEvent[]> {
     const events: OutboxEvent[] = [];
-    const source = releasedUpTo(this.source(), this.storage.get(this.name)?.watermark ?? '');
-    await using pipeline = this.define({ source, concurrency: 1, ...options });
+    await using pipeline = this.define({ source: this.releasedSource(), concurrency: 1, ...options });
     const replay = await pipeline.replay({
       handler: (event: OutboxEvent) => void events.push(event),
       ...request,

@@ -44,6 +44,22 @@ export async function inSession(
   }
 }
 
+/** Waits for the next second of the server's clock, and returns it as ISO 8601. */
+export function nextSecond({ url }: { readonly url: string }): Promise<string> {
+  return withConnection(url, async (sql) => {
+    const now = async (): Promise<number> => {
+      const [rows] = await sql.query<RowDataPacket[]>('SELECT unix_timestamp() AS now');
+      return Number(rows[0]?.['now']);
+    };
+    const before = await now();
+    const next = await waitUntil('another second has begun', async () => {
+      const seconds = await now();
+      return seconds > before && seconds;
+    });
+    return new Date(Number(next) * 1_000).toISOString();
+  });
+}
+
 /** The connections on which this database's pipelines read the binlog. */
 export async function dumps(db: TestMysqlDatabase): Promise<number[]> {
   const [rows] = await db.pool.query<RowDataPacket[]>(

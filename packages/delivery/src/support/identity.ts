@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import {
   hasSpelling,
+  isSameTime,
   keyChecksumOf,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
@@ -59,7 +60,7 @@ export function identify(record: Evidence, row: Row, rules: Rules = {}): Verdict
   if (byContent === 'other') return 'other';
   if (rules.sameCommit !== true) return byKey === 'same' ? byContent : 'unknown';
   if (record.transaction === undefined) return 'unknown';
-  return record.transaction.commitTime === row.transaction?.commitTime ? 'same' : 'other';
+  return row.transaction !== undefined && isSameTime(record.transaction, row.transaction) ? 'same' : 'other';
 }
 
 export function identifyByKey(record: Evidence, key: string, rules: Rules = {}): Verdict {
@@ -141,7 +142,7 @@ export function traitsOfLetter({ event, reason }: DeadLetter): string[] {
   const checksum = reason === 'undeliverable' ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
   const origin = isLogPosition(event.position) ? 'log' : 'table';
   return [
-    timeOf(event.transaction),
+    ...timesOf(event.transaction),
     `${origin} ${String(checksum)}`,
     ...placeInRepair(event.position, event.transaction),
   ];
@@ -151,7 +152,7 @@ export function traitsOf({ position, transaction, checksum }: Candidate): string
   if (position === undefined || transaction === undefined || checksum === undefined) return [];
   const origins = isLogPosition(position) ? ['table'] : ['table', 'log'];
   return [
-    timeOf(transaction),
+    ...timesOf(transaction),
     ...placeInRepair(position, transaction),
     ...origins.map((origin) => `${origin} ${String(checksum)}`),
   ];
@@ -163,6 +164,8 @@ function placeInRepair(position: string, { id, ordinal }: Transaction): string[]
   return id === '0' && repair?.row === ordinal ? [`row ${String(ordinal)} of ${repair.plan}`] : [];
 }
 
-function timeOf({ commitTime }: Transaction): string {
-  return `at ${String(Date.parse(commitTime))}`;
+/** A letter or a mark may have either time of a binlog's transaction. */
+function timesOf({ commitTime, statementTime }: Transaction): string[] {
+  const times = statementTime === undefined ? [commitTime] : [commitTime, statementTime];
+  return times.map((time) => `at ${String(Date.parse(time))}`);
 }

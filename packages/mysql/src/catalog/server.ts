@@ -94,6 +94,15 @@ export function isSupported({ flavour, version }: ServerVersion): boolean {
   return flavour === 'mariadb' ? isAtLeast(version, 10, 6) : isAtLeast(version, 8, 0);
 }
 
+/** See `LogState.timeWarning`, and `protocol/commit-time.ts`. */
+export function timeWarningOf(server: ServerVersion): string | undefined {
+  if (server.flavour !== 'mariadb' || isAtLeast(server.version, 11, 8)) return undefined;
+  return (
+    `${productName(server)} logs the start of a statement that commits by itself, and not its commit. If such an insert was running at the ` +
+    'given time, its events may be left out. To include them, choose a time before it began, or a bookmark.'
+  );
+}
+
 export function hasBinlog(variables: Settings): boolean {
   return variables.get('log_bin') === 'ON';
 }

@@ -14,6 +14,8 @@ export type Dropped = readonly (readonly [number, number])[];
 export interface KnownOutcome {
   readonly group: GroupStart;
   readonly dropped: Dropped;
+  /** Unix milliseconds. MariaDB logs it only after the rows. */
+  readonly committedAt: number;
   /** Set for a prepared XA transaction. */
   readonly decision: Decision | null;
 }
@@ -23,6 +25,7 @@ export interface Decision {
   readonly group: GroupStart;
   readonly executed: string;
   readonly timestamp: number;
+  readonly committedAt: number;
   /** Where reading must resume while its rows are being delivered. */
   readonly from: LogPoint;
   /** The end of the XA COMMIT. */

@@ -16,10 +16,12 @@ export interface TransactionContext {
   readonly split?: SplitGtid | null;
   /** Where it starts in the log; absent for rows of a snapshot. */
   readonly at?: FilePosition;
-  /** When it was logged, Unix milliseconds; the log has whole seconds. */
+  /** The time of its statements in the log, Unix milliseconds; the log has whole seconds. */
   readonly timestamp: number;
-  /** Takes the place of `timestamp` in `event.transaction`. */
-  readonly commitTime?: string;
+  /** When it committed, likewise; by default at `timestamp`. */
+  readonly committedAt?: number;
+  /** For a row that is read again by its id: takes the place of `event.transaction`. */
+  readonly recorded?: Transaction;
   /** Formats the position of a row. With GTIDs the text is long, so this is done on demand. */
   position(ordinal: number): Position;
 }
@@ -64,9 +66,10 @@ export class MysqlEvent extends LazyEvent {
   }
 
   get transaction(): Transaction {
-    const context = this.#context;
-    const commitTime = context.commitTime ?? commitTimeOf(context.timestamp);
-    return { id: context.id, ordinal: this.#ordinal, commitTime };
+    const { id, timestamp, committedAt = timestamp, recorded } = this.#context;
+    if (recorded !== undefined) return { ...recorded };
+    const transaction = { id, ordinal: this.#ordinal, commitTime: commitTimeOf(committedAt) };
+    return committedAt === timestamp ? transaction : { ...transaction, statementTime: textOf(timestamp) };
   }
 }
 
@@ -75,8 +78,12 @@ const lastCommit = { timestamp: NaN, text: '' };
 
 function commitTimeOf(timestamp: number): string {
   if (timestamp !== lastCommit.timestamp) {
-    lastCommit.text = new Date(timestamp).toISOString().replace('Z', '000Z');
+    lastCommit.text = textOf(timestamp);
     lastCommit.timestamp = timestamp;
   }
   return lastCommit.text;
+}
+
+function textOf(timestamp: number): string {
+  return new Date(timestamp).toISOString().replace('Z', '000Z');
 }

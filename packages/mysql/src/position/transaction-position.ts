@@ -15,6 +15,7 @@ type ReadGroup = GroupStart & { readonly before: GtidMark | null; readonly split
 export class TransactionPositions implements TransactionContext {
   readonly split: SplitGtid | null;
   readonly timestamp: number;
+  readonly committedAt: number;
   readonly #server: string;
   readonly #gtid: string;
   readonly #before: GtidMark | null;
@@ -25,7 +26,13 @@ export class TransactionPositions implements TransactionContext {
   readonly #undecided: ReadGroup | null;
   #around: readonly [string, string] | null = null;
 
-  constructor(server: string, group: ReadGroup, timestamp: number, undecided: ReadGroup | null) {
+  constructor(
+    server: string,
+    group: ReadGroup,
+    timestamp: number,
+    committedAt: number,
+    undecided: ReadGroup | null,
+  ) {
     this.#server = server;
     this.#gtid = group.gtid;
     this.#before = group.before;
@@ -35,6 +42,7 @@ export class TransactionPositions implements TransactionContext {
     this.#undecided = undecided;
     this.split = group.split ?? null;
     this.timestamp = timestamp;
+    this.committedAt = committedAt;
   }
 
   get id(): string {
@@ -71,12 +79,14 @@ export class TransactionPositions implements TransactionContext {
 export class DecidedPositions implements TransactionContext {
   readonly id: string;
   readonly timestamp: number;
+  readonly committedAt: number;
   readonly at: FilePosition;
   readonly #around: readonly [string, string];
 
-  constructor(server: string, { group, executed, timestamp, from }: Decision) {
+  constructor(server: string, { group, executed, timestamp, committedAt, from }: Decision) {
     this.id = idOf(group);
     this.timestamp = timestamp;
+    this.committedAt = committedAt;
     this.at = group.at;
     this.#around = formatAround({ server, at: group.at, gtid: group.gtid, executed, from });
   }

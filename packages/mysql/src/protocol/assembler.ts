@@ -180,10 +180,10 @@ export class Assembler {
         this.#query(event as QueryEvent);
         return;
       case 'Gtid':
-        this.#begin((event as GtidEvent).gtid, false);
+        this.#begin((event as GtidEvent).gtid, false).committedAt = (event as GtidEvent).committedAt ?? null;
         return;
       case 'AnonymousGtid':
-        this.#begin('', false);
+        this.#begin('', false).committedAt = (event as Partial<GtidEvent>).committedAt ?? null;
         return;
       case 'MariadbGtid':
         // MariaDB's GTID event is the BEGIN as well.
@@ -211,10 +211,10 @@ export class Assembler {
     if (this.#group === null) this.#idle(event);
   }
 
-  #start({ start, gtid, isBegin, split }: TransactionStart): void {
+  #start({ start, gtid, isBegin, split, committedAt = null }: TransactionStart): void {
     // A dump by GTID leaves out transactions that were read before.
     this.#end.offset = Math.max(this.#end.offset, start);
-    this.#begin(gtid, isBegin, split);
+    this.#begin(gtid, isBegin, split).committedAt = committedAt;
   }
 
   #begin(logged: string, explicit: boolean, split: SplitGtid | null = null): Group {
@@ -355,7 +355,12 @@ export class Assembler {
     if (group.overflowed && !this.#skipping) {
       this.#readElsewhere({
         start: this.#prepared.resumeAt ?? pointBefore(group),
-        proven: { group: groupStartOf(group), dropped: group.dropped, decision: null },
+        proven: {
+          group: groupStartOf(group),
+          dropped: group.dropped,
+          committedAt: commitTimeOf(group),
+          decision: null,
+        },
         skipThrough: null,
       });
       return;
@@ -429,6 +434,7 @@ export class Assembler {
       group: commit,
       executed: group.before?.text ?? '',
       timestamp: group.timestamp,
+      committedAt: commitTimeOf(group),
       from,
       end,
       next,
@@ -436,7 +442,12 @@ export class Assembler {
     };
     this.#readElsewhere({
       start: this.#options.outbox.renamed ? from : pointBefore(prepared),
-      proven: { group: groupStartOf(prepared), dropped: prepared.dropped, decision },
+      proven: {
+        group: groupStartOf(prepared),
+        dropped: prepared.dropped,
+        committedAt: decision.committedAt,
+        decision,
+      },
       skipThrough: null,
     });
   }
@@ -524,7 +535,13 @@ export class Assembler {
   }
 
   #positionsOf(group: Group): TransactionContext {
-    return new TransactionPositions(this.#options.server, group, group.timestamp, this.#prepared.oldest);
+    return new TransactionPositions(
+      this.#options.server,
+      group,
+      group.timestamp,
+      commitTimeOf(group),
+      this.#prepared.oldest,
+    );
   }
 
   /** The start of the current transaction, for errors. */
@@ -550,6 +567,10 @@ export class Assembler {
   #unproven(): Error {
     return unproven(this.#at(), this.#position());
   }
+}
+
+function commitTimeOf({ proven, committedAt, timestamp }: Group): number {
+  return proven?.committedAt ?? committedAt ?? timestamp;
 }
 
 function xidOf({ xidFormatId, xidGtrid, xidBqual }: XaPrepareEvent): string {

@@ -2,7 +2,7 @@ import type { SplitGtid } from '../position/gtids.js';
 
 /** The fields of zongji's events that this package uses. */
 interface EventBase {
-  /** When the event was written, in Unix milliseconds. The log has whole seconds. */
+  /** The time in the header, in Unix milliseconds. It has whole seconds, and is mostly the start of a statement. */
   readonly timestamp: number;
   /** Where the next event starts, in this file; 0 where the server omits it. */
   readonly nextPosition: number;
@@ -18,6 +18,8 @@ export interface RotateEvent extends EventBase {
 
 export interface GtidEvent extends EventBase {
   readonly gtid: string;
+  /** See `gtidCommitTime`. */
+  readonly committedAt?: number | null;
 }
 
 export interface MariadbGtidEvent extends GtidEvent {
@@ -100,6 +102,7 @@ export class FramingGtidEvent implements TransactionStart {
     readonly split: SplitGtid,
     readonly isBegin: boolean,
     readonly start: number,
+    readonly committedAt: number | null,
   ) {}
 
   get gtid(): string {
@@ -137,7 +140,9 @@ export const EVENT_TYPES = {
   tableMap: 19,
   incident: 26,
   gtid: 33,
+  anonymousGtid: 34,
   transactionPayload: 40,
+  taggedGtid: 42,
   mariadbGtid: 162,
 } as const;
 

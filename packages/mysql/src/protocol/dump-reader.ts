@@ -2,6 +2,7 @@ import { MysqlSourceError } from '../config/errors.js';
 import { EVENT_TYPES, HEADER, HEADER_LENGTH, isUnknown, type BinlogEvent } from './binlog-events.js';
 import { uint16At, uint32At, uint8At } from './bytes.js';
 import { CHECKSUM_LENGTH, ChecksumMismatch, hasValidChecksum } from './checksum.js';
+import { gtidCommitTime } from './commit-time.js';
 import type { EventFilter } from './event-filter.js';
 import { Framing } from './framing.js';
 import type { RawPacket } from './internals.js';
@@ -48,6 +49,8 @@ export class DumpReader {
   #checksum: number;
   /** The packet that zongji is decoding. */
   #decoding: RawPacket | null = null;
+  /** The commit time in that packet, which zongji does not read. */
+  #committedAt: number | null = null;
   #bytes = 0;
   #betweenFiles = true;
 
@@ -68,7 +71,9 @@ export class DumpReader {
     // Discard rows that were decoded from bytes beyond the packet.
     if (this.#decoding !== null && isOverrun(this.#decoding)) return;
     this.#tableMaps.read(event, this.#library.tableMap);
-    this.#sink.event(event);
+    this.#sink.event(
+      this.#committedAt === null ? event : Object.assign(event, { committedAt: this.#committedAt }),
+    );
   }
 
   /** The next packet of the dump, which holds an event. */
@@ -151,8 +156,10 @@ export class DumpReader {
     const excess = checksum - this.#library.checksum;
     const given = excess === 0 ? packet : withoutExcess(packet, excess);
     this.#decoding = given;
+    this.#committedAt = gtidCommitTime(type, packet.buffer, body, end);
     this.#library.read(given);
     this.#decoding = null;
+    this.#committedAt = null;
     if (isOverrun(given)) throw overrun();
   }
 }

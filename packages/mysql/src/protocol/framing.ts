@@ -10,6 +10,7 @@ import {
   type QueryEvent,
 } from './binlog-events.js';
 import { hasBytesAt, patternOf, uint16At, uint32At, uint8At } from './bytes.js';
+import { gtidCommitTime } from './commit-time.js';
 
 /** A flag of MariaDB's GTID event: the group is one statement without a commit (FL_STANDALONE, sql/log_event.h). */
 const STANDALONE = 1;
@@ -70,6 +71,7 @@ export class Framing {
       gtid,
       false,
       startOf(buffer, at),
+      gtidCommitTime(EVENT_TYPES.gtid, buffer, at + HEADER_LENGTH, at + HEADER_LENGTH + size),
     );
   }
 }
@@ -91,6 +93,7 @@ function mariadbGtid(buffer: Buffer, at: number, size: number): BinlogEvent | nu
     gtid,
     !isStandalone,
     startOf(buffer, at),
+    null,
   );
 }
 

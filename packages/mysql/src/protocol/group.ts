@@ -29,6 +29,8 @@ export class Group implements GroupStart {
   read = 0;
   /** Unix milliseconds of its last event. */
   timestamp = 0;
+  /** Unix milliseconds, once the log has given the commit time. Without it, `timestamp` is the nearest that is known. */
+  committedAt: number | null = null;
   #bytes = 0;
   #dropped: (readonly [number, number])[] | null = null;
   #savepoints: Map<string, Savepoint> | null = null;

@@ -7,6 +7,7 @@ import { withSession } from '../connection/connection.js';
 import type { LogPoint } from '../position/position.js';
 import { creationTimeOf, isoTime } from '../protocol/file-creation.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
+import { firstCommitOf } from './first-commit.js';
 
 type LogOptions = Pick<LiveLogOptions, 'connector' | 'config' | 'facts' | 'serverId'>;
 
@@ -17,8 +18,8 @@ interface DatedFile {
 }
 
 /**
- * A point before everything that was logged at or after a time (Unix seconds). It is the start of the last file created
- * before that second, because one second can span two files. Throws `MYSQL_HISTORY_GONE` if that file has been purged.
+ * A point before everything that was logged at or after a time (Unix seconds). It is the start of a file created
+ * before that second, because one second can span two files. Throws `MYSQL_HISTORY_GONE` if all such files have been purged.
  */
 export async function pointBeforeTime(
   live: LogOptions,
@@ -28,11 +29,30 @@ export async function pointBeforeTime(
   const { facts } = live;
   const { names } = await LogFiles.read(sql, facts.server);
   const last = await lastBefore(names, seconds, (file) => creationTimeOf(live, sql, file));
-  const { file, begun } = last ?? (await oldestOf(live, sql));
+  const { file, begun } =
+    last === null ? await oldestOf(live, sql) : await withEarlierCommit(live, sql, names, last, seconds);
   const executed = await readExecutedBefore(sql, facts, file);
   if (last === null && hasPurged(facts, file, executed))
     throw historyGone(`to ${isoTime(seconds)}`, { file, begun });
   return { at: { file, offset: 4, begun }, executed };
+}
+
+/**
+ * The last file up to this one whose first commit precedes the time, or else the oldest. A file can be younger than it says: if an
+ * insert runs from 10:00 to 10:05 and fills a file, the next one is dated 10:00.
+ */
+async function withEarlierCommit(
+  live: LogOptions,
+  sql: MysqlClient,
+  names: readonly string[],
+  last: DatedFile,
+  seconds: number,
+): Promise<DatedFile> {
+  let index = names.indexOf(last.file);
+  while (index > 0 && ((await firstCommitOf(live, sql, names[index] ?? '')) ?? Infinity) >= seconds)
+    index -= 1;
+  const file = names[index] ?? '';
+  return file === last.file ? last : { file, begun: await creationTimeOf(live, sql, file) };
 }
 
 /** A binary search. Each probe is a short dump. */

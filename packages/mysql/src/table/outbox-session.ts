@@ -237,8 +237,8 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 }
 
-function contextOf({ position, transaction: { id, commitTime } }: RowReference): TransactionContext {
-  return { id, timestamp: Date.parse(commitTime), commitTime, position: () => position };
+function contextOf({ position, transaction: recorded }: RowReference): TransactionContext {
+  return { id: recorded.id, timestamp: Date.parse(recorded.commitTime), recorded, position: () => position };
 }
 
 function candidateOf({ name, type }: ColumnType, counter: string | undefined): OrderCandidate {

@@ -1,4 +1,4 @@
-import type { HistoryEntry, OutboxEvent } from '@strandline/core';
+import { recordedTimeOf, type HistoryEntry, type OutboxEvent } from '@strandline/core';
 import {
   errorFields,
   ROWS_PER_QUERY,
@@ -61,7 +61,7 @@ export class RecordedContent {
       JSON.stringify([id, position, checksum]);
     const wanted = new Map(entries.map((entry) => [nameOf(entry), entry]));
     const since = entries.reduce(
-      (time, { transaction }) => Math.min(time, Date.parse(transaction.commitTime)),
+      (time, { transaction }) => Math.min(time, Date.parse(recordedTimeOf(transaction))),
       Infinity,
     );
     for (const { id: span } of (await this.#store.state(pipeline))?.spans ?? []) {

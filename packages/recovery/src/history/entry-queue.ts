@@ -9,21 +9,22 @@ export interface EntryList extends Iterable<HistoryEntry> {
   idsAmong?(ids: Pick<ReadonlySet<string>, 'has' | 'size'>): string[];
 }
 
-/** The numbers of one entry. Its six texts are stored as one, and each of the first five numbers is where one of them ends. */
+/** The numbers of one entry. Its seven texts are stored as one, and each of the first six numbers is where one of them ends. */
 const FIELD = {
   id: 0,
   key: 1,
   position: 2,
   table: 3,
   transaction: 4,
-  ordinal: 5,
-  checksum: 6,
-  filtered: 7,
-  isWide: 8,
-  from: 9,
-  to: 10,
+  commitTime: 5,
+  ordinal: 6,
+  checksum: 7,
+  filtered: 8,
+  isWide: 9,
+  from: 10,
+  to: 11,
 } as const;
-const FIELDS = 11;
+const FIELDS = 12;
 
 const WIDE = /[\u0100-\uffff]/;
 
@@ -53,7 +54,8 @@ export class EntryQueue {
     numbers[at + FIELD.position] = (text += position).length;
     numbers[at + FIELD.table] = (text += table).length;
     numbers[at + FIELD.transaction] = (text += transaction.id).length;
-    text += transaction.commitTime;
+    numbers[at + FIELD.commitTime] = (text += transaction.commitTime).length;
+    text += transaction.statementTime ?? '';
     // UTF-16 preserves unpaired surrogates.
     const isWide = WIDE.test(text);
     const bytes = isWide ? 2 * text.length : text.length;
@@ -82,18 +84,21 @@ export class EntryQueue {
     const positionEnd = this.#field(entry, FIELD.position);
     const tableEnd = this.#field(entry, FIELD.table);
     const transactionEnd = this.#field(entry, FIELD.transaction);
+    const timeEnd = this.#field(entry, FIELD.commitTime);
+    const transaction = {
+      id: text.slice(tableEnd, transactionEnd),
+      // `Math.trunc` turns the array's double into a small integer. A double would change V8's hidden class of every
+      // transaction, and a source that is already optimized would go on creating the old class: 2 µs to convert each.
+      ordinal: Math.trunc(this.#field(entry, FIELD.ordinal)),
+      commitTime: text.slice(transactionEnd, timeEnd),
+    };
     const found = {
       id: text.slice(0, idEnd),
       key: text.slice(idEnd, keyEnd),
       position: text.slice(keyEnd, positionEnd),
       table: text.slice(positionEnd, tableEnd),
-      transaction: {
-        id: text.slice(tableEnd, transactionEnd),
-        // `Math.trunc` turns the array's double into a small integer. A double would change V8's hidden class of every
-        // transaction, and a source that is already optimized would go on creating the old class: 2 µs to convert each.
-        ordinal: Math.trunc(this.#field(entry, FIELD.ordinal)),
-        commitTime: text.slice(transactionEnd),
-      },
+      transaction:
+        timeEnd === text.length ? transaction : { ...transaction, statementTime: text.slice(timeEnd) },
       checksum: this.#field(entry, FIELD.checksum),
       content: this.#contents.size === 0 ? null : (this.#contents.get(entry) ?? null),
     };

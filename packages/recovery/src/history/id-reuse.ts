@@ -2,6 +2,7 @@ import {
   comparableKey,
   isRedelivery,
   isReusableId,
+  recordedTimeOf,
   type EventOrigin,
   type HistoryEntry,
   type RecordedId,
@@ -90,7 +91,7 @@ export class IdReuse {
     { entries = [], expiredChecksum = null }: Partial<RecordedId> = {},
   ): boolean {
     const { config, stream } = this.#context;
-    const committedAt = Date.parse(entry.transaction.commitTime);
+    const committedAt = Date.parse(recordedTimeOf(entry.transaction));
     // An expired entry was written before the retention began, and so cannot be of a commit within it.
     if (expiredChecksum !== null && committedAt > Date.now() - (config.history?.retention ?? 0)) return true;
     const origin = originOf(entry, stream.identity);
@@ -98,7 +99,7 @@ export class IdReuse {
       if (transaction === undefined || checksum === undefined) return false;
       if (other.filtered === true || other.position === entry.position) return false;
       const identity = this.#owned.spans.find(({ id }) => id === other.span)?.identity ?? {};
-      const seenAt = Date.parse(transaction.commitTime);
+      const seenAt = Date.parse(recordedTimeOf(transaction));
       return !isRedelivery(
         originOf({ ...other, transaction, checksum }, identity),
         seenAt,

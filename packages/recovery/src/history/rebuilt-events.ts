@@ -1,8 +1,9 @@
 import { hash, randomUUID } from 'node:crypto';
 import {
+  callRecordOf,
   canonicalJson,
   eventsIn,
-  callRecordOf,
+  recordedTimeOf,
   type IdListStore,
   type OutboxEvent,
   type Position,
@@ -88,7 +89,7 @@ export class RebuiltEvents implements Rebuilt {
       if (
         marks.has(event.key) &&
         marksOf(event).some((mark) => marks.get(event.key)?.has(mark)) &&
-        (!this.#isBefore(until, event.position) || event.transaction.commitTime <= committedBy)
+        (!this.#isBefore(until, event.position) || recordedTimeOf(event.transaction) <= committedBy)
       )
         return true;
     return false;

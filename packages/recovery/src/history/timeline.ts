@@ -40,6 +40,17 @@ interface TimeInHistory {
   readonly after: Position | null;
   /** The position before the first entry at that time or later. Null if there is no such entry. */
   readonly beforeEntry: Position | null;
+  /** The entries just before `after` have only statement times, so they may have committed at the time or later after all. */
+  readonly mayBeLate: boolean;
+}
+
+/** The place of a time in one span. */
+interface TimeInSpan {
+  /** The last entry before the time. */
+  readonly previous: HistoryEntry | undefined;
+  /** When the segment of that entry was last written, in Unix milliseconds. */
+  readonly writtenAt: number;
+  readonly hasLater: boolean;
 }
 
 /** The sequence that the handler was given, and its gaps, as any process sees them. Replays and `verify` rely on it. */
@@ -182,21 +193,51 @@ export class Timeline {
   ): Promise<TimeInHistory> {
     let after: Position | null = null;
     let isKnown = false;
+    let mayBeLate = false;
     for (const step of this.steps) {
       isKnown &&= !step.followsGap;
       const { span } = step;
       if (step.isTable || step.start !== span.after) continue;
-      // The entry that is sought lies in the first segment that is not skipped.
-      const { skipped, page } = await this.#seek(span, ({ latest }) => isEarlier(latest));
-      const valid = page.filter(({ position }) => this.compare(position, span.through) <= 0);
-      const index = valid.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));
-      const previous = (index < 0 ? valid.at(-1) : valid[index - 1])?.position ?? skipped?.last;
+      const { previous, writtenAt, hasLater } = await this.#findIn(span, isEarlier);
+      if (previous !== undefined)
+        mayBeLate =
+          previous.hasOldTime === true &&
+          span.identity['source'] === 'mysql' &&
+          writtenAt >= Date.parse(time);
       isKnown ||= previous !== undefined || (span.since !== null && span.since <= time);
-      const reached = this.positionIn(step, index < 0 ? span.through : (previous ?? span.after));
+      const reached = this.positionIn(step, hasLater ? (previous?.position ?? span.after) : span.through);
       if (isKnown) after = reached;
-      if (index >= 0) return { after, beforeEntry: reached };
+      if (hasLater) return { after, beforeEntry: reached, mayBeLate };
     }
-    return { after, beforeEntry: null };
+    return { after, beforeEntry: null, mayBeLate };
+  }
+
+  /**
+   * Segments are searched by their statement times. If an insert began at 10:00 and committed at 10:05, a search for 10:02 can
+   * skip its segment. So the search steps back until it has seen an entry that committed earlier.
+   */
+  async #findIn(span: HistorySpan, isEarlier: (commitTime: string) => boolean): Promise<TimeInSpan> {
+    const isValid = (position: Position): boolean => this.compare(position, span.through) <= 0;
+    for (let limit = Infinity, hasLater = false; ;) {
+      let [skipped, first, writtenAt] = [-Infinity, Infinity, Infinity];
+      const skip = (segment: HistorySegment): boolean => {
+        const isSkipped = segment.id < limit && isEarlier(segment.latest) && isValid(segment.last);
+        if (isSkipped) skipped = Math.max(skipped, segment.id);
+        else if (segment.id < first) [first, writtenAt] = [segment.id, segment.writtenAt];
+        return isSkipped;
+      };
+      let previous: HistoryEntry | undefined;
+      const read = { span: span.id, skip, content: false, marksOldTimes: true };
+      for await (const page of this.request.history.store.read(storedAs(this.request), read)) {
+        const valid = page.filter(({ position }) => isValid(position));
+        const index = valid.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));
+        previous = (index < 0 ? valid.at(-1) : valid[index - 1]) ?? previous;
+        hasLater ||= index >= 0;
+        if (index >= 0 || valid.length < page.length) break;
+      }
+      if (previous !== undefined || skipped === -Infinity) return { previous, writtenAt, hasLater };
+      limit = skipped;
+    }
   }
 
   /** The last segment that is skipped, and the entries of the next one. */

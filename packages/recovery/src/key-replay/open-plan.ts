@@ -47,7 +47,8 @@ export async function openPlan(
   }
   const omissions = new Omissions(request.mode, request.allowIncomplete);
   const keys = await listKeys(replay, timeline, lists, omissions);
-  const { position: after, isOrigin } = await firstPosition(replay, timeline);
+  const { position: after, isOrigin, doubt } = await firstPosition(replay, timeline);
+  if (doubt !== undefined) omissions.sentences.push(doubt);
   const start = { after, identity: timeline.state.identity };
   const settings = { asked, start, isOrigin, server, omissions: omissions.sentences };
   return KeyPlan.draft({ ...name, lists: request.dryRun ? null : lists }, keys, settings);

@@ -1,4 +1,5 @@
 import {
+  isSameTime,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type DiscardedEvent,
@@ -109,7 +110,9 @@ function recordsOf(
   if (isLogPosition(position) || repairOf(position) !== null)
     return (recorded?.entries ?? []).filter(
       (entry) =>
-        entry.position === position && entry.transaction?.commitTime === event.transaction.commitTime,
+        entry.position === position &&
+        entry.transaction !== undefined &&
+        isSameTime(entry.transaction, event.transaction),
     );
   const latest = recorded?.entries?.toSorted((a, b) => a.span - b.span).at(-1) ?? {
     checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,

@@ -1,6 +1,7 @@
 import {
   eventsIn,
   isUndeliverable,
+  recordedTimeOf,
   type IdListStore,
   type LogReader,
   type OutboxEvent,
@@ -231,7 +232,8 @@ export class Handover {
   #mark(event: OutboxEvent): void {
     const { key, transaction } = event;
     for (const mark of marksOf(event)) this.#addMark(key, mark);
-    if (transaction.commitTime > this.#committedBy) this.#committedBy = transaction.commitTime;
+    const time = recordedTimeOf(transaction);
+    if (time > this.#committedBy) this.#committedBy = time;
   }
 
   #addMark(key: string, mark: string): void {

@@ -172,6 +172,7 @@ async function openRange(
   // Rows may have been deleted while a replay of them was interrupted.
   const { isOrigin } = isStrict(mode) && row !== null && row.row > 0 ? await tableStart(timeline) : first;
   const omissions = new Omissions(mode, allowIncomplete || group !== undefined);
+  if (first.doubt !== undefined) omissions.sentences.push(first.doubt);
   const start: RangeStart =
     group === undefined
       ? await openStart(timeline, { row, after, isOrigin, key: filter.key, omissions })
@@ -258,9 +259,8 @@ async function* recordedIn(
 export async function startIn(timeline: Timeline, from: LogStart): Promise<FirstPosition> {
   if (from === 'earliest') return earliestOf(timeline);
   if (from === 'now') return { position: timeline.state.head, isOrigin: true };
-  const position = await ('time' in from
-    ? positionAt(timeline, from.time)
-    : timelinePosition(timeline, { watermark: from.after, identity: from.identity }));
+  if ('time' in from) return positionAt(timeline, from.time);
+  const position = await timelinePosition(timeline, { watermark: from.after, identity: from.identity });
   return { position, isOrigin: true };
 }
 

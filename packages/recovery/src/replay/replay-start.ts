@@ -12,7 +12,14 @@ import { isReadable } from './route.js';
 export interface FirstPosition {
   readonly position: Position;
   readonly isOrigin: boolean;
+  /** Says why events that belong to the range may lie before the position. */
+  readonly doubt?: string;
 }
+
+const OLD_TIMES =
+  'The events just before the start were recorded by version 0.6.0 or earlier, and the binlog no longer has them. That version recorded the ' +
+  'start of a statement that commits by itself. If such an insert was running at the given time, its events are left out. To include them, ' +
+  'choose a time before it began.';
 
 /** The start of the history or of the log, whichever is older. */
 export async function earliestOf(timeline: Timeline): Promise<FirstPosition> {
@@ -87,11 +94,20 @@ async function earlierStepOf(
 }
 
 /** The position before the first event that committed at a time or later. Throws `REPLAY_INCOMPLETE`. */
-export async function positionAt(timeline: Timeline, time: string): Promise<Position> {
-  const { steps, state, compare } = timeline;
+export async function positionAt(timeline: Timeline, time: string): Promise<FirstPosition> {
+  const { request, steps, state, compare } = timeline;
   const isEarlier = earlierThan(time);
-  const { after, beforeEntry } = await timeline.find(time, isEarlier);
-  if (after !== null && after === beforeEntry) return after;
+  const { after, beforeEntry, mayBeLate } = await timeline.find(time, isEarlier);
+  const at = (position: Position): FirstPosition => ({ position, isOrigin: true });
+  // A reader of the log gives that warning itself.
+  const inHistory = (position: Position): FirstPosition => {
+    if (state.timeWarning !== undefined) request.opening.log.warn({}, state.timeWarning);
+    if (!mayBeLate) return at(position);
+    request.opening.log.warn({}, OLD_TIMES);
+    return { ...at(position), doubt: OLD_TIMES };
+  };
+  const isFound = after !== null && after === beforeEntry;
+  if (isFound && !mayBeLate) return inHistory(after);
   const [first] = steps;
   const origin = first?.span.since === null ? timeline.startOf(first) : null;
   const logPrecedes =
@@ -99,18 +115,19 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Posi
     state.earliest !== null &&
     isLogPosition(origin) &&
     compare(state.earliest, origin) < 0;
-  if (after === null && beforeEntry !== null && origin !== null && !logPrecedes) return origin;
+  if (after === null && beforeEntry !== null && origin !== null && !logPrecedes) return at(origin);
   // The present log says nothing about the time of an earlier one.
   const log = [after, beforeEntry].some((known) => precedesLog(known ?? ''))
     ? null
-    : await keepLog(timeline.request, { time });
+    : await keepLog(request, { time });
   await log?.close();
   // A time before the log's first event may lie in an earlier log whose history has expired.
   const isBeforeLog = after === null && timeline.mayHaveMoved && log?.start === state.earliest;
-  if (log !== null && log.mayLackEarlier !== true && !isBeforeLog) return log.start;
+  if (log !== null && log.mayLackEarlier !== true && !isBeforeLog)
+    return at(isFound && compare(after, log.start) < 0 ? after : log.start);
   const start = after ?? origin;
   if (start === null) throw tooEarlyError(time, first?.span.since ?? null);
-  return skipEarlier(timeline, start, isEarlier);
+  return inHistory(await skipEarlier(timeline, start, isEarlier));
 }
 
 /** Continues in the log if the history ends before the time. A gap is left for the replay's own check to report. */

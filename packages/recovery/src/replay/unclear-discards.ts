@@ -1,4 +1,11 @@
-import type { DiscardedEvent, HistoryEntry, HistoryStore, RecordedEntry, RecordedId } from '@strandline/core';
+import {
+  isSameTime,
+  type DiscardedEvent,
+  type HistoryEntry,
+  type HistoryStore,
+  type RecordedEntry,
+  type RecordedId,
+} from '@strandline/core';
 import {
   discardedAmong,
   identifyByContent,
@@ -47,11 +54,10 @@ export function hasPredecessor(
   const byContent = identifyByContent(first, event);
   if (!isInsert || !isLogPosition(first.position)) return byContent !== 'same';
   // A binlog gives commit times in whole seconds.
-  const { id: transaction, commitTime } = first.transaction;
   return (
     byContent === 'other' ||
-    transaction !== event.transaction?.id ||
-    commitTime !== event.transaction.commitTime
+    first.transaction.id !== event.transaction?.id ||
+    !isSameTime(first.transaction, event.transaction)
   );
 }
 

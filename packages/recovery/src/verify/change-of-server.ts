@@ -1,5 +1,6 @@
 import {
   isUndeliverable,
+  recordedTimeOf,
   StrandlineError,
   type LogReader,
   type LogRecovery,
@@ -293,7 +294,7 @@ async function findShifted(
   const emptied = steps.filter(({ span }) => hasExpired(span) && compare(span.after, start) <= 0);
   const isExpiredRepeat = (event: OutboxEvent): boolean =>
     identifyByContent({ checksum: recorded.get(event.id)?.expiredChecksum }, event, { exactText: true }) ===
-      'same' && emptied.some(({ span }) => event.transaction.commitTime < (span.since ?? ''));
+      'same' && emptied.some(({ span }) => recordedTimeOf(event.transaction) < (span.since ?? ''));
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
   const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));

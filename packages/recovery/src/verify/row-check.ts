@@ -1,5 +1,6 @@
 import {
   isUndeliverable,
+  recordedTimeOf,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
@@ -245,7 +246,8 @@ export class RowCheck {
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
     this.counts.deleted += entries.filter(
       (entry, index) =>
-        rows[index] === null && (owed.has(entry) || Date.parse(entry.transaction.commitTime) > prunedBefore),
+        rows[index] === null &&
+        (owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore),
     ).length;
     const rules = {
       keysChangedAt: this.#timeline.notes.keysChangedAt,

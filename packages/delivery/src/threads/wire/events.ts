@@ -1,4 +1,10 @@
-import { NO_COLUMNS, restoreEvent, type OutboxEvent, type PayloadFormat } from '@strandline/core';
+import {
+  NO_COLUMNS,
+  restoreEvent,
+  type OutboxEvent,
+  type PayloadFormat,
+  type Transaction,
+} from '@strandline/core';
 import type { ByteReader, ByteWriter } from './bytes.js';
 
 const FORMATS: readonly PayloadFormat[] = ['json', 'bytes', 'text'];
@@ -17,6 +23,7 @@ export function writeEvent(to: ByteWriter, event: OutboxEvent): void {
   to.nullableString(transaction.id);
   to.number(transaction.ordinal);
   to.nullableString(transaction.commitTime);
+  to.nullableString(transaction.statementTime ?? null);
   to.number(event.bytes);
   if (columns === NO_COLUMNS) {
     to.uint32(0);
@@ -42,10 +49,16 @@ export function readEvent(from: ByteReader): OutboxEvent {
     headersText: from.nullableString(),
     position: from.string(),
     table: from.string(),
-    transaction: { id: from.string(), ordinal: from.number(), commitTime: from.string() },
+    transaction: readTransaction(from),
     bytes: from.number(),
     columns: readColumns(from),
   });
+}
+
+function readTransaction(from: ByteReader): Transaction {
+  const transaction = { id: from.string(), ordinal: from.number(), commitTime: from.string() };
+  const statementTime = from.nullableString();
+  return statementTime === null ? transaction : { ...transaction, statementTime };
 }
 
 function readColumns(from: ByteReader): Readonly<Record<string, string | null>> {

@@ -1,6 +1,7 @@
 import {
   identityOf,
   joinCauses,
+  recordedTimeOf,
   restoreEvent,
   splitCauses,
   type DeadLetter,
@@ -94,7 +95,7 @@ export function toRow({ event, owner, ...letter }: NumberedLetter): Value[] {
     toStored(event.table),
     toStored(transaction.id),
     transaction.ordinal,
-    toStored(transaction.commitTime),
+    toStored(recordedTimeOf(transaction)),
     event.bytes,
     ...toFailureColumns(letter.failure),
   ];

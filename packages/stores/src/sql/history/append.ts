@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistoryWrite, Position } from '@strandline/core';
+import { recordedTimeOf, type HistoryEntry, type HistoryWrite, type Position } from '@strandline/core';
 import type { Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { integerOf } from '../database/row.js';
@@ -85,7 +85,8 @@ function fill(rows: ChunkRows, cursor: Cursor, entries: number, bytes: number): 
     const entry = cursor.next.value;
     rows.add(entry);
     cursor.last = entry.position;
-    if (entry.transaction.commitTime > cursor.latest) cursor.latest = entry.transaction.commitTime;
+    const time = recordedTimeOf(entry.transaction);
+    if (time > cursor.latest) cursor.latest = time;
   }
   return true;
 }

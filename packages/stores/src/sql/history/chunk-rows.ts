@@ -4,6 +4,7 @@ import type { HistoryEntry } from '@strandline/core';
 import type { Value } from '../database/dialect.js';
 import { insertRows } from '../database/multi-row.js';
 import { ChunkWriter, type Base } from './chunk.js';
+import { delayOf } from './commit-delay.js';
 import { SegmentHashes } from './postings.js';
 import { ENTRY_COLUMNS, ORDINALS } from './schema.js';
 import type { Scope } from './scope.js';
@@ -23,6 +24,8 @@ interface Chunk {
   /** A line of JSON for each entry that has content. */
   readonly contents: string[];
   contentBytes: number;
+  /** The same for all its entries. Null until it has one. */
+  delay: number | null;
 }
 
 /** New chunks of one segment. */
@@ -53,9 +56,15 @@ export class ChunkRows {
     const contentBytes = size > maxValueBytes ? 0 : size;
     const { writer, contentBytes: before } = this.#open;
     const hasNoRoom = before > 0 && before + contentBytes > Math.min(CONTENT_BYTES, maxValueBytes);
-    if (hasNoRoom || writer.out.length >= CHUNK_BYTES[this.#scope.namespace.dialect.kind])
+    const delay = delayOf(entry);
+    if (
+      hasNoRoom ||
+      (this.#open.delay ?? delay) !== delay ||
+      writer.out.length >= CHUNK_BYTES[this.#scope.namespace.dialect.kind]
+    )
       this.#open = this.#begin();
     const chunk = this.#open;
+    chunk.delay = delay;
     const from = chunk.writer.out.length;
     chunk.writer.add(entry, contentBytes > 0);
     if (contentBytes > 0) chunk.contents.push(json);
@@ -66,15 +75,15 @@ export class ChunkRows {
   }
 
   async insert(segment: number): Promise<void> {
-    const rows = this.#chunks.map(async ({ writer, contents }, index): Promise<Value[]> => {
+    const rows = this.#chunks.map(async ({ writer, contents, delay }, index): Promise<Value[]> => {
       const content = contents.length === 0 ? null : await deflate(contents.join('\n'), { level: 1 });
-      return [segment, ORDINALS.chunks + this.#earlier + index, 0, segment, writer.out.bytes, content];
+      return [segment, ORDINALS.chunks + this.#earlier + index, delay, segment, writer.out.bytes, content];
     });
     await insertRows(this.#scope.session, this.#scope.entries, ENTRY_COLUMNS, await Promise.all(rows));
   }
 
   #begin(): Chunk {
-    const chunk = { writer: new ChunkWriter(this.#base), contents: [], contentBytes: 0 };
+    const chunk = { writer: new ChunkWriter(this.#base), contents: [], contentBytes: 0, delay: null };
     this.#chunks.push(chunk);
     return chunk;
   }

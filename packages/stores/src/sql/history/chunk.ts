@@ -1,4 +1,4 @@
-import type { EventContent, HistoryEntry } from '@strandline/core';
+import { recordedTimeOf, type EventContent, type HistoryEntry } from '@strandline/core';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { NumberColumn, TextColumn } from './columns.js';
 import { microsOf, timeOf } from './commit-time.js';
@@ -28,7 +28,7 @@ export class Base {
   #patterns: readonly Pattern[] | undefined;
 
   static of({ position, transaction, table }: HistoryEntry): Base {
-    const time = microsOf(transaction.commitTime);
+    const time = microsOf(recordedTimeOf(transaction));
     const coordinates = `${position}\n${transaction.id}\n${String(transaction.ordinal)}\n${table}`;
     return new Base(coordinates, Number.isSafeInteger(time) ? time : 0);
   }
@@ -88,11 +88,12 @@ export class ChunkWriter {
     if (columns.transaction.write(out, transaction.id)) head += DEVIATES.transaction;
     if (columns.table.write(out, table)) head += DEVIATES.table;
     if (columns.ordinal.write(out, 4 * transaction.ordinal + flags)) head += DEVIATES.ordinal;
-    const micros = microsOf(transaction.commitTime);
+    const time = recordedTimeOf(transaction);
+    const micros = microsOf(time);
     const elapsed = micros - this.#base.time;
     if (!Number.isSafeInteger(micros) || Math.abs(elapsed) > MAX_ELAPSED) {
       head += TIME_TEXT;
-      out.text(transaction.commitTime);
+      out.text(time);
     } else if (columns.time.write(out, elapsed)) head += DEVIATES.time;
     out.uint32(checksum);
     out.set(headAt, head);

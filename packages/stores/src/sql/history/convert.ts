@@ -12,7 +12,7 @@ export async function convertSegment(scope: Scope): Promise<boolean> {
   const segment = await lastWhere(scope, undefined, async ({ id }) => (await ordinalsOf(scope, id))[0] === 0);
   if (segment === undefined) return false;
   const chunks = new ChunkRows(scope, segment.base, 0);
-  for (const entry of await entriesIn(scope, segment, true)) chunks.add(entry);
+  for (const entry of await entriesIn(scope, segment, true, true)) chunks.add(entry);
   await scope.session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   await chunks.insert(segment.id);
   await new HashIndex(scope).add(segment.id, chunks.hashes, false);

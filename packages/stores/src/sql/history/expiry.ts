@@ -5,7 +5,7 @@ import { unmark } from './discarded.js';
 import { cutoffOf } from './holds.js';
 import { idsOf } from './id-marks.js';
 import { RememberedIds } from './remembered-ids.js';
-import { marksIn } from './rows.js';
+import { marksIn, rowsOf } from './rows.js';
 import type { Scope } from './scope.js';
 import { findSegments, nextSegment } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
@@ -14,7 +14,7 @@ import { deleteExpiredSpans } from './spans.js';
 export async function expiredSegment(scope: Scope): ReturnType<HistoryStore['expired']> {
   const first = await nextSegment(scope, undefined, 0);
   if (first === undefined || first.writtenAt >= (await cutoffOf(scope))) return null;
-  const entries = await marksIn(scope, first);
+  const entries = marksIn(await rowsOf(scope, first, false));
   const ids = idsOf(entries);
   return { ...first, ids, checksums: [...entries, ...(await new RememberedIds(scope).among(ids))] };
 }
@@ -29,7 +29,10 @@ export async function expire(
   const [current] = await findSegments(scope, 'id = ?', [segment.id]);
   // A replay may have pinned the history since the segment was found.
   if (current?.last !== segment.last || current.writtenAt >= (await cutoffOf(scope))) return;
-  const entries = await marksIn(scope, current);
+  const rows = await rowsOf(scope, current, false);
+  const entries = marksIn(rows);
+  // The segment's `latest` has statement times, which a commit can follow.
+  const lastCommit = rows.at(-1)?.entries().at(-1)?.transaction.commitTime ?? '';
   // Segments expire in order, so of the entries with one id the latest is remembered.
   const latest = new Map(entries.map((entry) => [entry.id, entry]));
   await new RememberedIds(scope).add(remember.map((id) => latest.get(id) ?? { id, checksum: null }));
@@ -43,7 +46,7 @@ export async function expire(
   await session.run(`delete from ${scope.segments} where id = ?`, [segment.id]);
   await session.run(`update ${scope.spans} set after_position = ?, since = ? where pipeline = ? and id = ?`, [
     toStored(segment.last),
-    justAfter(segment.latest),
+    justAfter(lastCommit > segment.latest ? lastCommit : segment.latest),
     pipeline,
     segment.span,
   ]);

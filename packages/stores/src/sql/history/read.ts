@@ -34,7 +34,7 @@ export async function* readSpan(scope: Scope, read: HistoryRead): AsyncGenerator
     return;
   }
   for (let segment = await nextSegment(scope, span, after); segment !== undefined;) {
-    const entries = await entriesIn(scope, segment, content);
+    const entries = await entriesIn(scope, segment, content, read.marksOldTimes);
     if (entries.length > 0) yield entries;
     segment = await nextSegment(scope, span, segment.id);
   }
@@ -74,7 +74,7 @@ export async function lookUp(
           needsRow: known.needsRow || (lacksContent && writtenAt >= cutoff),
           spans: [...known.spans, span],
           ...(withEntries && {
-            entries: [...(known.entries ?? []), recordedEntryOf(stored.entry(null), span)],
+            entries: [...(known.entries ?? []), recordedEntryOf(row.entry(stored), span)],
           }),
         }));
       });

@@ -9,6 +9,7 @@ import {
 import type { Row } from '../database/dialect.js';
 import { integerOf } from '../database/row.js';
 import { ChunkReader, type StoredEntry } from './chunk.js';
+import { OLD_TIME, withDelay } from './commit-delay.js';
 import { readOldRow } from './old-rows.js';
 import type { Ordinals } from './places.js';
 import { ORDINALS } from './schema.js';
@@ -20,17 +21,24 @@ export class EntryRow {
   readonly segment: Segment;
   readonly ordinal: number;
   readonly #row: Row;
+  readonly #delay: number;
 
   constructor(segment: Segment, row: Row) {
     this.segment = segment;
     this.ordinal = integerOf(row, 'ordinal');
     this.#row = row;
+    this.#delay = this.ordinal < ORDINALS.chunks ? OLD_TIME : integerOf(row, 'key_hash');
   }
 
   forEach(visit: (stored: StoredEntry) => void): void {
     const [data, { base }] = [this.#row['data'] as Buffer, this.segment];
     if (this.ordinal < ORDINALS.chunks) visit(readOldRow(data, integerOf(this.#row, 'bare') === 0, base));
     else for (const reader = new ChunkReader(data, base); reader.next();) visit(reader);
+  }
+
+  /** One of its entries, with the commit time, which `stored` alone does not know. */
+  entry(stored: StoredEntry, content: EventContent | null = null): HistoryEntry {
+    return withDelay(stored.entry(content), this.#delay);
   }
 
   /** They have content if it was selected. */
@@ -41,11 +49,17 @@ export class EntryRow {
     this.forEach((stored) => {
       if (keys?.has(stored.key) !== false) {
         const json = stored.hasContent ? (contents ??= this.#contents())[earlier] : undefined;
-        found.push(stored.entry(json === undefined ? null : (JSON.parse(json) as EventContent)));
+        found.push(this.entry(stored, json === undefined ? null : (JSON.parse(json) as EventContent)));
       }
       if (stored.hasContent) earlier += 1;
     });
     return found;
+  }
+
+  /** All its entries, with `hasOldTime` where that applies. */
+  markedEntries(): HistoryEntry[] {
+    const entries = this.entries();
+    return this.#delay === OLD_TIME ? entries.map((entry) => ({ ...entry, hasOldTime: true })) : entries;
   }
 
   #contents(): readonly string[] {
@@ -66,7 +80,7 @@ export async function readRows(scope: Scope, parts: readonly Part[], content: bo
     return `(segment = ${String(id)} and ordinal ${among})`;
   });
   const { rows } = await scope.session.run(
-    `select segment, ordinal, data, case when content is null then 1 else 0 end as bare, ${content ? '' : 'null as '}content
+    `select segment, ordinal, key_hash, data, case when content is null then 1 else 0 end as bare, ${content ? '' : 'null as '}content
       from ${scope.entries} where ${conditions.join(' or ')}`,
   );
   const bySegment = new Map(parts.map(([{ id }]): [number, Row[]] => [id, []]));
@@ -85,17 +99,24 @@ export function rowsOf(scope: Scope, segment: Segment, content: boolean): Promis
   return readRows(scope, [[segment, 'whole']], content);
 }
 
-export async function entriesIn(scope: Scope, segment: Segment, content: boolean): Promise<HistoryEntry[]> {
+export async function entriesIn(
+  scope: Scope,
+  segment: Segment,
+  content: boolean,
+  marksOldTimes = false,
+): Promise<HistoryEntry[]> {
   // `flatMap` would take as long as decoding them.
   return ([] as HistoryEntry[]).concat(
-    ...(await rowsOf(scope, segment, content)).map((row) => row.entries()),
+    ...(await rowsOf(scope, segment, content)).map((row) =>
+      marksOldTimes ? row.markedEntries() : row.entries(),
+    ),
   );
 }
 
 /** A segment's entries as they are remembered. No new row takes a UUID, so that needs no stamp. */
-export async function marksIn(scope: Scope, segment: Segment): Promise<RememberedId[]> {
+export function marksIn(rows: readonly EntryRow[]): RememberedId[] {
   const marks: RememberedId[] = [];
-  for (const row of await rowsOf(scope, segment, false))
+  for (const row of rows)
     row.forEach((stored) => {
       const { id, checksum } = stored;
       marks.push(

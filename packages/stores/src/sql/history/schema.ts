@@ -24,7 +24,10 @@ export const ENTRY_COLUMNS = ['segment', 'ordinal', 'key_hash', 'id_hash', 'data
 export const ORDINALS = {
   /** Marks a segment that is not in the index yet. */
   open: -1,
-  /** Plus the number of a chunk. `id_hash` is the segment: with one value in most rows, Postgres would stop using that index. */
+  /**
+   * Plus the number of a chunk. `id_hash` is the segment: with one value in most rows, Postgres would stop using that index.
+   * `key_hash` is the delay of `commit-delay.ts`.
+   */
   chunks: 4_096,
   /** Plus the number of a node of `HashIndex`. `key_hash` finds the node's rows, and `id_hash` is the pipeline. */
   nodes: 2 ** 20,
