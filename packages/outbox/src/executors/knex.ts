@@ -15,11 +15,15 @@ export function knexExecutor(trx: KnexTransaction, dialect: Dialect): Executor {
   };
 }
 
-/** Skips the application's `postProcessResponse`, which may expect rows or wrap them. Knex has no option for that. */
+/**
+ * Skips the application's `postProcessResponse`, which may expect rows or wrap them. Knex has no option for that.
+ *
+ * @param query undefined if `raw` is a mock
+ */
 function unprocessed(
-  query: PromiseLike<unknown> & { client?: { config?: { postProcessResponse?: unknown } } },
-): PromiseLike<unknown> {
-  if (query.client?.config?.postProcessResponse !== undefined)
+  query: (PromiseLike<unknown> & { client?: { config?: { postProcessResponse?: unknown } } }) | undefined,
+): PromiseLike<unknown> | undefined {
+  if (query?.client?.config?.postProcessResponse !== undefined)
     query.client = Object.create(query.client, {
       postProcessResponse: { value: (result: unknown) => result },
     }) as object;

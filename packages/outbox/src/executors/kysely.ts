@@ -11,8 +11,18 @@ export interface KyselyTransaction {
 export function kyselyExecutor(trx: KyselyTransaction, dialect: Dialect): Executor {
   return {
     dialect,
-    run: (sql, params) => (trx.withoutPlugins?.() ?? trx).executeQuery(compiled(sql, params) as never),
+    run: (sql, params) => withoutPlugins(trx).executeQuery(compiled(sql, params) as never),
   };
+}
+
+/**
+ * A deep mock answers every name with a function, which may throw, or return another mock than the one that its test inspects. It has
+ * no `withoutPlugins` for the operator `in`. Neither has a proxy that only forwards reads to a real client, but its `isTransaction` is
+ * a boolean.
+ */
+function withoutPlugins(trx: KyselyTransaction & { readonly isTransaction?: unknown }): KyselyTransaction {
+  const hasMethod = Reflect.has(trx, 'withoutPlugins') || typeof trx.isTransaction === 'boolean';
+  return (hasMethod ? trx.withoutPlugins?.() : undefined) ?? trx;
 }
 
 /** What `CompiledQuery.raw(sql, params)` makes. Plugins look at the node, and know the query by its id. */

@@ -41,8 +41,8 @@ export function mysql2CallbackExecutor(
     run: (sql, params) =>
       new Promise((resolve, reject) => {
         const done: Done = (error, result) => {
-          if (error === null) resolve(result);
-          else reject(error);
+          if (error) reject(error);
+          else resolve(result);
         };
         if (params.length === 0) connection.query(sql, done);
         else connection.execute(sql, [...params], done);

@@ -37,9 +37,16 @@ export function prismaExecutor(tx: PrismaTransaction | Prisma8Transaction, diale
   };
 }
 
-/** In an earlier version, `raw` can be a model of that name. */
+/**
+ * In an earlier version, `raw` can be a model of that name. A deep mock answers every name with a function, and so has the members of
+ * both versions. It counts as Prisma 8 only if its test has set up `raw.sql`, which makes those own properties.
+ */
 function isPrisma8(tx: object): tx is Prisma8Transaction {
-  return typeof (tx as Partial<Prisma8Transaction>).raw?.sql === 'function';
+  const client = tx as Partial<PrismaTransaction & Prisma8Transaction>;
+  const isEarlier =
+    typeof client.$executeRawUnsafe === 'function' &&
+    !(Object.hasOwn(client, 'raw') && Object.hasOwn(client.raw ?? {}, 'sql'));
+  return !isEarlier && typeof client.raw?.sql === 'function';
 }
 
 /**
@@ -51,8 +58,10 @@ function planOf({ raw }: Prisma8Transaction, sql: string, params: readonly Param
     .parts(sql)
     .reduce((before, part, n) => before + (params[n - 1] === null ? 'null' : inParts.place()) + part);
   const parts = inParts.parts(text);
-  return raw
-    .sql(Object.assign(parts, { raw: parts }), ...params.filter((param) => param !== null))
-    .affectedCount()
-    .build();
+  // The functions of a mock may return nothing.
+  const statement = raw.sql(
+    Object.assign(parts, { raw: parts }),
+    ...params.filter((param) => param !== null),
+  ) as { affectedCount(): { build(): unknown } | undefined } | undefined;
+  return statement?.affectedCount()?.build();
 }
