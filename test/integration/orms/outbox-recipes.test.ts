@@ -1,5 +1,8 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { outboxDdl, type Dialect } from '@strandline/outbox';
-import { testDatabase, testMysqlDatabase } from '@strandline/test-kit';
+import { sqlalchemyTool } from '@strandline/servers';
+import { testDatabase, testMysqlDatabase, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { readPage } from '../../docs/pages.js';
 
@@ -109,6 +112,58 @@ test.each(['mysql', 'mariadb'] as const)('the recipes of the documentation run o
     await db.pool.query('delete from strandline_outbox');
   }
 });
+
+const SQLALCHEMY_APP = `
+import json, sys
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+
+class Base(DeclarativeBase):
+    pass
+
+class Order(Base):
+    __tablename__ = "orders"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    paid: Mapped[bool]
+
+engine = create_engine(sys.argv[1])
+order_id, payload = 42, {}
+`;
+
+// An order that is paid already gets no UPDATE, so a flush alone would not lock it.
+test.each([false, true])(
+  'the SQLAlchemy recipe inserts its event only when it has locked the order (paid before: %s)',
+  { timeout: 600_000 },
+  async (isPaid) => {
+    const python = await sqlalchemyTool();
+    const recipe = blocks.find(({ text }) => text.includes('Session(engine)'))?.text ?? expect.fail();
+    await using db = await testDatabase();
+    for (const sql of outboxDdl({ dialect: 'postgres' })) await db.pool.query(sql);
+    await db.pool.query('create table orders (id integer primary key, paid boolean not null)');
+    await db.pool.query('insert into orders values (42, $1)', [isPaid]);
+    const url = db.url.replace(/^\w+:/, 'postgresql+psycopg:');
+    const { file, args } = python.program(['-c', SQLALCHEMY_APP + recipe, url]);
+    const first = await db.pool.connect();
+    let second: Promise<unknown>;
+    try {
+      await first.query('begin; select from orders for update');
+      let hasEnded = false;
+      second = promisify(execFile)(file, args).finally(() => (hasEnded = true));
+      second.catch(() => undefined);
+      const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`;
+      await waitUntil(
+        'the recipe waits',
+        async () => hasEnded || (await db.pool.query(waiting)).rowCount === 1,
+      );
+      await first.query("insert into strandline_outbox (key, type) values ('42', 'first'); commit");
+    } finally {
+      first.release(true);
+    }
+    await second;
+    const { rows } = await db.pool.query('select type from strandline_outbox order by created_at');
+    expect(rows).toEqual([{ type: 'first' }, { type: 'order.paid' }]);
+  },
+);
 
 describe('the table of the documentation is the one that outboxDdl makes', () => {
   const tables = readPage('docs/guides/producers.md')
