@@ -43,7 +43,7 @@ function failoverVerdict(facts: PostgresFacts): Verdict | null {
   const seen = `the server has ${count === 1 ? 'a standby' : `${String(count)} standbys`}`;
   const wouldLose = (cause: string, remedy: string): Verdict =>
     repairsGaps
-      ? pass(`${seen}, and ${cause}; onGap: 'repair' repairs the gap after a failover`)
+      ? pass(`${seen}, and ${cause}; onGap: 'repair' repairs the gap after a failover if that is safe`)
       : warn(
           `${seen}, and ${cause}, so a failover stops the pipeline (onGap: 'stop')`,
           `Set onGap: 'repair', which needs history. To keep the slot instead: ${remedy}`,
