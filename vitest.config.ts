@@ -40,6 +40,7 @@ const longUnits = [
   'packages/kafka/test/relay/{outage,record-batch}.test.ts',
   'packages/mysql/test/position-order.test.ts',
   'packages/source-kit/test/documents.test.ts',
+  'packages/strandline/test/replay-warnings.test.ts',
   'test/architecture/surface.test.ts',
   'test/kit/test/judge-properties.test.ts',
   'packages/delivery/test/dead-letters/{active-keys,failing-keys,isolation,release}.test.ts',

@@ -9,9 +9,8 @@ test('the broker relays import from the core only names that strandline/adapter 
     .flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/\{([^{}]*)\} from '@strandline\/core'/g)])
     .flatMap(([, list = '']) => list.match(/\b[A-Za-z]+\b/g) ?? []);
   expect(names).toContain('PermanentError');
-  // The types of option values are exported by `strandline` itself. `keepingOrder` concerns no broker: it wraps
-  // every ready-made handler.
-  const allowed = `${adapter} Duration Size keepingOrder`;
+  // The types of option values are exported by `strandline` itself.
+  const allowed = `${adapter} Duration Size`;
   const missing = names.filter((name) => !new RegExp(`\\b${name}\\b`).test(allowed));
   expect(missing).toEqual([]);
 });

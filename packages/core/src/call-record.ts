@@ -1,6 +1,7 @@
 import type { OutboxEvent } from './event.js';
 import type { HandlerContext, RetryAfterOptions } from './handler-context.js';
 import type { Mistake } from './mistake.js';
+import type { ReplayNotes } from './replay-notes.js';
 import type { SharedCall, Sharing } from './sharing.js';
 import type { Duration } from './units.js';
 
@@ -42,6 +43,8 @@ export interface CallRecord {
   isBehindFailure?(event: OutboxEvent): boolean;
   /** `report` records a mistake, and warns of the first of its kind. `fails` is `onMistake: 'fail'`. */
   readonly mistakes?: { readonly fails: boolean; report(mistake: Mistake): void };
+  /** Set while `ctx.replay` is true. */
+  readonly replayNotes?: ReplayNotes | undefined;
   /** The running calls that user code has made of Strandline's own handlers. */
   unfinished?: Set<Promise<void>> | null;
   /** The handler has returned or thrown. */

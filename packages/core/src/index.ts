@@ -198,6 +198,7 @@ export type { GroupOptions, Groups } from './groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { LinkedSet, type Linked } from './linked-set.js';
 export type { Progress } from './progress.js';
+export { SENDS_EVENTS, sendsEvents, type ReplayNotes } from './replay-notes.js';
 export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './inbox-needs.js';
 export {
   databaseOf,

@@ -13,6 +13,7 @@ import {
   type EventSchemas,
   type SchemaOptions,
 } from './schemas.js';
+import { announceWrite } from './write-listeners.js';
 
 export interface EmitOptions extends Pick<InsertOptions, 'limits' | 'trace'> {
   /** Must match the source's `messages: { prefix }`. */
@@ -42,6 +43,7 @@ export async function emitEvent<Schemas extends EventSchemas | undefined = undef
   if (executor.dialect !== 'postgres')
     throw configError('emitEvent requires Postgres.', 'Use insertEvent on MySQL and MariaDB.');
   const { prefix, limits, trace, schemas } = parsed(schema, options);
+  announceWrite();
   const [key = ''] = keyTexts(event.key, 1, limits.key);
   if (event.columns !== undefined)
     throw eventError(

@@ -6,6 +6,7 @@ import { rowOf } from './row.js';
 import { checkSchema, type GivenEvent, type EventSchemas, type SchemaOptions } from './schemas.js';
 import { checkSameColumns, insertStatements } from './statements.js';
 import { validTrace, type TraceContext } from './trace-context.js';
+import { announceWrite } from './write-listeners.js';
 
 /** Options under which the ids are made here. */
 export type WithId = InsertOptions & { readonly columns?: OutboxColumns & { readonly id: string } };
@@ -59,6 +60,7 @@ export async function insertEvents(
 ): Promise<(string | null)[]> {
   checkExecutor(executor);
   const valid = validate(options);
+  if (events.length > 0) announceWrite();
   const trace = await traceOf(valid.trace);
   const rows = events.map((event) => rowOf(event, valid, trace, executor.dialect));
   checkSameColumns(rows);

@@ -39,7 +39,7 @@ A body may have 1 MiB. A read times out after 15 seconds, a change after 30, and
 take effect, so check \`/audit\` before repeating it.
 
 Only the payload routes and the export return payloads. Responses abbreviate keys above 256 characters, and requests accept the abbreviation. A replay's
-\`state\` says whether it ran to its end. If it did, also check \`complete\`, \`omissions\`, \`passedOver\` and \`heldKeys\`.
+\`state\` says whether it ran to its end. If it did, also check \`complete\`, \`omissions\`, \`warnings\`, \`passedOver\` and \`heldKeys\`.
 `;
 
 const PIPELINE = '/pipelines/{pipeline}';

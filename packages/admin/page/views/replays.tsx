@@ -147,6 +147,7 @@ function ReplayRow({
     passedOver,
     heldKeys,
     omissions,
+    warnings = [],
     incompleteKeys = [],
     unsettledKeys = [],
     tableOrder,
@@ -189,6 +190,11 @@ function ReplayRow({
           This replay is incomplete. <UntrustedText text={omissions.join(' ')} />
         </p>
       )}
+      {warnings.map((warning) => (
+        <p class="why" key={warning}>
+          <UntrustedText text={warning} />
+        </p>
+      ))}
       {incompleteKeys.slice(0, LISTED_KEYS).map(({ key, reason }) => (
         <p class="why" key={key}>
           <UntrustedText text={`Key ${key} is incomplete. ${reason}`} />

@@ -324,6 +324,11 @@ export const replaySchema = z
     omissions: z.array(text).readonly(),
     tableOrder: text.nullable(),
     hasHistory: z.boolean(),
+    warnings: z
+      .array(text)
+      .readonly()
+      .optional()
+      .describe('About the request, and what the handler has done'),
     position: text,
     events: number,
     skipped: number,

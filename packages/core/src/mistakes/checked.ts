@@ -2,6 +2,7 @@ import { types } from 'node:util';
 import { callRecordOf } from '../call-record.js';
 import type { HandlerContext } from '../handler-context.js';
 import { followsFrom, isOfMissingValue, markAsUsers } from './blame.js';
+import { needsWriteWatch, watchingWrites } from './follow-ups.js';
 import { unfinishedOf, unwrapped, withOwnCalls } from './own-handler.js';
 import { canObserve, Reads, type Misread } from './reads.js';
 import { report, type Finding } from './report.js';
@@ -18,6 +19,8 @@ type Call = (this: unknown, ...args: readonly unknown[]) => unknown;
  * flagged if it looks for its input in the wrong shape or place, and reads nothing of the input itself. A function that tells a batch
  * from an event by `length` is therefore right. Once a call has read its input, later ones are not observed and cost nothing.
  * A function whose text shows that it reads its input is never observed.
+ *
+ * All handlers, routes and effects of the user pass through here, so this also tells a replay of the events that they write.
  *
  * @param inputAt the index of the event or batch among the arguments: 1 for an effect. The context follows it.
  */
@@ -60,7 +63,10 @@ export function checked<F extends (...args: never[]) => unknown>(given: F, input
       (error: unknown) => end(error, true),
     );
   };
+  const watch = (self: unknown, args: unknown[]): unknown =>
+    watchingWrites(args[inputAt + 1], () => (left > 0 ? observe(self, args) : handler.apply(self, args)));
   return function (this: unknown, ...args: unknown[]): unknown {
+    if (needsWriteWatch(args[inputAt + 1])) return watch(this, args);
     return left > 0 ? observe(this, args) : handler.apply(this, args);
   } as unknown as F;
 }

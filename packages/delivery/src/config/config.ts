@@ -3,6 +3,7 @@ import {
   type PartitionedSource,
   type RateLimiter,
   type RegisteredPipeline,
+  type ReplayNotes,
   type ReplayRun,
 } from '@strandline/core';
 import type { CallOrigin } from '../support/call-origin.js';
@@ -47,6 +48,8 @@ interface BuiltConfig {
   readonly mistakes: Mistakes;
   /** Set in the copy of the config that runs a replay. */
   readonly replayRun?: ReplayRun | null;
+  /** Set in the same copy. */
+  readonly replayNotes?: ReplayNotes;
   readonly history?: HistoryConfig | undefined;
   /** Set for a pipeline with `defaults` whose source is a database. */
   readonly environment?: Environment | undefined;

@@ -8,6 +8,7 @@ import {
   type Logger,
   type Mistake,
   type OutboxEvent,
+  type ReplayNotes,
   type ReplayRun,
   type RetryAfterOptions,
   type Sharing,
@@ -59,6 +60,7 @@ export interface HandlerScope {
   /** Replaces what the two names say. */
   readonly replay?: boolean | undefined;
   readonly replayRun?: ReplayRun | null | undefined;
+  readonly replayNotes?: ReplayNotes | undefined;
   readonly outboxServer?: string | null | undefined;
   readonly storeServers?: string | null | undefined;
   readonly isBatched: boolean;
@@ -77,8 +79,9 @@ export function handlerScope(
     batch,
     groups,
     replayRun,
+    replayNotes,
     mistakes,
-  }: Pick<PipelineConfig, 'name' | 'batch' | 'groups' | 'replayRun' | 'mistakes'>,
+  }: Pick<PipelineConfig, 'name' | 'batch' | 'groups' | 'replayRun' | 'replayNotes' | 'mistakes'>,
   log: Logger,
   eventsOf: string = name,
   outboxServer: string | null = null,
@@ -89,6 +92,7 @@ export function handlerScope(
     eventsOf,
     sessionId: randomUUID(),
     replayRun,
+    replayNotes,
     outboxServer,
     storeServers,
     isBatched: batch !== undefined,
@@ -232,6 +236,11 @@ export class CallContext implements HandlerContext, CallRecord {
 
   setReplay(replay: boolean): void {
     this.#replay = replay;
+  }
+
+  get replayNotes(): ReplayNotes | undefined {
+    const notes = this.#scope.replayNotes;
+    return notes !== undefined && this.replay ? notes : undefined;
   }
 
   get replayRun(): ReplayRun | null {

@@ -186,6 +186,11 @@ export class Thread {
       call.ctx.setQueued?.(result.kind === 'queued');
       return;
     }
+    if (result.kind === 'wrote-events' || result.kind === 'sent') {
+      if (result.kind === 'sent') call.ctx.replayNotes?.sent(call.events);
+      else call.ctx.replayNotes?.wroteEvents();
+      return;
+    }
     this.#calls.delete(result.id);
     this.#options.onResult(call, result);
   }

@@ -1,12 +1,11 @@
 import {
   eventsIn,
-  keepingOrder,
   type HandlerContext,
   type HandlerParts,
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
-import { ownHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
+import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
 import { RebuildWarnings } from '../rebuild.js';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
@@ -46,7 +45,7 @@ export function webhook(options: WebhookOptions): WebhookHandler {
     warnOfChangedPayload(event, ctx);
     await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
   };
-  return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, sender));
+  return Object.assign(sendingHandler(handle), lifecycleOf(valid, sender));
 }
 
 /**
@@ -63,7 +62,7 @@ export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler 
     for (const event of events) warnOfChangedPayload(event, ctx);
     return new BatchDelivery(shared, ctx).send(events);
   };
-  return Object.assign(ownHandler(keepingOrder(handle)), lifecycleOf(valid, shared.sender));
+  return Object.assign(sendingHandler(handle), lifecycleOf(valid, shared.sender));
 }
 
 function warningsOf({ body }: ValidOptions): RebuildWarnings {

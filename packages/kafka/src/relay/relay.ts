@@ -1,14 +1,13 @@
 import {
   callRecordOf,
   isKnownOutage,
-  keepingOrder,
   originalOf,
   type BatchContext,
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
-import { ownHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
+import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
 import { loadTracing, shouldLoadTracing } from './active-trace.js';
 import { publishBatch } from './batch.js';
 import { encodedRecord } from './layout.js';
@@ -121,7 +120,7 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     });
   };
 
-  return Object.assign(ownHandler(keepingOrder(handle)), {
+  return Object.assign(sendingHandler(handle), {
     concurrency: DEFAULT_CONCURRENCY,
     // Loads the client library at start-up, so that the first events do not wait for it.
     open: load,

@@ -1,4 +1,5 @@
 import { PermanentError } from '@strandline/core';
+import { sendingHandler } from '@strandline/core/mistakes';
 import { waitUntil } from '@strandline/test-kit';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ReplayStart } from '../../../delivery/src/config/options.js';
@@ -45,6 +46,16 @@ describe('a replay over partitions', () => {
     expect(seen.has('orders-replay true orders/scripted/2-2')).toBe(true);
     expect(starts).toMatchObject([{ replay: 'orders-replay', from: '0:0 1:0 2:0', to: '0:3 1:1 2:2' }]);
     expect(await harness.offsets.list()).toEqual([]);
+  });
+
+  it('warns once that a destination has had live events, and only if it has', async () => {
+    const { pipeline } = harness.process([0, 1, 2], { handle: sendingHandler(() => Promise.resolve()) });
+    const warnings = async (): Promise<unknown> =>
+      (await (await pipeline.replay({ from: 'earliest' })).finished).warnings;
+    expect(await warnings()).toBeUndefined();
+    await pipeline.start();
+    await waitUntil('it is saved', async () => (await harness.offsets.load('orders@0'))?.watermark === '0:3');
+    expect(await warnings()).toEqual([expect.stringContaining('has had live events')]);
   });
 
   it('covers one partition if it starts at a position in it', async () => {

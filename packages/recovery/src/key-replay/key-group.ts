@@ -2,6 +2,7 @@ import type { Offset, OffsetSeed, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, isRetryable, PipelineError, type AnyHandler } from '@strandline/delivery';
 import { DryRunWork } from '../replay/dry-run-work.js';
+import { HandlerWarnings } from '../replay/handler-warnings.js';
 import { HandlerWork } from '../replay/handler-work.js';
 import { Handover, selectionOf } from '../replay/handover.js';
 import type { LiveHold } from '../replay/live-hold.js';
@@ -182,9 +183,9 @@ export class KeyGroup implements Unit {
   }
 
   #count({ reader, until }: GroupRange): Promise<ReplayWork> {
-    return this.#runWork(
-      new DryRunWork(reader, { until, before: null }, this.#selection, this.#options.tally),
-    );
+    const { tally } = this.#options;
+    const warnings = new HandlerWarnings(this.#options, reader, tally);
+    return this.#runWork(new DryRunWork(reader, { until, before: null }, this.#selection, tally, warnings));
   }
 
   async #handle({ reader, until }: GroupRange): Promise<ReplayWork> {

@@ -1,4 +1,5 @@
 import { isUndeliverable, type LogReader, type Position } from '@strandline/core';
+import type { HandlerWarnings } from './handler-warnings.js';
 import { LogSlice, type EventSelection, type LogEnd } from './log-slice.js';
 import type { Tally } from './tally.js';
 import type { ReplayWork } from './replay.js';
@@ -9,13 +10,21 @@ export class DryRunWork implements ReplayWork {
   readonly #range: LogEnd;
   readonly #slice: LogSlice;
   readonly #tally: Tally;
+  readonly #warnings: HandlerWarnings | undefined;
   #isStopped = false;
 
-  constructor(reader: LogReader, range: LogEnd, filter: EventSelection, tally: Tally) {
+  constructor(
+    reader: LogReader,
+    range: LogEnd,
+    filter: EventSelection,
+    tally: Tally,
+    warnings?: HandlerWarnings,
+  ) {
     this.#reader = reader;
     this.#range = range;
     this.#slice = new LogSlice(reader, filter, range);
     this.#tally = tally;
+    this.#warnings = warnings;
   }
 
   async run(): Promise<void> {
@@ -27,10 +36,12 @@ export class DryRunWork implements ReplayWork {
           if (isUndeliverable(event)) this.#tally.passedOver += 1;
           else this.#tally.add(event);
         }
+        this.#warnings?.wouldHandle(events);
       }
     } catch (error) {
       if (!this.#isStopped) throw error;
     } finally {
+      await this.#warnings?.settled();
       await this.#reader.close();
     }
   }

@@ -5,7 +5,7 @@ import {
   type Position,
   type Strand,
 } from '@strandline/core';
-import { succeeded } from '@strandline/core/mistakes';
+import { stopWatchingWrites, succeeded } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
@@ -19,6 +19,7 @@ import {
   succeededIn,
   type AnyHandler,
 } from '@strandline/delivery';
+import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from './handover.js';
 import { clearsKeys } from './mode.js';
 import { forgetOffset, type OpenReplayRequest } from './open-replay.js';
@@ -51,6 +52,7 @@ export class HandlerWork implements ReplayWork {
   readonly #options: HandlerWorkOptions;
   readonly #session: Session;
   readonly #skippedLive: SkippedLive;
+  readonly #warnings: HandlerWarnings;
   readonly #holds: OperatorHolds | null;
 
   constructor(options: HandlerWorkOptions) {
@@ -60,6 +62,7 @@ export class HandlerWork implements ReplayWork {
     const rebuilds = request.isLive && clearsKeys(request.mode) ? config.name : null;
     const ofRebuild = request.mode === 'strict rebuild' && { isRebuild: true as const };
     this.#skippedLive = new SkippedLive(config, log);
+    this.#warnings = new HandlerWarnings(options, stream, options.tally);
     const counted = handover?.guard(this.#counted()) ?? this.#counted();
     const handle = group?.guard(counted) ?? counted;
     const watched = this.#skippedLive.watch(refusingUndeliverable(config.filter?.guard(handle) ?? handle));
@@ -69,6 +72,7 @@ export class HandlerWork implements ReplayWork {
         name: request.name,
         handle: handover?.watch(watched) ?? watched,
         replayRun: run === undefined ? null : { id: run, rebuilds, ...ofRebuild },
+        replayNotes: this.#warnings,
         deadLetters: undefined,
         onFailure: 'halt',
         overflow: 'pause',
@@ -108,6 +112,8 @@ export class HandlerWork implements ReplayWork {
       throw reportsLostEffects(error) ? this.#effectsLost(error) : this.#taken(error);
     } finally {
       this.#holds?.stop();
+      stopWatchingWrites(this.#warnings);
+      await this.#warnings.settled();
       await this.#skippedLive.close();
     }
   }

@@ -44,6 +44,7 @@ export function partitionedOpener(source: PartitionedSource, offsets: OffsetStor
         signal,
         log: log.child({ partition }),
         shared,
+        liveOffsets: offsets,
       });
     return aggregate(await openAll(wanted, signal, open, ({ reader }) => reader.close()));
   };

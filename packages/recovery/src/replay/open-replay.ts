@@ -6,6 +6,7 @@ import {
   type LogState,
   type Offset,
   type OffsetSeed,
+  type OffsetStore,
 } from '@strandline/core';
 import {
   checkpointsOf,
@@ -40,6 +41,8 @@ export interface OpenReplayRequest {
   readonly log: Logger;
   /** Set for one partition of a replay. */
   readonly shared?: SharedLimits;
+  /** Likewise. It has the live offset of the partition, of which `config.offsets` has only an older copy. */
+  readonly liveOffsets?: OffsetStore;
 }
 
 export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {

@@ -1,5 +1,6 @@
 import type { Position } from '@strandline/core';
 import { DryRunWork } from './dry-run-work.js';
+import { HandlerWarnings } from './handler-warnings.js';
 import { HandlerWork } from './handler-work.js';
 import { selectionOf, type Handover } from './handover.js';
 import { openReplay, type OpenedReplay, type OpenReplayRequest } from './open-replay.js';
@@ -29,7 +30,8 @@ export const openWork: OpenWork = async (replay) => {
     start: offset?.watermark ?? range.after,
     work: (tally, handover = null) => {
       const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover), tally };
-      if (offset === null) return new DryRunWork(reader, range, filter, tally);
+      if (offset === null)
+        return new DryRunWork(reader, range, filter, tally, new HandlerWarnings(replay, reader, tally));
       const stream = new ReplayStream({ reader, offset, range, filter });
       return new HandlerWork({ ...replay, stream, tally, handover });
     },

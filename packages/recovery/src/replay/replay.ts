@@ -117,7 +117,10 @@ export interface ReplayPreview {
   readonly tableOrder: string | null;
   /** Without a history, a replay reaches back only as far as the log does. */
   readonly hasHistory: boolean;
-  /** Sentences about a request that may not do what is meant. Absent if there are none. */
+  /**
+   * Sentences about a request that may not do what is meant. A status or summary adds those about what the handler has done in this
+   * process. Absent if there are none.
+   */
   readonly warnings?: readonly string[];
 }
 

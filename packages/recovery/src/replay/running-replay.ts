@@ -49,6 +49,7 @@ export class RunningReplay implements Replay {
     const duration = (this.#endedAt ?? performance.now()) - this.#startedAt;
     const progress = this.#state === 'completed' ? 1 : this.#opened.progress();
     const { keyCounts } = units;
+    const warnings = [...(this.#preview.warnings ?? []), ...tally.warnings.values()];
     return {
       name: request.name,
       state: this.#state,
@@ -56,6 +57,7 @@ export class RunningReplay implements Replay {
       from: range.after,
       to: range.until,
       ...this.#preview,
+      ...(warnings.length > 0 && { warnings }),
       ...(keyCounts && { keyCounts, complete: this.#preview.complete && keyCounts.incomplete === 0 }),
       // No live pipeline delivers the rest to another handler.
       ...(!request.isLive && units.leftKeys.length > 0 && { complete: false }),

@@ -39,6 +39,8 @@ export class Tally {
   retries = 0;
   readonly keys = new Counts();
   readonly types = new Counts();
+  /** The warnings about the handler, one of each kind. */
+  readonly warnings = new Map<'wrote events' | 'order', string>();
 
   add({ key, type }: OutboxEvent): void {
     this.events += 1;

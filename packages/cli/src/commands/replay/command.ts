@@ -39,6 +39,9 @@ Delivers past events again, in order per key. The live pipeline may be running o
 ctx.replay. The replay stops at the first event that fails permanently, unless the live pipeline skipped that event. To
 restore a projection, use strandline rebuild.
 
+A destination that has lost events, and has accepted newer ones since, applies the lost ones last. To keep the order, run
+strandline pause before you restore it, and strandline resume after the replay.
+
 Ctrl-C or SIGTERM lets running handlers finish and saves the progress. Run the same command to resume, or add --restart
 to start over.
 ${LOG_TARGET_HELP}

@@ -16,10 +16,14 @@ export interface ReportedResult extends FailedResult {
   readonly threw: boolean;
 }
 
-/** How a call ended in its thread. A call that is still running reports the `progress` of a batch, and `CallRecord.setQueued`. */
+/**
+ * How a call ended in its thread. A call that is still running reports the `progress` of a batch, `CallRecord.setQueued`, and its
+ * `ReplayNotes`.
+ */
 export type CallResult =
   | { readonly id: number; readonly kind: 'succeeded' | 'ignored' | 'not-called' }
   | { readonly id: number; readonly kind: 'progress' | 'queued' | 'dequeued' }
+  | { readonly id: number; readonly kind: 'wrote-events' | 'sent' }
   | (FailedResult & { readonly kind: 'failed'; readonly error: unknown })
   | ReportedResult;
 
@@ -32,6 +36,8 @@ const KINDS: readonly CallResult['kind'][] = [
   'progress',
   'queued',
   'dequeued',
+  'wrote-events',
+  'sent',
 ];
 
 export function writeResult(to: ByteWriter, result: CallResult): void {

@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import type { Logger, ReplayNotes } from '@strandline/core';
 import { isThenable } from '@strandline/core/mistakes';
 import { CallOrigin } from '../../support/call-origin.js';
 import { BatchCallContext } from '../../engine/batch-context.js';
@@ -92,6 +92,7 @@ export class CallRunner {
     const handler = handlers[call.handler];
     if (head === undefined || handler === undefined) return;
     const scope = new WorkerScope(call.scope, this.#options);
+    if (scope.pipeline !== scope.eventsOf) scope.replayNotes = this.#notesOf(id);
     const ctx = isBatched
       ? new BatchCallContext(head, events, attempt, scope)
       : new CallContext(head, attempt, scope);
@@ -121,6 +122,18 @@ export class CallRunner {
     } finally {
       shared.write(SharedState.CALLING, 0);
     }
+  }
+
+  #notesOf(id: number): ReplayNotes {
+    const { results } = this.#options;
+    return {
+      wroteEvents: () => {
+        results.add({ id, kind: 'wrote-events' });
+      },
+      sent: () => {
+        results.add({ id, kind: 'sent' });
+      },
+    };
   }
 
   #await(id: number, ctx: CallContext, result: PromiseLike<unknown>): void {
@@ -178,6 +191,7 @@ class WorkerScope implements HandlerScope {
   readonly sessionId: string | undefined;
   readonly replay: CallScope['replay'];
   readonly replayRun: CallScope['replayRun'];
+  replayNotes: ReplayNotes | undefined;
   readonly outboxServer: CallScope['outboxServer'];
   readonly storeServers: CallScope['storeServers'];
   readonly settledBefore: string | null;

@@ -1,13 +1,12 @@
 import {
   DeferError,
-  keepingOrder,
   type BatchContext,
   type Finding,
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
-import { ownHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
+import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
 import { RebuildWarnings } from '../../rebuild.js';
 import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
@@ -105,7 +104,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   const handle = (given: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     'key' in given ? publish(given, ctx) : publishBatch(given, ctx);
 
-  return Object.assign(ownHandler(keepingOrder(handle)), {
+  return Object.assign(sendingHandler(handle), {
     concurrency: broker.concurrency,
     // A missing client fails the start. An unreachable broker does not: it opens the circuit breaker.
     open: () =>

@@ -4,6 +4,8 @@ import {
   inboxNeedsOf,
   keepingOrder,
   markAsRouter,
+  SENDS_EVENTS,
+  sendsEvents,
   setRouteCheck,
   type HandlerParts,
 } from '@strandline/core';
@@ -104,6 +106,7 @@ function combinedParts(handlers: readonly HandlerParts[]): HandlerParts {
     diagnose: (request) => collect((parts) => parts.diagnose?.(request)),
     resources: (pipelines) => collect((parts) => parts.resources?.(pipelines)),
     ...{ [INBOX_NEEDS]: () => collect(inboxNeedsOf) },
+    ...(all.some(sendsEvents) && { [SENDS_EVENTS]: true }),
     async close(): Promise<void> {
       const results = await Promise.allSettled(all.map(async (parts) => parts.close?.()));
       for (const result of results) if (result.status === 'rejected') throw result.reason;
