@@ -36,7 +36,7 @@ function shop(hasCheckpoints = true) {
         handled.push(id);
       },
       ...more,
-    } as PipelineOptions);
+    });
     pipeline.finished.catch(() => undefined);
     onTestFinished(() => pipeline.stop());
     return pipeline;
@@ -137,7 +137,7 @@ test('a key that the former owner parks between the load and the claim is notice
   await owner.stop();
   const late = overlay<Source>(source, {
     async open(request) {
-      const offset = (await request.load()) as Offset;
+      const offset = (await request.load()) ?? expect.fail('no offset');
       const identity = { ...offset.identity, lettersWait: 'yes' };
       await process.offsets.commit('orders', { ...offset, identity, revision: offset.revision + 1 });
       return source.stream(await request.claim({ identity: {}, watermark: offset.watermark }));
@@ -152,7 +152,9 @@ test('a key that the former owner parks between the load and the claim is notice
 test('an offset of an earlier release gets one warning, and one that never had a store gets none', async () => {
   const { logs, without, park, change } = shop();
   await park();
-  change(({ lettersWait: _, ...identity }) => identity);
+  change((identity) =>
+    Object.fromEntries(Object.entries(identity).filter(([field]) => field !== 'lettersWait')),
+  );
   const request = { signal: new AbortController().signal, log: logs.log };
   expect(await without().diagnoseStores?.(request)).toMatchObject([
     { check: 'pipeline-checkpoint', result: 'warn' },

@@ -68,7 +68,7 @@ export async function refuseTakenName(
 /** Under `defaults`, the slot of a database that had this one's name is not in the way. Nothing else would say that it retains WAL. */
 export async function formerSlotSteps(sql: pg.Client, server: SetupServer, choice: Choice): Promise<Step[]> {
   const slot = await readSlot(sql, slotInDatabase(choice.name, server.database));
-  if (slot === null || slot.database === null || slot.isInThisDatabase || slot.reader !== null) return [];
+  if (slot?.isInThisDatabase !== false || slot.database === null || slot.reader !== null) return [];
   const drop = step(
     `select pg_drop_replication_slot('${slot.name}');`,
     `The database ${slot.database} had this one's name, and its slot retains the WAL of the whole server.`,
