@@ -91,6 +91,21 @@ export abstract class InboxDatabase implements AsyncDisposable {
     return Number(row?.['n']);
   }
 
+  /** A statement that outlasts any test. */
+  get slowStatement(): string {
+    return this.isPostgres ? 'SELECT 1 FROM pg_sleep(900)' : 'SELECT SLEEP(900)';
+  }
+
+  /** The sessions that are running it. */
+  async slowSessions(): Promise<number[]> {
+    const rows = await this.run(
+      this.isPostgres
+        ? `SELECT pid AS id FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'`
+        : `SELECT ID AS id FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = 'User sleep'`,
+    );
+    return rows.map(({ id }) => Number(id));
+  }
+
   async untilWaiting(): Promise<void> {
     const isWaiting = async (): Promise<boolean> => (await this.waiting()) > 0;
     // MySQL shows the same list again to who asks more often than every 100 ms.

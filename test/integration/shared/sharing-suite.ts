@@ -157,6 +157,21 @@ export function sharingSuite(client: () => SharingClient): void {
     expect(await appliedIn(db)).toBe(inOrder(eventsOf('abc', 3)));
   });
 
+  test('lets more keys than connections go on beside an effect whose statements are slow', async () => {
+    const events = eventsOf('abcdefghijklmnopqrstuvwx', 2);
+    let hasRun = false;
+    const effect: SqlEffect = async (run, event) => {
+      await write(run, event);
+      if (event.id !== 'b1' || hasRun) return;
+      hasRun = true;
+      // On MySQL, the second begins when the first is ended.
+      await Promise.allSettled([run(db.slowStatement), run(db.slowStatement)]);
+    };
+    const { failed } = await deliver(events, effect, { handlerTimeout: 4_000 });
+    expect([failed, await appliedIn(db)]).toEqual([[], inOrder(events)]);
+    expect(await db.slowSessions()).toEqual([]);
+  });
+
   test('falls back at hot rows, and spends no attempt on a deadlock', async () => {
     await db.run(`INSERT INTO counters VALUES ('0', 0), ('1', 0)`);
     const events = eventsOf('ab', 100);

@@ -89,14 +89,14 @@ describe.each(databaseKinds)('%s: shared transactions on a pool', (kind) => {
   });
 
   if (kind === 'postgres')
-    test("commits at its time limit with only the inbox's grants, and limits only a shared transaction's lock waits", async () => {
+    test("commits at its time limit with only the inbox's grants, and limits only a shared transaction's statements", async () => {
       await runPipeline({ handle: client.inbox((run) => run('SELECT 1'), {}) }, eventsOf('z', 1));
       const url = await db.poorUser();
       await db.run(`GRANT SELECT, INSERT, DELETE ON strandline_inbox TO ${new URL(url).username}`);
       const limits: unknown[] = [];
       const handle = db.handler(
         async (tx, { id }) => {
-          limits.push(await tx.run('SHOW lock_timeout'));
+          limits.push(await tx.run('SHOW lock_timeout'), await tx.run('SHOW statement_timeout'));
           if (id === 'a1') await delay(510);
         },
         SHARED,
@@ -105,7 +105,9 @@ describe.each(databaseKinds)('%s: shared transactions on a pool', (kind) => {
       await runPipeline({ handle }, eventsOf('a', 2));
       expect(limits).toMatchObject([
         { rows: [{ lock_timeout: '250ms' }] },
+        { rows: [{ statement_timeout: '6s' }] },
         { rows: [{ lock_timeout: '0' }] },
+        { rows: [{ statement_timeout: '0' }] },
       ]);
     });
 

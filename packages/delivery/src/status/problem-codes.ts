@@ -131,8 +131,8 @@ export const PROBLEMS = {
   ],
   INBOX_UNAVAILABLE: [
     'warning',
-    "An outage: an inbox's database is read-only, is unreachable or refuses the login.",
-    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary. ${RESTART_FOR_PASSWORD}`,
+    "An outage: an inbox's database is read-only, is unreachable or refuses the login, or a transaction that the inbox has given up is still open there.",
+    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary, and any statement that it has given up has ended. ${RESTART_FOR_PASSWORD}`,
   ],
   GROUPS_FAILING: [
     'warning',

@@ -36,6 +36,6 @@ export class Allowances {
   }
 }
 
-function nameOf({ table, id }: OutboxEvent): string {
+export function nameOf({ table, id }: OutboxEvent): string {
   return `${table}\0${id}`;
 }

@@ -57,8 +57,11 @@ export interface InboxConnection<Tx> {
   record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found>;
   /** Calls the effect with the open transaction. */
   run(effect: (tx: Tx) => unknown): unknown;
-  /** Prepares the open transaction for the effects of several events. False if they would not be safe. */
-  share(): Promise<boolean>;
+  /**
+   * Prepares the open transaction for the effects of several events. False if they would not be safe.
+   * @param longest milliseconds after which it will be abandoned
+   */
+  share(longest: number): Promise<boolean>;
   /** Completes the work that one of those effects has left to the commit, so that the next one sees it. */
   finishEffect?(): Promise<void>;
   /** True if an effect is known, without a round trip, to have ended the transaction with nothing committed. */
@@ -88,12 +91,19 @@ export interface InboxConnection<Tx> {
   prune(pruning: Pruning): Promise<number>;
   release(): void;
   destroy(): void;
-  /**
-   * Ends the transaction while a statement may be running. That fails, and is ended on the server too.
-   * @returns false if the pool gets the connection back only when the effect has ended
-   */
-  abandon(): boolean;
+  /** Ends the transaction while a statement may be running. That fails, and is ended on the server too. */
+  abandon(): Abandonment;
 }
+
+export interface Abandonment {
+  /** Resolves when the transaction is rolled back, or its connection is closed. Never rejects. */
+  readonly ended: Promise<void>;
+  /** The pool gets the connection back only when the effect has ended. */
+  readonly awaitsEffect: boolean;
+}
+
+/** For a transaction that has no connection of the pool any more, or none yet. */
+export const DISCONNECTED: Abandonment = { ended: Promise.resolve(), awaitsEffect: false };
 
 /** A transaction whose events are recorded, as the code that calls their effects sees it. */
 export interface OpenTransaction {
@@ -111,6 +121,11 @@ export interface Database<Tx> {
    */
   prepare(): Promise<void>;
   open(): Promise<InboxConnection<Tx>>;
+  /**
+   * Runs `TableDialect.tryLock` on another connection, and rolls back.
+   * @throws the server's error if an open transaction has inserted one of the records
+   */
+  tryLock(records: Records): Promise<void>;
   /** The most connections of the pool. Infinity if it is unknown. */
   readonly size: number;
   /** The number of callers that wait for a connection of the pool. Infinity if it is unknown. */

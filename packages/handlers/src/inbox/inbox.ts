@@ -1,4 +1,6 @@
 import { callRecordOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { isContention } from '@strandline/sql';
+import { AbandonedTransactions } from './abandoned.js';
 import { AbortWatch, isTimeout } from './abort-watch.js';
 import { Allowances } from './allowances.js';
 import {
@@ -21,11 +23,22 @@ import type { ServerWatch } from './server-watch.js';
 import { Leases, type Lease } from './leases.js';
 import { Turns, type Turn } from './turns.js';
 
+/** The events of an unfinished insert whose records are looked at. */
+const MAX_LOOKED_AT = 100;
+
 /** What a transaction has found of its events. */
 interface Recorded extends Pick<OpenTransaction, 'unrecordFrom'> {
   /** The events that were not recorded before, in order. */
   readonly fresh: readonly OutboxEvent[];
   readonly passed: Passed;
+}
+
+/** The records of some events, and the digests of each event. The live ones are those that a rebuild inserts as well. */
+interface EventRecords {
+  readonly records: ReturnType<typeof recordsOf>;
+  readonly digests: readonly EventDigests[];
+  readonly live: Records | undefined;
+  readonly liveDigests: readonly EventDigests[];
 }
 
 /** Commits an effect and the records of its events in one transaction. */
@@ -39,6 +52,7 @@ export class Inbox<Tx> {
   readonly #watch: ServerWatch | null;
   readonly #backoff = new DatabaseBackoff();
   readonly #allowances = new Allowances();
+  readonly #abandoned = new AbandonedTransactions();
   /** The check of the table while it runs, true once it has passed, and null when it is due. */
   #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
@@ -58,10 +72,16 @@ export class Inbox<Tx> {
     return this.#database.size;
   }
 
+  /** Whether the event may have to wait for an abandoned transaction. */
+  isInAbandoned(event: OutboxEvent): boolean {
+    return this.#abandoned.has(event);
+  }
+
   /**
    * Runs the effect for the events that are not recorded yet. Errors of the effect and of the server, deadlocks included,
    * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL. The
-   * events are deferred instead if the database is read-only, or fails before the effect has begun.
+   * events are deferred instead if the database is read-only, or fails before the effect has begun, and while an abandoned
+   * transaction keeps their records locked.
    */
   async run(
     events: readonly OutboxEvent[],
@@ -71,12 +91,14 @@ export class Inbox<Tx> {
     this.#watch?.check(ctx, null);
     this.#backoff.check();
     const abort = new AbortWatch(ctx, this.#allowances.of(events));
-    const turn = this.#turns.take();
+    let turn: Turn | undefined;
     try {
+      if (events.some(this.#abandoned.has)) await this.#abandoned.waitFor(events, ctx, abort);
+      turn = this.#turns.take();
       const { lease, fresh, passed, unrecordFrom } = await this.#begin(events, ctx, abort, turn);
       const { connection } = lease;
       const open = { abort, connection, unrecordFrom };
-      await this.#apply(connection, fresh, (tx) => effect(tx, fresh, open), ctx, abort, turn);
+      await this.#apply(connection, events, fresh, (tx) => effect(tx, fresh, open), ctx, abort, turn);
       if (connection.confirm !== undefined) {
         turn.end();
         await connection.confirm(ctx).catch((error: unknown) => {
@@ -95,7 +117,7 @@ export class Inbox<Tx> {
       const refusal = refuseSameName(ctx, passed);
       if (refusal !== null) await refusal;
     } finally {
-      turn.end();
+      turn?.end();
       abort.close();
     }
   }
@@ -105,8 +127,9 @@ export class Inbox<Tx> {
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
     abort: AbortWatch,
-    { ready }: Turn,
+    turn: Turn,
   ): Promise<Recorded & { lease: Lease<Tx> }> {
+    const { ready } = turn;
     const call = callRecordOf(ctx);
     try {
       call?.setQueued?.(true);
@@ -117,7 +140,7 @@ export class Inbox<Tx> {
         (late) => void this.#leases.release(late.connection),
       );
       call?.setQueued?.(false);
-      return { lease, ...(await this.#record(lease.connection, events, ctx, abort)) };
+      return { lease, ...(await this.#record(lease.connection, events, ctx, abort, turn)) };
     } catch (error) {
       throw !abort.isAborted && this.#backoff.waitsOut(error, ctx)
         ? this.#backoff.refused(error, ctx)
@@ -134,6 +157,7 @@ export class Inbox<Tx> {
    */
   async #apply(
     connection: InboxConnection<Tx>,
+    events: readonly OutboxEvent[],
     fresh: readonly OutboxEvent[],
     effect: (tx: Tx) => unknown,
     ctx: HandlerContext,
@@ -145,7 +169,7 @@ export class Inbox<Tx> {
       outcome.abandoned = {
         reason: isTimeout(reason) ? this.#timedOut(reason, fresh, ctx, abort, turn) : reason,
       };
-      if (connection.abandon()) turn.end();
+      this.#abandon(connection, events, fresh, ctx, turn);
     });
     try {
       abort.throwIfAborted();
@@ -158,6 +182,35 @@ export class Inbox<Tx> {
     }
     // Whatever the effect has made of its closed connection would hide the cause.
     if (outcome.abandoned !== undefined) throw outcome.abandoned.reason;
+  }
+
+  /**
+   * The transaction keeps its turn until it has ended. The next one would otherwise take the spare connection, which is needed to
+   * end the running statement, and could then wait for a row that this one has locked.
+   *
+   * @param fresh null if the insert of the records has not returned
+   */
+  #abandon(
+    connection: InboxConnection<Tx>,
+    events: readonly OutboxEvent[],
+    fresh: readonly OutboxEvent[] | null,
+    ctx: HandlerContext,
+    turn: Turn,
+  ): void {
+    const { ended, awaitsEffect } = connection.abandon();
+    const sample = fresh?.slice(0, 1) ?? events.slice(0, MAX_LOOKED_AT);
+    const { records } = this.#recordsFor(sample, ctx);
+    const isLocked = async (): Promise<boolean> => {
+      try {
+        if (sample.length > 0) await this.#database.tryLock(records);
+        return false;
+      } catch (error) {
+        if (isContention(errorKind(error))) return true;
+        throw error;
+      }
+    };
+    turn.keepUntil(this.#abandoned.add(events, { ended, hasRecords: fresh !== null, isLocked }));
+    if (!awaitsEffect) turn.end();
   }
 
   /** The error of an effect that has timed out. The cause is logged now, because the effect may never end. */
@@ -188,6 +241,7 @@ export class Inbox<Tx> {
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
     abort: AbortWatch,
+    turn: Turn,
   ): Promise<Recorded> {
     try {
       const recorded = await abort.wait(() => this.#insertRecords(connection, events, ctx));
@@ -199,7 +253,7 @@ export class Inbox<Tx> {
       if (errorKind(error) === 'table-missing') this.#prepared = null;
       // The insert may still be waiting for another transaction, and a ROLLBACK would queue behind it.
       if (!abort.isAborted) throw await this.#rollBack(connection, error, ctx);
-      connection.abandon();
+      this.#abandon(connection, events, null, ctx, turn);
       throw error;
     }
   }
@@ -213,11 +267,7 @@ export class Inbox<Tx> {
   }
 
   /** Each run of a replay has its own records. An inbox with a `name` shares the live ones instead, except in a rebuild. */
-  async #insertRecords(
-    connection: InboxConnection<Tx>,
-    events: readonly OutboxEvent[],
-    ctx: HandlerContext,
-  ): Promise<Recorded> {
+  #recordsFor(events: readonly OutboxEvent[], ctx: HandlerContext): EventRecords {
     const run = this.#name === null || ctx.replayRun?.isRebuild === true ? ctx.replayRun : null;
     const server = callRecordOf(ctx)?.outboxServer ?? null;
     const digests = withOrigins(events, digestsOf(events, run?.id), server);
@@ -230,6 +280,15 @@ export class Inbox<Tx> {
       (run?.isRebuild === true ? rebuilds : null) ?? this.#name ?? ctx.pipeline,
       digests,
     );
+    return { records, digests, live, liveDigests };
+  }
+
+  async #insertRecords(
+    connection: InboxConnection<Tx>,
+    events: readonly OutboxEvent[],
+    ctx: HandlerContext,
+  ): Promise<Recorded> {
+    const { records, digests, live, liveDigests } = this.#recordsFor(events, ctx);
     const { existing, existingAlso, related } = await connection.record(records, live, ctx);
     const unrecordFrom = async (event: OutboxEvent): Promise<void> => {
       const kept = events.indexOf(event);

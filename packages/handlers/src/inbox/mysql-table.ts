@@ -57,6 +57,11 @@ export const MYSQL_TABLE: TableDialect = {
 
   deleteSome: (table, where, limit) => `DELETE FROM ${table} WHERE ${where} LIMIT ${String(limit)}`,
 
+  async tryLock(sql, table, { inbox, digests }) {
+    await sql(`SELECT 1 AS found FROM ${table} FORCE INDEX (PRIMARY)
+      WHERE inbox = ${literal(inbox)} AND event IN (x'${digests.join("',x'")}') FOR UPDATE NOWAIT`);
+  },
+
   async prune(sql, table, { inbox, settledBefore, keep, limit }) {
     const settled = literal(settledBefore.replace('T', ' ').replace('Z', ''));
     // The records of half an effect stay until an operator has dealt with them.

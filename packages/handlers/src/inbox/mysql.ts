@@ -2,8 +2,10 @@ import { isContention, mysqlErrorKind } from '@strandline/sql';
 import type { Connection } from 'mysql2';
 import type { Pool, PoolConnection } from 'mysql2/promise';
 import {
+  DISCONNECTED,
   ignore,
   without,
+  type Abandonment,
   type Database,
   type Found,
   type InboxConnection,
@@ -56,6 +58,16 @@ export class MysqlDatabase implements Database<PoolConnection> {
   async open(): Promise<InboxConnection<PoolConnection>> {
     const tx = await this.#pool.getConnection();
     return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#access, this.#mayMark);
+  }
+
+  async tryLock(records: Records): Promise<void> {
+    const tx = await this.#pool.getConnection();
+    try {
+      await MYSQL_TABLE.tryLock(sqlOn(tx), this.#table.name, records);
+    } finally {
+      // The pool's sessions may be without `autocommit`.
+      await tx.query('ROLLBACK').then(tx.release.bind(tx), tx.destroy.bind(tx));
+    }
   }
 
   get size(): number {
@@ -211,10 +223,10 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
     this.tx.destroy();
   }
 
-  abandon(): boolean {
+  abandon(): Abandonment {
     this.destroy();
     breakOff(this.driverConnection);
     if (this.server !== null) kill(this.driverConnection, this.server).catch(ignore);
-    return true;
+    return DISCONNECTED;
   }
 }

@@ -1,9 +1,12 @@
 import type { HandlerContext } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
 import type { Library } from './adapter.js';
 import {
+  DISCONNECTED,
   ignore,
   transactionOver,
   without,
+  type Abandonment,
   type Found,
   type InboxConnection,
   type Records,
@@ -20,6 +23,8 @@ import type { InboxTable, Pruning } from './table.js';
 
 /** Milliseconds for which the statement of an aborted effect may run, before another connection is taken to end it. */
 const INTERRUPT_AFTER = 100;
+/** Each further interruption waits twice as long, up to this. */
+const INTERRUPT_EVERY = 1_000;
 /** The most connections that one call ends. Beyond that, the server does not let it. */
 const MAX_STALE = 100;
 const ENDING_METHODS = ['commit', 'rollback'] as const;
@@ -101,8 +106,8 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     return this.#effect;
   }
 
-  async share(): Promise<boolean> {
-    await this.#current.session.share?.();
+  async share(longest: number): Promise<boolean> {
+    await this.#current.session.share?.(longest);
     return true;
   }
 
@@ -206,19 +211,28 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
    * After the ORM's ROLLBACK, the next statement of a running effect could commit by itself, or land in another event's
    * transaction. `Library.atTimeout` says what prevents that. The inbox cannot wait for an effect that may be waiting for the pool.
    */
-  abandon(): boolean {
+  abandon(): Abandonment {
     this.#isAbandoned = true;
-    if (this.#reclaim === null || this.#open === null) {
+    if (this.#open === null) {
       void this.#recording.catch(ignore).then(() => this.#rollBack());
-      return true;
+      return DISCONNECTED;
     }
+    if (this.#reclaim === null)
+      return { ended: this.#stopRecording(this.#open.session), awaitsEffect: false };
     const { library, transactions } = this.#parts;
     const how = library.atTimeout ?? (transactions.waiting > 0 ? 'disconnect' : 'wait');
-    void this.#stopEffect(this.#open.session, how);
-    return how !== 'wait';
+    return { ended: this.#stopEffect(this.#open.session, how), awaitsEffect: how === 'wait' };
   }
 
-  /** Never rejects. */
+  /** The insert may be waiting for another process. On Postgres it cannot be interrupted, because only its result names the backend. */
+  async #stopRecording(session: OrmSession): Promise<void> {
+    const stopInterrupting = this.#interruptSoon(session, 'statement');
+    await this.#recording.catch(ignore);
+    await stopInterrupting();
+    await this.#rollBack();
+  }
+
+  /** Resolves as `Abandonment.ended`. */
   async #stopEffect(session: OrmSession, how: 'release' | 'disconnect' | 'wait'): Promise<void> {
     const stopInterrupting = this.#interruptSoon(session, how === 'disconnect' ? 'connection' : 'statement');
     // Once its callback has ended, typeorm-transactional sends the effect's further queries to the pool. TypeORM's pool replaces a
@@ -237,24 +251,33 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
             this.#parts.transactions.within((sql) => session.interrupt(sql, 'connection')).catch(ignore);
         });
     }
+    // A statement that the effect has begun since then would hold up the rollback.
+    if (how === 'release') return this.#rollBack(stopInterrupting);
     await stopInterrupting();
-    if (how === 'wait' || keepsCallback) await this.#effect.catch(ignore);
-    await this.#rollBack();
+    const rollBack = (): Promise<void> => this.#rollBack();
+    void (how === 'wait' || keepsCallback ? this.#effect.then(rollBack, rollBack) : rollBack());
   }
 
   /**
-   * Takes another connection to end a statement that keeps running.
+   * Takes another connection to end a statement that keeps running. It does so again and again, because the attempt can fail, and the
+   * effect may have sent further statements ahead of the rollback.
    * @returns a function that resolves once no interruption can come any more, and hit the connection's next user
    */
   #interruptSoon(session: OrmSession, what: 'statement' | 'connection'): () => Promise<void> {
-    let interruption: Promise<void> | null = null;
-    const interrupt = (sql: Sql): Promise<void> => (interruption ??= session.interrupt(sql, what));
-    const timer = setTimeout(() => {
-      this.#parts.transactions.within(interrupt).catch(ignore);
-    }, INTERRUPT_AFTER);
+    const stop = new AbortController();
+    let interruption = Promise.resolve();
+    const interrupt = (sql: Sql): Promise<void> =>
+      stop.signal.aborted ? Promise.resolve() : (interruption = session.interrupt(sql, what));
+    const repeat = async (delay: number): Promise<void> => {
+      await pause(delay, stop.signal);
+      if (stop.signal.aborted) return;
+      await this.#parts.transactions.within(interrupt).catch(ignore);
+      void repeat(Math.min(2 * delay, INTERRUPT_EVERY));
+    };
+    void repeat(INTERRUPT_AFTER);
     return () => {
-      clearTimeout(timer);
-      return (interruption ??= Promise.resolve()).catch(ignore);
+      stop.abort();
+      return interruption.catch(ignore);
     };
   }
 
@@ -268,11 +291,13 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     this.#reclaim = null;
   }
 
-  #rollBack(): Promise<void> {
-    return this.rollback().then(
-      () => this.restore(),
-      () => this.#disconnect(),
-    );
+  #rollBack(beforeRelease?: () => Promise<void>): Promise<void> {
+    return this.rollback()
+      .finally(beforeRelease)
+      .then(
+        () => this.restore(),
+        () => this.#disconnect(),
+      );
   }
 
   async #disconnect(): Promise<void> {

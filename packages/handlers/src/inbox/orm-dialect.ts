@@ -35,7 +35,7 @@ export interface OrmSession {
   readonly server: string | null;
   record(records: Records, also?: Records): Promise<Found>;
   /** These two are as in `InboxConnection`. */
-  share?(): Promise<void>;
+  share?(longest: number): Promise<void>;
   unrecord(records: Records): Promise<void>;
   /**
    * Whether the connection is known to have been opened after this time.

@@ -17,7 +17,7 @@ import {
   isGuardGone,
   isInFailedTransaction,
   isRefusedCommit,
-  LIMIT_LOCK_WAITS,
+  limitShared,
   OPEN_GUARD,
   TRIP_GUARD,
 } from './postgres-guard.js';
@@ -130,8 +130,8 @@ class PostgresSession implements OrmSession {
     };
   }
 
-  async share(): Promise<void> {
-    await this.#sql(LIMIT_LOCK_WAITS);
+  async share(longest: number): Promise<void> {
+    await this.#sql(limitShared(longest));
   }
 
   unrecord(records: Records): Promise<void> {

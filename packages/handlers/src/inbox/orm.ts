@@ -1,6 +1,6 @@
 import type { Logger } from '@strandline/core';
 import type { Library } from './adapter.js';
-import type { Database, InboxConnection } from './database.js';
+import type { Database, InboxConnection, Records } from './database.js';
 import { configError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import type { OrmAddress } from './orm-address.js';
@@ -57,6 +57,16 @@ export class OrmDatabase<Tx> implements Database<Tx> {
 
   async open(): Promise<InboxConnection<Tx>> {
     return new OrmConnection(this.#parts ?? (await this.#explore()));
+  }
+
+  async tryLock(records: Records): Promise<void> {
+    const { dialect, name } = await this.table();
+    const { sql, end } = await this.#transactions.begin();
+    try {
+      await dialect.tryLock(sql, name, records);
+    } finally {
+      await end('rollback');
+    }
   }
 
   /** While transactions wait, the pool is evidently no larger than the most that it has served. */

@@ -22,10 +22,18 @@ export const HAS_GUARD = "EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE name =
 
 /**
  * For a shared transaction, which holds many locks. Postgres looks for a deadlock only after a second, ends one at a time, and may
- * choose the application's transaction as the victim. Giving up sooner avoids all three. A shorter limit of the client's stays.
+ * choose the application's transaction as the victim. Giving up sooner avoids all three.
+ *
+ * `statement_timeout` ends a statement that the inbox cannot cancel, as in a pool of one connection. It comes a second after the
+ * transaction is abandoned at the earliest, so an effect that catches its error commits nothing.
+ *
+ * A shorter limit of the client's stays.
  */
-export const LIMIT_LOCK_WAITS = `SELECT pg_catalog.set_config('lock_timeout', '250ms', true) AS setting
-  WHERE pg_catalog.current_setting('lock_timeout')::interval NOT BETWEEN '1ms' AND '250ms'`;
+export function limitShared(longest: number): string {
+  return `SELECT pg_catalog.set_config(name, most, true) AS setting
+    FROM (VALUES ('lock_timeout', '250ms'), ('statement_timeout', '${String(Math.ceil(longest) + 1_000)}ms')) AS limits (name, most)
+    WHERE pg_catalog.current_setting(name)::interval NOT BETWEEN '1ms' AND most::interval`;
+}
 
 /**
  * Always fails, and aborts the transaction. Part of a failed effect may go on, as in `Promise.all`. Its next statement then

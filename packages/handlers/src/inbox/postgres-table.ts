@@ -59,6 +59,13 @@ export const POSTGRES_TABLE: TableDialect = {
   deleteSome: (table, where, limit) =>
     `DELETE FROM ${table} WHERE (inbox, event) IN (SELECT inbox, event FROM ${table} WHERE ${where} LIMIT ${String(limit)})`,
 
+  // No query sees an uncommitted row. Only an insert meets it.
+  async tryLock(sql, table, { inbox, digests }) {
+    await sql("SET LOCAL lock_timeout = '1ms'");
+    await sql(`INSERT INTO ${table} (inbox, event, recorded_at) SELECT ${postgresLiteral(inbox)}, decode(digest, 'hex'), now()
+      FROM unnest('{${digests.join()}}'::text[]) AS digest ON CONFLICT (inbox, event) DO NOTHING`);
+  },
+
   async prune(sql, table, { inbox, settledBefore, keep, limit }) {
     // SKIP LOCKED would need the privilege to update, which the inbox's user does not get. Only another clean-up locks old records.
     const rows = await sql(

@@ -1,7 +1,9 @@
 import { EventEmitter } from 'node:events';
 import type { Pool, PoolClient } from 'pg';
 import {
+  DISCONNECTED,
   ignore,
+  type Abandonment,
   type Database,
   type Found,
   type InboxConnection,
@@ -9,7 +11,7 @@ import {
   type Records,
 } from './database.js';
 import type { ValidOptions } from './options.js';
-import { CLOSE_GUARD, commitFailure, isGuardGone, LIMIT_LOCK_WAITS, TRIP_GUARD } from './postgres-guard.js';
+import { CLOSE_GUARD, commitFailure, isGuardGone, limitShared, TRIP_GUARD } from './postgres-guard.js';
 import { deleteRecords, PostgresRecords, selectRelated } from './postgres-records.js';
 import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
 import { POSTGRES_TABLE } from './postgres-table.js';
@@ -40,13 +42,25 @@ export class PostgresDatabase implements Database<PoolClient> {
     return this.#table.prepare(this.#create);
   }
 
-  async open(): Promise<InboxConnection<PoolClient>> {
+  async open(): Promise<PostgresInboxConnection> {
     return new PostgresInboxConnection(
       await this.#pool.connect(),
       this.#pool,
       this.#table.name,
       this.#records,
     );
+  }
+
+  async tryLock(records: Records): Promise<void> {
+    const connection = await this.open();
+    try {
+      await connection.tx.query('BEGIN');
+      await POSTGRES_TABLE.tryLock(sqlOn(connection.tx), this.#table.name, records);
+    } finally {
+      await connection
+        .rollback()
+        .then(connection.release.bind(connection), connection.destroy.bind(connection));
+    }
   }
 
   get size(): number {
@@ -107,9 +121,9 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     return effect(this.tx);
   }
 
-  async share(): Promise<boolean> {
+  async share(longest: number): Promise<boolean> {
     this.#isShared = true;
-    await this.tx.query(LIMIT_LOCK_WAITS);
+    await this.tx.query(limitShared(longest));
     return true;
   }
 
@@ -182,14 +196,14 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     this.tx.release(true);
   }
 
-  abandon(): boolean {
+  abandon(): Abandonment {
     cancelStatement(this.tx);
     try {
       this.destroy();
     } catch {
       // The effect has released the client itself. A throw from an abort listener would end the process.
     }
-    return true;
+    return DISCONNECTED;
   }
 
   #removeListeners(): void {

@@ -29,14 +29,14 @@ export class SharedTransaction<Tx> {
   }
 
   readonly apply = async (tx: Tx, events: readonly OutboxEvent[], open: OpenTransaction): Promise<void> => {
-    if (!(await open.connection.share())) {
+    const { lastStart, longest } = timeLimits(this.#call.handlerTimeout);
+    if (!(await open.connection.share(longest))) {
       this.#pace.stopSharing();
       throw new Error(
         'shareTransactions is off until a restart, because the user lacks DELETE on the inbox table. strandline doctor prints the grant.',
       );
     }
     open.abort.throwIfAborted();
-    const { lastStart, longest } = timeLimits(this.#call.handlerTimeout);
     const startedAt = performance.now();
     const timer = setTimeout(this.#abandon, longest, longest);
     try {

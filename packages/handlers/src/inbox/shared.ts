@@ -133,7 +133,14 @@ export class SharingInbox<Tx> {
     call: SharedCall,
   ): readonly OutboxEvent[] {
     if (isAbandoned) return [];
-    if (deferralOf(error) !== null && isInboxWait(error)) throw error;
+    if (deferralOf(error) !== null && isInboxWait(error)) {
+      const waiting = events.filter((event) => this.#inbox.isInAbandoned(event));
+      if (waiting.length === 0) throw error;
+      // Deferred together, the others would come back with them, and wait as long.
+      for (const event of waiting) call.isolate(event);
+      call.putBack(events);
+      return [];
+    }
     const hasConflict = isConflict(error);
     if (hasConflict) this.#conflict(ctx);
     else this.pace.failed(events.length);

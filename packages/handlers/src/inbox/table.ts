@@ -28,6 +28,12 @@ export interface TableDialect {
   identity(table: TableName): string;
   /** A statement that deletes at most `limit` of the rows that match. */
   deleteSome(table: string, where: string, limit: number): string;
+  /** Fails without waiting if an open transaction has inserted one of the records. It runs in a transaction that must be rolled back. */
+  tryLock(
+    sql: Sql,
+    table: string,
+    records: { readonly inbox: string; readonly digests: readonly string[] },
+  ): Promise<void>;
   /** Deletes the oldest expired records, and returns their number. */
   prune(sql: Sql, table: string, pruning: Pruning): Promise<number>;
 }

@@ -13,6 +13,8 @@ export interface Turn {
    * @param poolSize as it is known now
    */
   leaveMore(poolSize: number): void;
+  /** Delays the end of a turn that has begun. */
+  keepUntil(done: Promise<void>): void;
   /** Ends the turn, or the wait for it. Idempotent. */
   end(): void;
 }
@@ -43,30 +45,35 @@ export class Turns {
     let begin: (() => void) | null = null;
     let ready: Promise<void> | null = null;
     let hasEnded = false;
+    let kept: Promise<void> | null = null;
     const limit = this.#limit;
     if (this.#hasRoom) this.#running += 1;
     else ready = new Promise((resolve) => this.#waiting.add((begin = resolve)));
     const end = (): void => {
       if (hasEnded) return;
       hasEnded = true;
-      if (begin === null || !this.#waiting.delete(begin)) this.#pass();
+      if (kept !== null) void kept.then(this.#pass);
+      else if (begin === null || !this.#waiting.delete(begin)) this.#pass();
+    };
+    const keepUntil = (done: Promise<void>): void => {
+      kept = done;
     };
     const leaveMore = (poolSize: number): void => {
       this.#limit = Math.max(Math.min(this.#limit, limit - 1, poolSize - 1), Math.ceil(poolSize / 2));
     };
-    return { ready, leaveMore, end };
+    return { ready, leaveMore, keepUntil, end };
   }
 
   get #hasRoom(): boolean {
     return this.#running < this.#limit;
   }
 
-  #pass(): void {
+  readonly #pass = (): void => {
     this.#running -= 1;
     const [next] = this.#waiting;
     if (next === undefined || !this.#hasRoom) return;
     this.#waiting.delete(next);
     this.#running += 1;
     next();
-  }
+  };
 }
