@@ -16,10 +16,13 @@ export interface UnitOfWork {
 
 export const EXPIRED = new Error('The transaction has expired.');
 
-export function unitOfWork<Tx>(
-  library: InboxAdapter<Tx>,
-  { isHidden = false } = {},
-): InboxAdapter<UnitOfWork> {
+/**
+ * How an adapter's `tx` has its connection: as a property, in a closure, or in a closure that passes each statement on later, so that
+ * the inbox cannot find it.
+ */
+export type Reach = 'shown' | 'enclosed' | 'hidden';
+
+export function unitOfWork<Tx>(library: InboxAdapter<Tx>, reach: Reach = 'shown'): InboxAdapter<UnitOfWork> {
   return {
     runSql: ({ run }, sql) => run(sql),
     transaction(work) {
@@ -30,8 +33,9 @@ export function unitOfWork<Tx>(
             reject(EXPIRED);
             return Promise.allSettled([ended]);
           };
-          const run: Run = async (sql) => library.runSql(tx, sql);
-          work({ run, pending, expire, inner: isHidden ? null : tx }).then(resolve, reject);
+          const run: Run = async (sql) =>
+            library.runSql(tx, reach === 'hidden' ? await Promise.resolve(sql) : sql);
+          work({ run, pending, expire, inner: reach === 'shown' ? tx : null }).then(resolve, reject);
         });
         for (const write of pending) await write();
       });

@@ -4,6 +4,12 @@ export interface InboxAdapter<Tx> {
   transaction(work: (tx: Tx) => Promise<void>): PromiseLike<unknown>;
   /** Runs one statement, which has no parameters, in that transaction. Resolves with `rows`, `[rows, …]` or `{ rows }`. */
   runSql(tx: Tx, sql: string): PromiseLike<unknown>;
+  /**
+   * False declares that `transaction` writes nothing between the end of `work` and its COMMIT. On MySQL, the inbox then commits in one
+   * step even if it cannot find the adapter's connection. If the adapter does write there, a failure or crash loses those writes.
+   * Default true.
+   */
+  readonly writesAtCommit?: boolean;
 }
 
 /** An adapter, with what the inbox knows beyond that of the libraries that it recognizes. */

@@ -1,12 +1,19 @@
+import { EventEmitter } from 'node:events';
+
 export type Method = (...args: unknown[]) => unknown;
 /** Returns the promise for which the call must wait, or null. */
-type CallListener = (args: readonly unknown[]) => Promise<void> | null;
+type CallListener = (args: readonly unknown[], receiver: unknown) => Promise<void> | null;
 
 /** By the function that stands in for a method. */
 const wrappers = new WeakMap<
   Method,
   { readonly listeners: Set<CallListener>; readonly unwrap: () => void }
 >();
+
+/** mysql2's methods with a callback return an emitter, whose `then` throws. */
+function awaitable(result: unknown): unknown {
+  return result instanceof EventEmitter ? undefined : result;
+}
 
 /** Replaces the method for as long as it has a listener. Returns the function that removes this one. */
 export function beforeCall(owner: object, name: PropertyKey, listener: CallListener): () => void {
@@ -18,8 +25,8 @@ export function beforeCall(owner: object, name: PropertyKey, listener: CallListe
   };
   function wrapper(this: unknown, ...args: unknown[]): unknown {
     for (const each of listeners) {
-      const wait = each(args);
-      if (wait !== null) return wait.then(() => original.apply(this, args));
+      const wait = each(args, this);
+      if (wait !== null) return wait.then(() => awaitable(original.apply(this, args)));
     }
     return original.apply(this, args);
   }

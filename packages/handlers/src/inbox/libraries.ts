@@ -235,6 +235,7 @@ function adapted(adapter: InboxAdapter<unknown>): Library {
     transaction: (work) => adapter.transaction(work),
     runSql: (tx, sql) => adapter.runSql(tx, sql),
     mayWriteAtCommit: true,
+    writesAtCommit: adapter.writesAtCommit !== false,
     mayEndUnasked: true,
   };
 }

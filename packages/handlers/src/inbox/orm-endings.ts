@@ -123,11 +123,23 @@ function siteWithin(tx: unknown): Site | Kysely | null {
   return owners.size === 1 ? (sites[0] ?? null) : null;
 }
 
+/** For mysql2's own connection. A query without a callback returns an emitter, and cannot be made to wait. */
+function driverSite(owner: object | undefined): Site | null {
+  const query = (...args: unknown[]): Ending | null =>
+    typeof args.at(-1) === 'function' ? endingOf(args[0]) : null;
+  return owner === undefined ? null : { owner, methods: { ...BY_NAME, ...BY_QUERY, query, execute: query } };
+}
+
 /**
  * Calls the listener before the library ends this transaction, or never if the library is unknown.
+ * @param findHidden returns the mysql2 connection of a transaction that does not show it
  * @returns the function that removes the listener
  */
-export function watchEnding(tx: unknown, listener: EndingListener): () => void {
+export function watchEnding(
+  tx: unknown,
+  listener: EndingListener,
+  findHidden: () => object | undefined,
+): () => void {
   let removals: (() => void)[] | null = [];
   const watch = ({ owner, methods, expiresAt, expire = ignore }: Site): void => {
     if (expiresAt !== undefined) {
@@ -155,7 +167,7 @@ export function watchEnding(tx: unknown, listener: EndingListener): () => void {
     return Promise.resolve();
   };
   try {
-    const site = siteOf(tx) ?? siteWithin(tx);
+    const site = siteOf(tx) ?? siteWithin(tx) ?? driverSite(findHidden());
     if (site !== null && 'owner' in site) watch(site);
     else site?.getExecutor().provideConnection(watchKysely).catch(ignore);
   } catch {

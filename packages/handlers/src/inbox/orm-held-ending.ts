@@ -1,5 +1,6 @@
 import { withDeadline } from '@strandline/core/timing';
 import { ignore, SIDE_TIMEOUT, sideTimedOut } from './database.js';
+import type { FindConnection } from './mysql2-connection.js';
 import { watchEnding, type Ending } from './orm-endings.js';
 import type { OrmTransaction } from './orm-transactions.js';
 
@@ -22,9 +23,13 @@ export class HeldEnding {
   readonly #unwatch: () => void;
 
   /** @param onUnasked runs before an ending while the callback is still working, and before a release without an ending */
-  constructor(transaction: OrmTransaction<unknown>, onUnasked: (ending: Ending) => Promise<void> | null) {
+  constructor(
+    transaction: OrmTransaction<unknown>,
+    find: FindConnection,
+    onUnasked: (ending: Ending) => Promise<void> | null,
+  ) {
     this.#transaction = transaction;
-    this.#unwatch = watchEnding(transaction.tx, (ending) => {
+    const listener = (ending: Ending): Promise<void> | null => {
       if (this.#state === 'working' || ending === 'release') return onUnasked(ending);
       if (this.#state === 'passing') {
         this.#unwatch();
@@ -33,7 +38,8 @@ export class HeldEnding {
       this.held ??= ending;
       this.#onHeld();
       return this.#passed;
-    });
+    };
+    this.#unwatch = watchEnding(transaction.tx, listener, () => find(transaction.sql));
     transaction.ended.then(this.#unwatch, this.#unwatch);
   }
 
@@ -65,9 +71,10 @@ export class HeldEnding {
  */
 export async function canHoldCommit(
   transaction: OrmTransaction<unknown>,
+  find: FindConnection,
   isOpen: () => Promise<boolean>,
 ): Promise<boolean> {
-  const ending = new HeldEnding(transaction, () => null);
+  const ending = new HeldEnding(transaction, find, () => null);
   const canHold =
     (await ending.finishWork()) === 'commit' &&
     (await withDeadline(SIDE_TIMEOUT, isOpen(), sideTimedOut).catch(() => false));

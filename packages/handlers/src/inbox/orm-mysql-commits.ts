@@ -27,7 +27,7 @@ export class HeldSession extends MysqlSession {
 
   constructor(transaction: OrmTransaction<unknown>, table: string, orm: MysqlOrm) {
     super(transaction, table, orm);
-    this.#ending = new HeldEnding(transaction, (ending) =>
+    this.#ending = new HeldEnding(transaction, orm.findConnection, (ending) =>
       orm.mayEndUnasked || ending === 'release' ? this.#closeBefore(ending) : null,
     );
   }

@@ -7,6 +7,7 @@ import { deleteMark } from './mysql-marks.js';
 import { deleteRecords, firstsOf, insertRecords, refuseMarked, type RecordSession } from './mysql-records.js';
 import { literal } from './mysql-send.js';
 import { isReadOnly } from './mysql-servers.js';
+import type { FindConnection } from './mysql2-connection.js';
 import type { OrmSession } from './orm-dialect.js';
 import type { OrmTransaction } from './orm-transactions.js';
 import type { Sql } from './sql.js';
@@ -32,6 +33,7 @@ export interface MysqlOrm {
   readonly newestIds: Map<string, NewestId>;
   /** As in `Library`. */
   readonly mayEndUnasked: boolean;
+  readonly findConnection: FindConnection;
   readonly begin: () => Promise<OrmTransaction<unknown>>;
 }
 

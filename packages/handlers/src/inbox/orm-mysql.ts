@@ -2,6 +2,7 @@ import { backquoteTable, errnoOf, ownDatabaseOf } from '@strandline/sql';
 import type { Library } from './adapter.js';
 import { literal } from './mysql-send.js';
 import { MYSQL_TABLE } from './mysql-table.js';
+import { mysql2Finder } from './mysql2-connection.js';
 import type { OrmDialect } from './orm-dialect.js';
 import { canHoldCommit } from './orm-held-ending.js';
 import { HeldSession, TwoStepSession } from './orm-mysql-commits.js';
@@ -13,7 +14,8 @@ const IN_TRANSACTION = 1568;
 
 const TWO_STEPS =
   "The inbox does not recognize this adapter's transaction, so on MySQL it commits in two steps. A failure or crash between them stops the event with INBOX_ENDED. " +
-  "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property.";
+  "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property. " +
+  'Or, if the adapter writes nothing between the end of work() and its COMMIT, add writesAtCommit: false to it.';
 
 export function isInMysqlTransaction(sql: Sql): Promise<boolean> {
   return sql('SET TRANSACTION READ WRITE').then(
@@ -37,13 +39,16 @@ export async function ormMysql<Tx>(
     readOnly: hasName ? 'transaction_read_only' : 'tx_read_only',
     newestIds: new Map(),
     mayEndUnasked: library.mayEndUnasked === true,
+    findConnection: mysql2Finder(),
     begin,
   };
   let Session = MysqlSession;
-  if (library.mayWriteAtCommit === true)
-    Session = (await canHoldCommit(trial, () => isInMysqlTransaction(trial.sql)))
-      ? HeldSession
-      : TwoStepSession;
+  if (library.mayWriteAtCommit === true) {
+    // A held COMMIT is right whatever the adapter declares.
+    if (await canHoldCommit(trial, orm.findConnection, () => isInMysqlTransaction(trial.sql)))
+      Session = HeldSession;
+    else if (library.writesAtCommit !== false) Session = TwoStepSession;
+  }
   return {
     kind: 'mysql',
     table: MYSQL_TABLE,
