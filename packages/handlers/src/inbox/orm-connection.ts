@@ -291,13 +291,10 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     this.#reclaim = null;
   }
 
-  #rollBack(beforeRelease?: () => Promise<void>): Promise<void> {
-    return this.rollback()
-      .finally(beforeRelease)
-      .then(
-        () => this.restore(),
-        () => this.#disconnect(),
-      );
+  async #rollBack(beforeRelease?: () => Promise<void>): Promise<void> {
+    const [{ status }] = await Promise.allSettled([this.rollback()]);
+    await beforeRelease?.();
+    await (status === 'fulfilled' ? this.restore() : this.#disconnect());
   }
 
   async #disconnect(): Promise<void> {
