@@ -47,6 +47,8 @@ const NAMES = [
   'release eaeb910 on mysql its checkpoint replaces a lost offset',
   'checks of release eaeb910 on mariadb a lost log is repaired beside its table mark',
   'rebuilds of release eaeb910 on mysql its killed rebuild of all keys starts over',
+  'checks of release 9cf288a on mysql its unfinished comparison continues',
+  'ids of release 9cf288a on mysql a repair repeats none of its expired events',
   ...Object.values(FEATURES).flatMap(({ tests }) => tests),
 ];
 

@@ -79,8 +79,8 @@ export class GoldenDatabase implements AsyncDisposable {
       : this.library.inbox(this.#pool, effect);
   }
 
-  /** Where an inbox on an ORM keeps its table. */
-  get ormSchema(): string {
+  /** Where an inbox on an ORM keeps its table, and a pipeline with `defaults` its SQL store. */
+  get ownSchema(): string {
     return this.kind === 'postgres' ? 'strandline' : `strandline_${DATABASE}`;
   }
 

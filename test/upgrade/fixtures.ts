@@ -7,6 +7,7 @@ import type {
   InstanceReport,
   Offset,
   OffsetStore,
+  RememberedId,
   ReplacedOffset,
 } from '@strandline/core';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -86,6 +87,8 @@ export interface StoredPipeline {
   readonly storeServer?: string;
   /** The part of the log that the pipeline has yet to read. Absent if that has no event. */
   readonly log?: UnreadLog;
+  /** Only for a pipeline with `defaults`: the statements of its set-up, which need the outbox and precede the rest of the dump. */
+  readonly setup?: readonly string[];
 }
 
 export interface UnreadLog {
@@ -144,7 +147,8 @@ export interface ChecksFixture {
 
 /** `generate/ids.ts` describes these pipelines. */
 export interface IdsFixture {
-  readonly remembered: StoredPipeline;
+  /** `stamped` is absent before 9cf288a. */
+  readonly remembered: StoredPipeline & { readonly stamped?: readonly RememberedId[] };
   readonly corrected: StoredPipeline;
   readonly ormInbox: StoredPipeline & {
     readonly events: readonly EventRecord[];
@@ -152,10 +156,26 @@ export interface IdsFixture {
   };
 }
 
+/** `generate/environments.ts` describes these pipelines. */
+export interface EnvironmentsFixture {
+  readonly prepared: StoredPipeline;
+  readonly planned: StoredPipeline;
+  readonly running: StoredPipeline;
+}
+
+export interface DefaultsFixture {
+  readonly yaml: readonly string[];
+  /** By the name of a pipeline in that file or in `defaults.ts`. */
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly slots: readonly { readonly pipeline: string; readonly database: string; readonly slot: string }[];
+}
+
 export interface RelaysFixture {
   readonly events: readonly EventRecord[];
   /** By the name of a relay in `relays.ts`: the messages of a live delivery, and then those of a replay. */
   readonly messages: Readonly<Record<string, readonly unknown[]>>;
+  /** Likewise, the messages of a rebuild. Absent before 9cf288a. */
+  readonly rebuilds?: Readonly<Record<string, readonly unknown[]>>;
   /** The partition of each key in a Kafka topic with `count` partitions. */
   readonly partitions: readonly {
     readonly key: string;
@@ -194,6 +214,10 @@ export interface Fixtures {
   readonly 'postgres-ids': IdsFixture;
   readonly 'mysql-ids': IdsFixture;
   readonly 'mariadb-ids': IdsFixture;
+  readonly 'postgres-environments': EnvironmentsFixture;
+  readonly 'mysql-environments': EnvironmentsFixture;
+  readonly 'mariadb-environments': EnvironmentsFixture;
+  readonly defaults: DefaultsFixture;
   readonly relays: RelaysFixture;
   readonly yaml: YamlFixture;
 }

@@ -1,5 +1,5 @@
 // The generator runs these with a release, and the tests with the working tree.
-import type { HistoryEntry, Offset } from '@strandline/core';
+import type { HistoryEntry, Offset, RememberedId } from '@strandline/core';
 import assert from 'node:assert/strict';
 import type {
   DeadLetterStore,
@@ -16,6 +16,8 @@ import { PIPELINE } from './fixtures.js';
 
 export const OUTBOX_DDL =
   'create table outbox (id bigint primary key, k varchar(20), type varchar(20), payload text)';
+
+export const OUTBOX = { table: 'outbox', id: 'id', key: 'k', type: 'type', payload: 'payload' } as const;
 
 /** A replay of several keys, of which the first has no event. */
 export function keyReplay(fillers: Readonly<Record<number, string>> = {}): ReplayOptions {
@@ -64,8 +66,7 @@ export class RecoveryPipeline {
       name: PIPELINE,
       source: this.source(),
       offsets: library.memoryOffsets({ storage: this.storage }),
-      deadLetters: this.store(),
-      history: {},
+      ...this.stateOptions(),
       log: new TestLog(),
       retry: { attempts: 1 },
       handle: (event: OutboxEvent, { replay }) => {
@@ -79,6 +80,11 @@ export class RecoveryPipeline {
     });
     pipeline.finished.catch(() => undefined);
     return pipeline;
+  }
+
+  /** The options that give it a SQL store and a history. */
+  protected stateOptions(): Partial<PipelineOptions> {
+    return { deadLetters: this.store(), history: {} };
   }
 
   /** With the hook that a rebuild needs. */
@@ -112,6 +118,16 @@ export class RecoveryPipeline {
     });
   }
 
+  /** The ids that have expired from the history, with their checksums and key stamps. */
+  rememberedIds(): Promise<RememberedId[]> {
+    return this.withStore(async (store) => {
+      const history = store.history?.('required') ?? assert.fail('the store has no history');
+      const found: RememberedId[] = [];
+      for await (const page of history.rememberedChecksums(PIPELINE)) found.push(...page);
+      return found;
+    });
+  }
+
   async historyVersion(): Promise<number> {
     return Number((await this.db.run('select version from strandline_history_owners'))[0]?.['version']);
   }
@@ -123,7 +139,7 @@ export class RecoveryPipeline {
 
   source(key = 'k'): Pipeline['source'] {
     const { library, kind, url } = this.db;
-    const outbox = { table: 'outbox', id: 'id', key, type: 'type', payload: 'payload' };
+    const outbox = { ...OUTBOX, key };
     return (kind === 'postgres' ? library.postgres : library.mysql)({ url, outbox, start: 'now' });
   }
 

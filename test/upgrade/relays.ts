@@ -1,18 +1,25 @@
 // The generator runs these with a release, and the tests with the working tree.
 import { Reader, readRecordsBatch } from '@platformatic/kafka';
-import { EventEmitter } from 'node:events';
-import type { BrokerRelay, HandlerContext, KafkaRelay, OutboxEvent, RelayKafkaOptions } from 'strandline';
+import { EventEmitter, once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import type { HandlerContext, OutboxEvent, RelayKafkaOptions } from 'strandline';
 import type * as Testing from 'strandline/testing';
 import { ScriptedBroker } from '../../packages/kafka/test/relay/scripted-broker.js';
 import type { Library } from './database.js';
 import { PIPELINE } from './fixtures.js';
 
-type Send = (relay: BrokerRelay | KafkaRelay) => Promise<void>;
+type Relay = ((event: OutboxEvent, ctx: HandlerContext) => Promise<void>) & { close(): Promise<void> };
+type Send = (relay: Relay) => Promise<void>;
 
 /** Creates a relay whose client records what it is given, has `send` use it, and returns the record. */
 type Capture = (library: Library, send: Send) => Promise<unknown[]>;
 
+const RUN = '6f1c2a52-0000-4000-8000-000000000000';
 const copyHeaders = ['tenant', 'big'];
+/** Headers of a webhook's request that do not follow from its event. */
+const VARYING = new Set(['host', 'connection', 'webhook-timestamp']);
 /** Each request has one entry. */
 const ACCEPTED = { Successful: [{ Id: '0' }] };
 
@@ -125,6 +132,26 @@ function kafka(options: Partial<RelayKafkaOptions>): Capture {
   };
 }
 
+/** Nor does a webhook, so its requests are read by a receiver. */
+function webhook(create: (library: Library, options: { url: string; secret: null }) => Relay): Capture {
+  return async (library, send) => {
+    const sent: unknown[] = [];
+    await using receiver = createServer((request, response) => {
+      const headers = Object.fromEntries(
+        Object.entries(request.headers).filter(([name]) => !VARYING.has(name)),
+      );
+      void buffer(request).then((body) => {
+        sent.push({ headers, body: textOf(body) });
+        response.end();
+      });
+    });
+    await once(receiver.listen(0, '127.0.0.1'), 'listening');
+    const { port } = receiver.address() as AddressInfo;
+    await send(create(library, { url: `http://127.0.0.1:${String(port)}`, secret: null }));
+    return sent;
+  };
+}
+
 export const RELAYS: Readonly<Record<string, Capture>> = {
   sqs,
   sns,
@@ -137,6 +164,13 @@ export const RELAYS: Readonly<Record<string, Capture>> = {
     valueConverter: 'json',
     tombstoneOnEmptyPayload: true,
   }),
+  webhook: webhook((library, options) => library.webhook(options)),
+  'a webhook for payloads': webhook((library, options) => library.webhook({ ...options, body: 'payload' })),
+  'a webhook for batches': webhook((library, options) => {
+    const batch = library.webhookBatch(options);
+    const send = (event: OutboxEvent, ctx: HandlerContext): Promise<void> => batch([event], ctx);
+    return Object.assign(send, { close: () => batch.close() });
+  }),
 };
 
 /** Sends the events one at a time: all of them live, and then the first in a replay. */
@@ -144,12 +178,30 @@ export function sending(events: readonly OutboxEvent[], { testContext }: typeof 
   const replay: Partial<HandlerContext> = {
     pipeline: `${PIPELINE}-replay`,
     replay: true,
-    replayRun: { id: '6f1c2a52-0000-4000-8000-000000000000', rebuilds: null },
+    replayRun: { id: RUN, rebuilds: null },
   };
   return async (relay) => {
     try {
       for (const event of events) await relay(event, testContext({ event, pipeline: PIPELINE }));
       for (const event of events.slice(0, 1)) await relay(event, testContext({ event, ...replay }));
+    } finally {
+      await relay.close();
+    }
+  };
+}
+
+/** Sends the first event as a rebuild does: as one that was handled, as a pending one, and as a parked one that others have overtaken. */
+export function rebuilding(events: readonly OutboxEvent[], { testContext }: typeof Testing): Send {
+  const run = { id: RUN, rebuilds: PIPELINE, isRebuild: true } as const;
+  const contexts: Partial<HandlerContext>[] = [
+    { pipeline: `${PIPELINE}-replay`, replay: true, replayRun: run },
+    { pipeline: PIPELINE, replayRun: run },
+    { pipeline: PIPELINE, replayRun: { ...run, isOvertaken: true } },
+  ];
+  return async (relay) => {
+    try {
+      for (const event of events.slice(0, 1))
+        for (const ctx of contexts) await relay(event, testContext({ event, ...ctx }));
     } finally {
       await relay.close();
     }

@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { TestLog } from '../kit/src/test-log.js';
 import { continueBinlog, continueWal } from './continue-log.js';
 import type { GoldenDatabase } from './database.js';
+import { EnvironmentPipeline } from './environment-pipeline.js';
 import { PIPELINE, type StoredPipeline, type UnreadLog } from './fixtures.js';
-import { RecoveryPipeline } from './recovery-pipeline.js';
+import { OUTBOX, RecoveryPipeline } from './recovery-pipeline.js';
 import { withField } from './stored-text.js';
 
 /** Fields of a Postgres identity that cannot be set on another server. */
@@ -38,7 +39,9 @@ const MYSQL_NAME = `select concat(@@server_id, if(@@innodb_flush_log_at_trx_comm
  * It takes the place of the fixture's `storeServer`. Without that field, the pipeline sees a failover of its SQL store.
  */
 export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promise<RecoveryPipeline> {
-  const { identity, watermark, completed } = golden.offsets[PIPELINE] ?? assert.fail('no offset');
+  // With `defaults`, the name has a scope.
+  const name = Object.keys(golden.offsets).find((one) => one.startsWith(`${PIPELINE}/`)) ?? PIPELINE;
+  const { identity, watermark, completed } = golden.offsets[name] ?? assert.fail('no offset');
   // A new event at a position inside a completed range would count as settled.
   const through = inLog(completed.at(-1)?.last ?? watermark);
   const log = golden.log ?? { after: inLog(watermark), events: [], through };
@@ -46,13 +49,33 @@ export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promi
   const { offsets, bookmarks = [] } = await (db.kind === 'postgres'
     ? intoPostgres(db, stored, identity, log)
     : intoMysql(db, stored, identity, log));
-  // Otherwise the history would expire as the fixture ages.
+  const schema = golden.setup === undefined ? '' : `${db.ownSchema}.`;
+  // Otherwise the history would expire as the fixture ages. A pipeline that has delivered nothing has no history yet.
   for (const table of ['strandline_history_segments', 'strandline_history_spans'])
-    await db.run(`update ${table} set written_at = ${String(Date.now())}`);
+    if (golden.dump.some((statement) => statement.includes(table)))
+      await db.run(`update ${schema}${table} set written_at = ${String(Date.now())}`);
   const storage = new Map(Object.entries(offsets));
   for (const bookmark of bookmarks)
-    await db.library.memoryOffsets({ storage }).bookmarks.create(PIPELINE, bookmark);
-  return new RecoveryPipeline(db, storage);
+    await db.library.memoryOffsets({ storage }).bookmarks.create(name, bookmark);
+  return new (golden.setup === undefined ? RecoveryPipeline : EnvironmentPipeline)(db, storage);
+}
+
+/** Loads a fixture that has no position yet, and leaves the server's log as it is. */
+export async function restoreTables(db: GoldenDatabase, golden: StoredPipeline): Promise<void> {
+  await restoreOutbox(db, golden);
+  await restoreStore(db, golden);
+}
+
+function isOutbox(statement: string): boolean {
+  return /^(create table|insert into) `?outbox`? /i.test(statement);
+}
+
+async function restoreOutbox(db: GoldenDatabase, { dump, setup = [] }: StoredPipeline): Promise<void> {
+  for (const statement of [...dump.filter(isOutbox), ...setup]) await db.run(statement);
+}
+
+async function restoreStore(db: GoldenDatabase, { dump }: StoredPipeline): Promise<void> {
+  for (const statement of dump.filter((one) => !isOutbox(one))) await db.run(statement);
 }
 
 /** A row of a repair or of a `startFrom` plan ends with the position after which the log continues. */
@@ -77,7 +100,7 @@ async function intoMysql(
   log: UnreadLog,
 ): Promise<StoredPipeline> {
   const stored = db.kind === 'mariadb' ? await withMariadbServer(db, golden, from) : golden;
-  for (const statement of stored.dump) await db.run(statement);
+  await restoreTables(db, stored);
   await continueBinlog(db, log);
   return stored;
 }
@@ -101,24 +124,24 @@ async function intoPostgres(
   from: SourceIdentity,
   log: UnreadLog,
 ): Promise<StoredPipeline> {
-  const isOutbox = (statement: string): boolean => /^(create table|insert into) outbox /.test(statement);
-  for (const statement of golden.dump.filter(isOutbox)) await db.run(statement);
-  const to = await createSlot(db);
+  const slot = from['slot'] ?? assert.fail('no slot');
+  await restoreOutbox(db, golden);
+  const to = await createSlot(db, slot);
   const stored = LOCAL_FIELDS.filter((field) => field in from).reduce(
     (done, field) => withField(done, field, from[field] ?? '', to[field] ?? ''),
     golden,
   );
-  for (const statement of stored.dump.filter((one) => !isOutbox(one))) await db.run(statement);
-  await continueWal(db, from['slot'] ?? '', log);
+  await restoreStore(db, stored);
+  await continueWal(db, slot, log);
   return stored;
 }
 
-/** Also creates the publication. Returns the identity that names them. */
-async function createSlot(db: GoldenDatabase): Promise<SourceIdentity> {
+/** Also creates the publication, unless a set-up has. Returns the identity that names them. */
+async function createSlot(db: GoldenDatabase, slot: string): Promise<SourceIdentity> {
   const storage = new Map<string, Offset>();
   await using pipeline = db.library.definePipeline({
     name: PIPELINE,
-    source: new RecoveryPipeline(db).source(),
+    source: db.library.postgres({ url: db.url, outbox: OUTBOX, start: 'now', slot }),
     offsets: db.library.memoryOffsets({ storage }),
     log: new TestLog(),
     handle: () => undefined,

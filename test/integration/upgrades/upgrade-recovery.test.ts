@@ -1,12 +1,12 @@
 import { databaseKinds, TestLog, waitUntil } from '@strandline/test-kit';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { loadConfig } from '../../../packages/cli/src/config/load-config.js';
+import { loadYaml } from '../../upgrade/defaults.js';
 import { fixture, releases } from '../../upgrade/fixtures.js';
+import { skip } from '../../upgrade/generate/stage.js';
 import { untilParked } from '../../upgrade/recovery-pipeline.js';
-import { expectWhole, restorer } from './upgrade-stage.js';
+import { searchable } from '../../upgrade/stored-text.js';
+import { expectWhole, restorer, verified } from './upgrade-stage.js';
 
 const restored = restorer();
 
@@ -89,6 +89,17 @@ describe.each(releases('yaml'))('release %s', (release) => {
       expect(await rowsLeft()).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);
     });
 
+    if (searchable(replaying).includes('sampleKeys:'))
+      test('its sample of keys shows that a new row has taken an id from before the history', async () => {
+        const golden = await restored(kind, replaying);
+        await golden.db.run('delete from outbox where id = 1');
+        await skip(golden, { 1: 'v' });
+        expect(await verified(golden)).toMatchObject({
+          verdict: 'unknown',
+          doubts: [{ code: 'unrecorded' }],
+        });
+      });
+
     if (hasOldHistory)
       test('a start converts its history to chunks, with the same entries', async () => {
         const golden = await restored(kind, replaying);
@@ -122,13 +133,7 @@ describe.each(releases('yaml'))('release %s', (release) => {
 
   test('its strandline.yaml is accepted', async () => {
     const { lines, pipelines } = fixture(release, 'yaml');
-    const directory = mkdtempSync(path.join(tmpdir(), 'strandline-upgrade-'));
-    onTestFinished(() => {
-      rmSync(directory, { recursive: true });
-    });
-    const file = path.join(directory, 'strandline.yaml');
-    writeFileSync(file, lines.join('\n'));
-    const loaded = await loadConfig(file);
+    const loaded = await loadYaml(loadConfig, lines);
     expect(loaded.map(({ name, source }) => ({ name, source: source.name }))).toEqual(pipelines);
   });
 });

@@ -1,6 +1,7 @@
 import { recordOf, type EventRecord } from '@strandline/core';
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { InboxAdapter } from 'strandline';
 import { waitUntil } from '../../kit/src/wait-until.js';
 import type { IdsFixture, StoredPipeline } from '../fixtures.js';
 import { untilParked, type RecoveryPipeline } from '../recovery-pipeline.js';
@@ -17,7 +18,7 @@ export async function idsFixture(stage: Stage): Promise<IdsFixture> {
 }
 
 /** Rows 1, 2 and 3 have expired from the history, which has no entry left. They are still in the table. */
-async function remembered(golden: RecoveryPipeline): Promise<StoredPipeline> {
+async function remembered(golden: RecoveryPipeline): Promise<IdsFixture['remembered']> {
   await deliver(golden, { 1: 'a', 2: 'b', 3: 'c' });
   await ageHistory(golden);
   {
@@ -26,7 +27,9 @@ async function remembered(golden: RecoveryPipeline): Promise<StoredPipeline> {
     await untilExpired(golden);
   }
   assert.deepEqual(await golden.entries(), []);
-  return assertContains(await stored(golden), /expired key digests:/);
+  const stamped = await golden.rememberedIds();
+  assert.equal(stamped.filter(({ stamp }) => stamp !== undefined).length, 3);
+  return { stamped, ...assertContains(await stored(golden), /expired key digests:/) };
 }
 
 /**
@@ -69,10 +72,10 @@ async function corrected(golden: RecoveryPipeline): Promise<StoredPipeline> {
  */
 async function ormInbox(golden: RecoveryPipeline): Promise<IdsFixture['ormInbox']> {
   const { db } = golden;
-  const [schema, table] = [`create schema ${db.ormSchema}`, `${db.ormSchema}.strandline_inbox`];
+  const [schema, table] = [`create schema ${db.ownSchema}`, `${db.ownSchema}.strandline_inbox`];
   await db.run(schema);
   const events: EventRecord[] = [];
-  const handle = db.library.inbox(db.adapter(), async (tx, event) => {
+  const handle = db.library.inbox(hidingConnection(db.adapter()), async (tx, event) => {
     events.push(recordOf(event));
     if (event.id === '1') return;
     await tx.query('commit');
@@ -91,4 +94,16 @@ async function ormInbox(golden: RecoveryPipeline): Promise<IdsFixture['ormInbox'
   const inboxDump = [schema, ...(await dump(db, [table]))];
   assert.equal(/X'0{16}/.test(inboxDump.join()), db.kind !== 'postgres');
   return { events, inboxDump, ...(await stored(golden)) };
+}
+
+interface Querying {
+  query(sql: string): Promise<unknown>;
+}
+
+/** An inbox that finds the connection in `tx` closes it before the effect's COMMIT, which leaves no mark. */
+function hidingConnection(adapter: InboxAdapter<Querying>): InboxAdapter<Querying> {
+  return {
+    transaction: (work) => adapter.transaction((tx) => work({ query: (sql) => tx.query(sql) })),
+    runSql: (tx, sql) => tx.query(sql),
+  };
 }

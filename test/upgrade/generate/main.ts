@@ -6,6 +6,7 @@ import type { Kind, Library } from '../database.js';
 import {
   FIXTURES,
   type ChecksFixture,
+  type EnvironmentsFixture,
   type Fixtures,
   type IdsFixture,
   type PlansFixture,
@@ -15,6 +16,8 @@ import {
 } from '../fixtures.js';
 import { checksFixture } from './checks.js';
 import { databaseFixture } from './databases.js';
+import { defaultsFixture } from './defaults.js';
+import { environmentsFixture } from './environments.js';
 import { idsFixture } from './ids.js';
 import { kafkaFixture } from './kafka.js';
 import { storeFixtures } from './offset-stores.js';
@@ -32,6 +35,7 @@ if (checkout === undefined) throw new Error('Name a built checkout of the releas
 const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' });
 
 const yaml = await yamlFixture(checkout);
+const defaults = await defaultsFixture(checkout);
 const library = await released<Library>(checkout, 'strandline');
 const [postgres, mysql, mariadb] = [
   await pipelineFixtures('postgres'),
@@ -51,7 +55,7 @@ const databases = {
 const fixtures: Fixtures = {
   ...databases,
   ...recovery,
-  ...(await storeFixtures(checkout, databases, Object.entries(recovery))),
+  ...(await storeFixtures(checkout, databases, Object.entries(recovery), postgres.environments.running)),
   'postgres-progress': postgres.progress,
   'mysql-progress': mysql.progress,
   'mariadb-progress': mariadb.progress,
@@ -67,6 +71,10 @@ const fixtures: Fixtures = {
   'postgres-ids': postgres.ids,
   'mysql-ids': mysql.ids,
   'mariadb-ids': mariadb.ids,
+  'postgres-environments': postgres.environments,
+  'mysql-environments': mysql.environments,
+  'mariadb-environments': mariadb.environments,
+  defaults,
   relays: await relaysFixture(checkout),
   yaml,
   kafka: await kafkaFixture(checkout),
@@ -83,6 +91,7 @@ async function pipelineFixtures(kind: Kind): Promise<{
   rebuilds: RebuildsFixture;
   checks: ChecksFixture;
   ids: IdsFixture;
+  environments: EnvironmentsFixture;
 }> {
   const stage = new Stage(library, kind);
   return {
@@ -92,5 +101,6 @@ async function pipelineFixtures(kind: Kind): Promise<{
     rebuilds: await rebuildsFixture(stage),
     checks: await checksFixture(stage),
     ids: await idsFixture(stage),
+    environments: await environmentsFixture(stage),
   };
 }

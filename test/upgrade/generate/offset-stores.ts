@@ -12,6 +12,7 @@ import {
   type Fixtures,
   type PipelineRecords,
   type RecoveryFixture,
+  type StoredPipeline,
 } from '../fixtures.js';
 import { dumpFiles, dumpRedis } from '../raw-stores.js';
 import { released } from './release.js';
@@ -22,11 +23,16 @@ const CENTURY = 100 * 365 * 86_400_000;
 type Databases = Readonly<Record<Kind, DatabaseFixture>>;
 type Recoveries = readonly (readonly [name: string, fixture: RecoveryFixture])[];
 
-/** Has a release write every kind of record to Redis and to files, with the positions of real runs. */
+/**
+ * Has a release write every kind of record to Redis and to files, with the positions of real runs.
+ *
+ * @param scoped a pipeline with `defaults`, whose offset has its database in its name
+ */
 export async function storeFixtures(
   checkout: string,
   databases: Databases,
   recoveries: Recoveries,
+  scoped: StoredPipeline,
 ): Promise<Pick<Fixtures, 'redis' | 'files'>> {
   const library = await released<Library>(checkout, 'strandline');
   await using server = await startRedis({ exclusive: true });
@@ -37,10 +43,10 @@ export async function storeFixtures(
     await using files = library.fileOffsets({ directory });
     return {
       redis: {
-        records: await fill(redis, databases, recoveries),
+        records: await fill(redis, databases, recoveries, scoped),
         raw: await dumpRedis(client, 'strandline:'),
       },
-      files: { records: await fill(files, databases, recoveries), raw: dumpFiles(directory) },
+      files: { records: await fill(files, databases, recoveries, scoped), raw: dumpFiles(directory) },
     };
   } finally {
     client.disconnect();
@@ -52,6 +58,7 @@ async function fill(
   store: OffsetStore,
   databases: Databases,
   recoveries: Recoveries,
+  scoped: StoredPipeline,
 ): Promise<Record<string, PipelineRecords>> {
   for (const [name, { offset, positions }] of Object.entries(databases)) {
     const [watermark = '', single = '', first = '', last = ''] = positions;
@@ -72,6 +79,10 @@ async function fill(
   );
   for (const { name, offset } of unfinished)
     await store.commit(name, { ...offset, epoch: (await store.claim(name, offset)).epoch });
+  for (const [name, offset] of Object.entries(scoped.offsets)) {
+    await store.claim(name, offset);
+    for (const bookmark of scoped.bookmarks ?? []) await store.bookmarks.create(name, bookmark);
+  }
   const { identity, watermark } = databases.postgres.offset;
   const seed = { identity, watermark: 'snapshot:["42"]' };
   await store.claim('Odd {name} %#3', seed);
@@ -107,6 +118,7 @@ async function fill(
   for (const name of [
     ...Object.keys(databases),
     ...unfinished.map((one) => one.name),
+    ...Object.keys(scoped.offsets),
     'Odd {name} %#3',
     'set',
     'reset',

@@ -34,6 +34,8 @@ async function deliverJson(golden: RecoveryPipeline, rows: Rows, parked = 0): Pr
   const count = Object.keys(rows).length - parked;
   await waitUntil('they are handled', () => golden.live.filter((id) => id in rows).length === count);
   await untilParked(pipeline, parked);
+  // The owner raises the version in the background, even of a history that has nothing to convert.
+  await waitUntil('the history has its latest version', async () => (await golden.historyVersion()) === 4);
 }
 
 /**
@@ -108,6 +110,5 @@ async function expired(golden: RecoveryPipeline): Promise<StoredPipeline> {
   await ageHistory(golden);
   await deliverJson(golden, { 3: 'a', 4: 'b', 5: 'b' });
   await golden.db.run('delete from outbox where id = 1');
-  assert.equal(await golden.historyVersion(), 4);
   return assertContains(await stored(golden), /expired keys:/, /expired key digests:/);
 }

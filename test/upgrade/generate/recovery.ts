@@ -36,7 +36,7 @@ async function replaying(golden: RecoveryPipeline): Promise<RecoveryFixture['rep
   await pipeline.control.hold('held', { by: 'operator', note: 'a customer asked' });
   await pipeline.control.pause({ by: 'operator', note: 'maintenance' });
   await pipeline.stop();
-  return { replayFrom, ...(await stored(golden)) };
+  return { replayFrom, ...assertContains(await stored(golden), /sampleKeys:/) };
 }
 
 /** A repair of the rows 2 to 5 has delivered 2 and 4. The others belong to a held key. */

@@ -3,7 +3,7 @@ import type * as Testing from 'strandline/testing';
 import type * as Murmur2 from '../../../packages/kafka/src/relay/wire/murmur2.js';
 import type { Library } from '../database.js';
 import type { RelaysFixture } from '../fixtures.js';
-import { RELAYS, sending } from '../relays.js';
+import { rebuilding, RELAYS, sending } from '../relays.js';
 import { released } from './release.js';
 
 const TRACE = '"traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "tracestate": "a=b"';
@@ -47,10 +47,13 @@ export async function relaysFixture(checkout: string): Promise<RelaysFixture> {
   const { partitionOf } = await released<typeof Murmur2>(checkout, 'kafka', 'relay/wire/murmur2.js');
   const events = VARIANTS.map(recordOf);
   const messages: Record<string, unknown[]> = {};
-  for (const [name, capture] of Object.entries(RELAYS))
+  const rebuilds: Record<string, unknown[]> = {};
+  for (const [name, capture] of Object.entries(RELAYS)) {
     messages[name] = await capture(library, sending(events.map(restoreEvent), testing));
+    rebuilds[name] = await capture(library, rebuilding(events.map(restoreEvent), testing));
+  }
   const partitions = [...new Set(events.map(({ key }) => key))].flatMap((key) =>
     [12, 1_000].map((count) => ({ key, count, partition: partitionOf(key, count) })),
   );
-  return { events, messages, partitions };
+  return { events, messages, rebuilds, partitions };
 }

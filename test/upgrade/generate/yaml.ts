@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import type * as LoadConfig from '../../../packages/cli/src/config/load-config.js';
+import { loadYaml } from '../defaults.js';
 import type { YamlFixture } from '../fixtures.js';
 import { released } from './release.js';
 
@@ -66,17 +64,8 @@ pipelines:
 /** A `strandline.yaml` that the release accepts. Loading it connects to nothing. */
 export async function yamlFixture(checkout: string): Promise<YamlFixture> {
   const { loadConfig } = await released<typeof LoadConfig>(checkout, 'cli', 'config/load-config.js');
-  const directory = mkdtempSync(path.join(tmpdir(), 'strandline-golden-'));
-  try {
-    const file = path.join(directory, 'strandline.yaml');
-    writeFileSync(file, TEXT);
-    const pipelines = await loadConfig(file);
-    assert.equal(pipelines.length, 3);
-    return {
-      lines: TEXT.split('\n'),
-      pipelines: pipelines.map(({ name, source }) => ({ name, source: source.name })),
-    };
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const lines = TEXT.split('\n');
+  const pipelines = await loadYaml(loadConfig, lines);
+  assert.equal(pipelines.length, 3);
+  return { lines, pipelines: pipelines.map(({ name, source }) => ({ name, source: source.name })) };
 }

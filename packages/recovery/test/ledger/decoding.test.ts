@@ -45,11 +45,14 @@ describe('what the releases wrote', () => {
     ['453ab46', 2],
     ['5b5a124', 10],
     ['eaeb910', 15],
+    ['9cf288a', 17],
   ])('each note in the fixtures of %s is decoded, and encoded to the same text', async (release, kinds) => {
     const dumps = readdirSync(path.join(FIXTURES, release))
       .filter((file) => file.startsWith('postgres'))
       .map((file) => readFileSync(path.join(FIXTURES, release, file), 'utf8').replaceAll(/[\\"]/g, ''));
-    const rows = dumps.join('').matchAll(/,-1,([^,]+),1,x([\da-f]*)\)'::strandline_id_lists/g);
+    const rows = dumps
+      .join('')
+      .matchAll(/,-1,([^,]+),1,x([\da-f]*)\)'::(?:strandline\.)?strandline_id_lists/g);
     const seen = new Set<unknown>();
     for (const [, name = '', hex = ''] of rows) {
       if (name.startsWith('table mark')) continue;

@@ -70,8 +70,10 @@ export const CI = {
   deferred: [
     '^(?:on |after a )?mariadb',
     '^on Postgres 17',
-    '^release (?:eaeb910|2775013) on m',
+    '^release (?:eaeb910|2775013|9cf288a) on m',
     '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
+    '^(?:checks|rebuilds) of release (?:2775013 on postgres|9cf288a on mysql)',
+    '^ids of release 9cf288a on mysql (?!its key stamps)',
     '^\\w+ of release \\w+ on mariadb',
   ],
 };
