@@ -46,14 +46,17 @@ test('every release has programs', () => {
   expect(without, 'see test/surface/README.md').toEqual([]);
 });
 
-test.each([
+describe.each([
   ['5.9', '../surface'],
   ['7', '../..'],
 ])('the programs of earlier releases compile with TypeScript %s', { timeout: 300_000 }, (_, home) => {
   const tsc = path.resolve(import.meta.dirname, home, 'node_modules/typescript/bin/tsc');
   const cwd = path.resolve(import.meta.dirname, '../surface/programs');
-  const { stdout, status } = spawnSync(process.execPath, [tsc], { cwd, encoding: 'utf8' });
-  expect([stdout, status]).toEqual(['', 0]);
+
+  test.each(['tsconfig.json', 'tsconfig.exact.json', 'tsconfig.loose.json'])('and %s', (config) => {
+    const { stdout, status } = spawnSync(process.execPath, [tsc, '-p', config], { cwd, encoding: 'utf8' });
+    expect([stdout, status]).toEqual(['', 0]);
+  });
 });
 
 describe('the comparison of types', () => {
