@@ -69,7 +69,7 @@ export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from '
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
 export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './causes.js';
 export { copyEvent, originalOf } from './event-copy.js';
-export { markAsRouter, routerKindOf } from './router-mark.js';
+export { markAsRouter, routerKindOf, type UntypedTransaction } from './router-mark.js';
 export { keepingOrder } from './keeping-order.js';
 export type { Mistake } from './mistake.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';

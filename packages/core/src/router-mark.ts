@@ -12,3 +12,8 @@ export function markAsRouter(router: object, kind: RouterKind): void {
 export function routerKindOf(handler: object): RouterKind | undefined {
   return (handler as { readonly [ROUTER]?: RouterKind })[ROUTER];
 }
+
+/** Part of the type of `tx` in an inbox whose client has the type `any`. No value has this member. */
+export interface UntypedTransaction {
+  readonly '~untyped': true;
+}

@@ -11,6 +11,7 @@ import {
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
+  type UntypedTransaction,
 } from '@strandline/core';
 import { checkedEffect, ownHandler } from '@strandline/core/mistakes';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
@@ -48,9 +49,10 @@ export type BatchEffect<Tx, Context extends HandlerContext = HandlerContext> = (
  * The effect for a client of the type `any`, which may be a pg pool or an ORM. Both `tx.query<Row>(…)` and `tx as OrmTransaction`
  * must compile: `any` refuses the first, and `PoolClient` the second. A union can be cast to whatever one member can, and `never`
  * to every type. A plain `never` would vanish from the union, but a type parameter stays.
+ * `UntypedTransaction` lets the routes of `routeEffect` declare a type of their own for `tx`.
  */
 type UntypedEffect<Input, Context> = <Other extends never>(
-  tx: PoolClient | Other,
+  tx: PoolClient | (PoolClient & UntypedTransaction) | Other,
   input: Input,
   ctx: Context,
 ) => unknown;
@@ -78,8 +80,8 @@ export function inbox<Tx>(
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
 // A pool of the type `any` selects the first overload that can infer `any` for it. Without this one, `tx` would be `unknown`.
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
-export function inbox<Pool extends PostgresPool>(
-  pool: Pool,
+export function inbox<Pool>(
+  pool: Pool & PostgresPool,
   effect: UntypedEffect<OutboxEvent, HandlerContext>,
   options?: InboxOptions,
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
@@ -132,8 +134,8 @@ export function batchInbox<Tx>(
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 // A pool of the type `any` selects the first overload that can infer `any` for it. Without this one, `tx` would be `unknown`.
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
-export function batchInbox<Pool extends PostgresPool>(
-  pool: Pool,
+export function batchInbox<Pool>(
+  pool: Pool & PostgresPool,
   effect: UntypedEffect<readonly OutboxEvent[], BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;

@@ -28,7 +28,8 @@ export type PipelineDefinition =
 type LoadingOptions =
   | (LoadingPipelineOptions & WithoutHandlers & { readonly batch?: undefined })
   | BatchLoadingOptions
-  | SpreadLoadingOptions;
+  | SpreadLoadingOptions
+  | ClearedOptions;
 
 interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchContext>>, SpreadHandlers {
   readonly batch: BatchPipelineOptions['batch'];
@@ -42,8 +43,8 @@ interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchC
  */
 type WithoutHandlers = {
   readonly handle?: undefined;
-  readonly handlers?: undefined;
-  readonly onReplayStart?: undefined;
+  readonly handlers?: never;
+  readonly onReplayStart?: never;
 } & {
   // oxlint-disable-next-line typescript/no-invalid-void-type -- see above
   readonly [Name in keyof { handle?: unknown }]: void & Named;
@@ -64,6 +65,22 @@ interface SpreadLoadingOptions extends LoadingPipelineOptions, SpreadHandlers {
   /** No object has this type. It keeps the `any` out of `Extract<PipelineDefinition, { batch?: undefined }>['handle']`. */
   readonly batch?: (BatchPipelineOptions['batch'] & { readonly valueOf: undefined }) | undefined;
 }
+
+/**
+ * `{ load, onReplayStart: undefined }` under `exactOptionalPropertyTypes`. An optional `undefined` in any member would add that type
+ * to `Omit<PipelineDefinition, …>['onReplayStart']`, and such options could not be spread into others.
+ */
+type ClearedOptions = { readonly exact: undefined } extends { readonly exact?: true }
+  ? never
+  : Cleared<SpreadLoadingOptions> | Cleared<BatchLoadingOptions>;
+
+/** A required property with the type of an absent one accepts `undefined`, and adds nothing to an optional property in a union. */
+type Cleared<Options> = Omit<Options, 'onReplayStart'> & {
+  readonly onReplayStart: ValueOf<{ absent?: never }>;
+};
+
+/** Without this alias, the type of an absent property would become a plain `undefined`. */
+type ValueOf<Holder> = Holder[keyof Holder];
 
 interface Named {
   readonly name: string;

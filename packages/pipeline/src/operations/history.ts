@@ -33,12 +33,13 @@ export interface RecordedEvent {
   readonly row?: MissingContent;
 }
 
-interface KeyQuery {
+// oxlint-disable-next-line typescript/consistent-type-definitions -- an interface would not be assignable to a Record
+type KeyQuery = {
   /** 1 to 1,000,000, by default 100. */
   readonly limit?: number | undefined;
   /** Adds each event's type and group, from its dead letter, the history's payloads or its outbox row. */
   readonly describe?: boolean;
-}
+};
 
 export interface KeyEvents {
   readonly key: string;

@@ -35,7 +35,7 @@ type WrapperArguments = [routes: any, options: any, unused: never];
 export function route<Schemas, Options = never>(routes: Routes<Schemas>, options: OnlyAny<Options>): Router;
 export function route<_Schemas, _Options = never>(...args: WrapperArguments): Router;
 export function route<Schemas, _Options = never>(
-  routes: NoInfer<CompleteRoutes<Schemas>>,
+  routes: CompleteRoutes<NoInfer<Schemas>>,
   options: SchemaMap<Schemas>,
 ): Router;
 export function route<Schemas, _Options = never>(
