@@ -81,7 +81,7 @@ describe.each([true, false])('a config without the SQL store (checkpoints: %s)',
     bad.clear();
     const owner = withStore();
     await owner.start();
-    await owner.deadLetters?.retry('a');
+    await owner.deadLetters?.retry({ key: 'a' });
     await until('the key is live', () => handled.length === 3 && owner.status().releasing.length === 0);
     await owner.stop();
     await without().start();
@@ -187,7 +187,7 @@ test('a partition is refused too, and its offset has no field that an earlier re
 
   harness.handle = () => undefined;
   const second = await withStore();
-  await second.pipeline.deadLetters?.retry('a');
+  await second.pipeline.deadLetters?.retry({ key: 'a' });
   await until(
     'the key is live',
     () => harness.callLog.length === 2 && second.pipeline.status().releasing.length === 0,
