@@ -29,7 +29,7 @@ export type CliErrorCode =
   | 'CLI_NO_ANSWER'
   /** `init` needs an answer, and there is no terminal. Pass the flag that the message names. */
   | 'CLI_INIT_MISSING'
-  /** `init` cannot read or write a file, or the file has other contents. Check the path and free space, or use `--out` or `--force`. */
+  /** `init` cannot read or write a file, or the file has other contents. Check the path and free space, or name other files with `--out` and `--variables`. */
   | 'CLI_INIT_FILE'
   /** After `init --apply`, a check of the database fails. Apply the printed remedies, and run `strandline doctor`. */
   | 'CLI_INIT_CHECKS';

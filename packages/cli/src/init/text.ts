@@ -135,7 +135,7 @@ const RESULTS: Readonly<Record<InitReport['config']['result'], string>> = {
   written: 'was written.',
   overwritten: 'was overwritten.',
   same: 'is up to date.',
-  kept: 'exists with different content and was not changed. To overwrite it, use --force, and --name with the name that its pipeline has now.',
+  kept: 'exists with different content and was not changed. To replace it, including its handler, use --force, and --name with the name that its pipeline has now.',
   'dry run': 'would contain:',
 };
 

@@ -53,7 +53,9 @@ export function variablesOf(request: VariablesRequest): Variables {
     throw new CliError(
       'CLI_INIT_FILE',
       `${file.name} sets ${replaced.join(' and ')} to something other than what was given. Nothing was written or run.`,
-      'Pass --force to update the file, which keeps the old lines as comments. For a second pipeline, name other files with --variables and --out.',
+      // --force would update the file too, but it also replaces the config, and with it the handler and the pipeline's name.
+      'To change this environment, correct that in the file. For another environment, run `strandline setup` with its URL in --url and another file in --variables. ' +
+        'For a second pipeline with its own config, give init other files with --variables and --out.',
     );
   const known = [
     ...(url === null ? [] : [{ name: variable, value: url }]),

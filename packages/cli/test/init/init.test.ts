@@ -304,6 +304,7 @@ describe('environment variables', () => {
     const file = saved(`${name}=${value}\n`);
     const error: unknown = await of(options, { file }).catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'CLI_INIT_FILE', message: expect.stringContaining(name) as string });
+    expect(String(error)).not.toContain('--force');
     expect(String(error)).not.toContain('hunter2');
     expect((await of(options, { file, force: true })).replaced).toEqual([name]);
   });
