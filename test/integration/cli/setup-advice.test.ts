@@ -219,6 +219,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     former();
     await shop.delivers(1, { orders: [1] });
     shop.configure(['orders']);
+    expect(await shop.ready()).not.toContain('first start');
     const owner = await shop.run();
     await shop.pay(-1);
     await waitUntil('the key is parked', () => owner.stderr.includes('the key is parked'));

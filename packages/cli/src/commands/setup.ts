@@ -13,6 +13,7 @@ import { FIRST_START_CHECK, isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
 import { examineAll } from '../inspect/examine.js';
+import { query, valueOf } from '../inspect/query.js';
 import { describeError } from '../output/print-error.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
@@ -134,6 +135,7 @@ async function run(
   // A new password is saved just before the server gets it. A user who may not create the role may not even see that it exists.
   if (knowsLogin && logins.maySave) setup.beforeNewRole = keepLogin;
   else keepLogin();
+  setup.hasOffset = async ({ name, offsets }) => valueOf(await query(() => offsets.load(name))) !== null;
   const colors = colorsFor(stdout);
   const applied = await setup
     .apply(flags.reset === true, knowsLogin, flags.newEnvironment)
@@ -160,7 +162,7 @@ async function run(
     ...failures.map((one) => `\n${examinationText(one, colors)}`),
     complete
       ? `\n${setup.address} fits the config${proviso}.\n`
-      : '\nThe set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.\n',
+      : `\nThe set-up is not finished. ${applied.complete ? 'Do' : 'Run it with an administrator in --url, or do'} what is listed above and run it again.\n`,
   ];
   await written(
     stdout,

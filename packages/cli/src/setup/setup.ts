@@ -36,6 +36,8 @@ interface Target {
 export class Setup {
   /** Called before a statement gives a role its password. */
   beforeNewRole: (() => void) | undefined;
+  /** A pipeline that is getting its first SQL store has run, but only the offset store knows. `setup()` does not connect to that. */
+  hasOffset: ((pipeline: Pipeline) => Promise<boolean>) | undefined;
   readonly #pipelines: readonly Configured[];
   readonly #target: Target;
   readonly #notes: string[];
@@ -117,7 +119,7 @@ export class Setup {
         knowsLogin ? { admin } : { admin, url: null },
         resets || isNew,
       );
-      if (note !== null) this.#notes.push(note);
+      if (note !== null && (await this.hasOffset?.(one.pipeline)) !== true) this.#notes.push(note);
     }
     return this.report;
   }

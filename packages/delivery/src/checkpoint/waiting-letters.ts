@@ -30,7 +30,7 @@ export async function refuseWithoutTable(config: Config, saved: Offset | null): 
   throw new PipelineError(
     'PIPELINE_CONFIG',
     `Keys of the pipeline ${config.name} have events in its dead-letter table, and this config has no SQL store. Their later events would be delivered first.`,
-    'Start the pipeline with the config that has defaults or deadLetters. To go without the SQL store, retry or discard its dead letters while that config runs, and then stop it.',
+    'Start the pipeline with the config that has defaults or deadLetters. To go without the SQL store, run `strandline retry-all` with that config, and stop it once `strandline dead-letters list` shows none that wait.',
   );
 }
 
