@@ -196,6 +196,7 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
   describe('whose effect is slower than the timeout', () => {
     /** Times out after a second, by a clock that the test moves. The effect ends `then` later. */
     async function attempt(
+      db: InboxDatabase,
       handle: (ctx: HandlerContext) => Promise<void>,
       effect: { gates?: ReturnType<typeof gate>[] },
       then: number,
@@ -206,9 +207,16 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
       await begun.promise;
       vi.advanceTimersByTime(1_000);
       timeout.abort(TIMEOUT);
-      vi.advanceTimersByTime(then);
+      await vi.advanceTimersByTimeAsync(then);
       resumed.open();
-      return call;
+      const outcome = await call;
+      // A retry that finds the abandoned transaction still open waits for a timer, which this clock would not run.
+      await db.run(
+        kind === 'postgres'
+          ? 'DO $$ BEGIN LOCK TABLE strandline_inbox IN SHARE MODE; END $$'
+          : 'SELECT 1 FROM strandline_inbox FOR UPDATE',
+      );
+      return outcome;
     }
 
     function slowEffect(): { gates?: ReturnType<typeof gate>[]; wait(): Promise<void> } & Disposable {
@@ -230,7 +238,7 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
         await slow.wait();
       });
       const outcomes: unknown[] = [];
-      for (const _ of [1, 2, 3]) outcomes.push(await attempt((ctx) => handle(event, ctx), slow, 3_500));
+      for (const _ of [1, 2, 3]) outcomes.push(await attempt(db, (ctx) => handle(event, ctx), slow, 3_500));
       expect([outcomes, await db.counter('k')]).toEqual([[TIMEOUT, TIMEOUT, undefined], 1]);
     });
 
@@ -244,7 +252,7 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
         ctx.fail(event, new Error('no'));
       });
       for (const _ of [1, 2])
-        await attempt((ctx) => handle([event], Object.assign(ctx, { fail })), slow, 1_000);
+        await attempt(db, (ctx) => handle([event], Object.assign(ctx, { fail })), slow, 1_000);
       expect([fail.mock.calls.length, await db.counter('k'), await db.records()]).toEqual([1, 0, 0]);
     });
   });
