@@ -18,6 +18,7 @@ import { chooseOnGap } from './guess/on-gap.js';
 import { applyCommand, installCommand, nextCommands } from './next-commands.js';
 import { openDatabase } from './open-database.js';
 import { DEFAULT_ENV_FILE, type InitOptions } from './options.js';
+import { otherTableNotes } from './other-environment.js';
 import { planInit, type InitPlan } from './plan.js';
 import { previewOf } from './preview.js';
 import {
@@ -236,6 +237,7 @@ function reportOf({
   variable,
   existing,
   warnings,
+  kept,
 }: Planned): InitReport {
   const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
@@ -265,7 +267,7 @@ function reportOf({
       ...store.notes,
       ...(topology === null ? [] : [topology]),
       ...existing.notes,
-      ...warnings,
+      ...(warnings.length > 0 ? warnings : otherTableNotes(survey, existing, kept)),
       ...frameworkNotes(),
     ],
     pipeline: choice.name,

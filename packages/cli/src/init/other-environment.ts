@@ -4,14 +4,7 @@
  * can also be intended, so `init` and `setup` object only if this database has such a table itself, which the config does not read.
  */
 import { formatTableName, TablePattern } from '@strandline/source-kit';
-import {
-  SetupError,
-  tablesOf,
-  type Choice,
-  type Database,
-  type Survey,
-  type TableName,
-} from '@strandline/source-kit/setup';
+import { SetupError, tablesOf, type Choice, type Database, type Survey } from '@strandline/source-kit/setup';
 import { ownDatabaseOf } from '@strandline/sql';
 import type { PipelineFacts } from './configured.js';
 import { shellText } from './env-text.js';
@@ -85,8 +78,7 @@ export async function checkEnvironments(
       return matches.length === 0 || !matches.every((table) => given.some((flag) => flag.matches(table)));
     });
     if (tables.length === 0) {
-      const unnamed = planned.filter((table) => !given.some((flag) => flag.matches(table)));
-      warnings.push(...otherTable(one, database, unnamed), ...otherStore(one, database));
+      warnings.push(...otherStore(one, database));
       continue;
     }
     const { problem, remedy } = describeMistake(one, database, tables);
@@ -115,20 +107,29 @@ async function givesAccess(server: Database, choice: Choice): Promise<boolean> {
   return (await server.missing(choice)).some(({ text }) => /^grant .* on `/.test(text));
 }
 
-/** This database has no outbox of its own. Its migrations may only be yet to run, but reading another database can be intended too. */
-function otherTable(
-  { name, kind, settings }: PipelineFacts,
-  database: string,
-  tables: readonly TableName[],
+/**
+ * Notes on the tables of other databases that `--table` does not name. This database may have no outbox only because its migrations are
+ * yet to run. But reading another database can be intended too, so the set-up and its checks go on.
+ */
+export function otherTableNotes(
+  { database }: Survey,
+  { givenTables }: ExistingConfig,
+  kept: readonly (readonly [PipelineFacts, Choice])[],
 ): string[] {
-  const named = settings.tables.map((table) => new TablePattern(table, database, true));
-  const foreign = named.filter((pattern) => databaseOf(pattern) !== null && !pattern.matchesSchema(database));
-  const table = tables.find((one) => foreign.some((pattern) => pattern.matches(one)));
-  if (kind !== 'mysql' || table === undefined) return [];
-  return [
-    `The pipeline ${name} reads ${tableText(table)}, which is not in ${database}. If ${database} is another environment, do not start it: ` +
-      `it would take the events of ${table.schema}. Revoke its user's grant on that table, and name the table without its database.`,
-  ];
+  const given = givenTables.map((table) => new TablePattern(table, database));
+  return kept.flatMap(([{ name, kind, settings }, choice]) => {
+    const foreign = settings.tables
+      .map((table) => new TablePattern(table, database, true))
+      .filter((pattern) => databaseOf(pattern) !== null && !pattern.matchesSchema(database));
+    const table = tablesOf(choice).find(
+      (one) => foreign.some((pattern) => pattern.matches(one)) && !given.some((flag) => flag.matches(one)),
+    );
+    if (kind !== 'mysql' || table === undefined) return [];
+    return (
+      `The pipeline ${name} reads ${tableText(table)}, which is not in ${database}. If ${database} is another environment, do not start it: ` +
+      `it would take the events of ${table.schema}. Revoke its user's grant on that table, and name the table without its database.`
+    );
+  });
 }
 
 /** `init` never grants such a store, so this is only a warning. */
