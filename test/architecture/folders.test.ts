@@ -22,7 +22,9 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/conformance/src': 'dead-letter-store history-store offset-store log-reader source *',
 
   'packages/delivery/src':
-    '* commands runners status partitions session checkpoint dead-letters threads engine state environment telemetry config support',
+    '* commands runners identity status partitions session checkpoint dead-letters threads engine state environment telemetry config support',
+
+  'packages/delivery/src/identity': '* decide.ts rules facts.ts',
 
   'packages/handlers/src': 'inbox webhook relay *',
   'packages/handlers/src/relay': 'aws nats pubsub rabbitmq shared *',

@@ -17,16 +17,3 @@ export interface IdentityMismatch {
   /** Whether an upgrade, a restore or a rename could have turned the one source into the other. */
   readonly mayHaveMoved: boolean;
 }
-
-/** The fields of `here` that `saved` has with another value, as texts for `IdentityMismatch` by field. */
-export function differingFields(
-  saved: OffsetSeed['identity'],
-  here: Readonly<Record<string, string | undefined>>,
-): ReadonlyMap<string, string> {
-  const differing = Object.entries(here).flatMap(([field, value]): [string, string][] => {
-    const before = saved[field];
-    if (value === undefined || before === undefined || before === value) return [];
-    return [[field, `${field} ${before}, not ${value}`]];
-  });
-  return new Map(differing);
-}

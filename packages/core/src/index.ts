@@ -102,7 +102,16 @@ export type { IdListStore } from './id-lists.js';
 export { canonicalJson, hasSpelling } from './json-spellings.js';
 export type { GapKind, KeptLog, LogRecovery, LogRelation, RepairLock } from './log-recovery.js';
 export type { Logger } from './logger.js';
-export { differingFields, type IdentityMismatch, type IdentityRequest } from './identity-check.js';
+export type { IdentityMismatch, IdentityRequest } from './identity-check.js';
+export {
+  compareIdentities,
+  identityKey,
+  mismatchOf,
+  movedTo,
+  parseIdentity,
+  relationToOutbox,
+  serverOf,
+} from './saved-identity.js';
 export type { UrlDatabase, UrlDatabaseFacts } from './url-database.js';
 export type { ControlRecord, MergePoint, StateStore } from './state-store.js';
 export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './instances.js';

@@ -7,9 +7,7 @@ export {
   isSameServer,
   rangesInLog,
   relationTo,
-  serverOf,
 } from './checkpoint/log-relation.js';
-export { EnvironmentGuard } from './checkpoint/environment-guard.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
 export { unknownLetters } from './checkpoint/waiting-letters.js';
 export {
@@ -36,7 +34,7 @@ export type { PayloadView } from './commands/keys.js';
 export type { RetriedKeys } from './commands/retry-all.js';
 export type { BatchOptions, CrossKeyBatchOptions, PerKeyBatchOptions } from './config/batch.js';
 export type { BreakerOptions } from './config/breaker.js';
-export { storedAs, type FormerOffset, type PipelineConfig } from './config/config.js';
+export { storedAs, type PipelineConfig } from './config/config.js';
 export { env } from './config/environment.js';
 export { PipelineFilter, type FilterOption } from './config/filter.js';
 export type { GroupsOptions } from './config/groups.js';
@@ -180,6 +178,7 @@ export {
 export {
   decodeProgress,
   fieldsOf,
+  isOfReplay,
   recordsOf,
   replacing,
   withoutRecords,
@@ -221,6 +220,10 @@ export { Happenings, type KeyHistoryEntry, type KeyHistoryKind } from './telemet
 export type { HungCall } from './telemetry/hung-calls.js';
 export { hashedKey } from './telemetry/logger.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
+export { IdentityGuard } from './identity/guard.js';
+export { enforce, judge } from './identity/judge.js';
+export { firstStartReaders } from './identity/read-first-start.js';
+export { RETIRE } from './identity/rules/pruning.js';
 export { PROTECTIONS } from './config/defaults.js';
 export { payloadViewOf } from './commands/keys.js';
 export { letterRecord, type LetterRecord } from './commands/letter-record.js';

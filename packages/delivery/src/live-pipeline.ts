@@ -3,12 +3,12 @@ import type { OperationsContext } from './commands/context.js';
 import { ControlOperations, type ControlClient } from './commands/controls.js';
 import { DeadLetterOperations } from './commands/dead-letters.js';
 import { errorGroups, type ErrorGroups } from './commands/error-groups.js';
-import { IdentityGuard } from './commands/identity.js';
+import { identityCheck } from './commands/identity.js';
 import { KeyOperations, type PayloadView } from './commands/keys.js';
 import { resolveKey } from './commands/resolve-key.js';
 import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
 import type { PipelineConfig } from './config/config.js';
-import { EnvironmentGuard } from './checkpoint/environment-guard.js';
+import { IdentityGuard } from './identity/guard.js';
 import { releaseFinally } from './checkpoint/final-release.js';
 import { closeHandlers } from './engine/handlers.js';
 import { StateRouter } from './state/state-router.js';
@@ -80,15 +80,15 @@ export class LivePipeline {
       this.#reporter.changed();
     };
     const handled = config.history && this.#handled;
-    const environment = source.urlDatabase && new EnvironmentGuard(config, lifecycle.signal, log);
-    const options = { config, log, lifecycle, happenings, recovery, environment, onReplayHold, handled };
+    const guard = new IdentityGuard(config, { signal: lifecycle.signal, log });
+    const options = { config, log, lifecycle, happenings, recovery, guard, onReplayHold, handled };
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
     const { sqlControls, sqlInstances } = state;
     const context = {
       ...parts,
-      identity: new IdentityGuard(parts, config, environment),
+      identity: identityCheck(parts, guard),
       sqlControls,
       sqlInstances,
     };
@@ -164,7 +164,7 @@ export class LivePipeline {
   /** Even a status report would be a write to another environment's store. False after a stop. */
   async #mayStart(): Promise<boolean> {
     const { identity, signal } = this.#context;
-    await identity.checkEnvironment('change').catch((error: unknown) => {
+    await identity.checkEnvironment('start').catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
     return !signal.aborted;

@@ -1,4 +1,9 @@
-import type { PipelineResource, ResourcesRequest, SourceResources } from '@strandline/core';
+import {
+  compareIdentities,
+  type PipelineResource,
+  type ResourcesRequest,
+  type SourceResources,
+} from '@strandline/core';
 import { tableNameOf, type OutboxTable } from '@strandline/source-kit';
 import { backquoteTable, mysqlErrorKind, mysqlLiteral, type MysqlClient } from '@strandline/sql';
 import { readEntry } from './catalog/definitions.js';
@@ -24,7 +29,8 @@ export function findResources(
     const table = await nameOf(sql, outbox);
     const label = `${table.schema}.${table.name}`;
     const isSameLog: SourceResources['isSameLog'] = (identity) =>
-      identity['source'] === 'mysql' && identity['server'] === server && identity['table'] === label;
+      compareIdentities(identity, { source: 'mysql', server, table: label }, 'source', 'server', 'table') ===
+      'same';
     const foreign = identities.find((identity) => !isSameLog(identity));
     if (foreign !== undefined) {
       throw new MysqlSourceError(

@@ -1,4 +1,10 @@
-import type { PipelineResource, ResourcesRequest, SourceIdentity, SourceResources } from '@strandline/core';
+import {
+  compareIdentities,
+  type PipelineResource,
+  type ResourcesRequest,
+  type SourceIdentity,
+  type SourceResources,
+} from '@strandline/core';
 import { codeOf, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import { readPublications, readPublishedTables } from './catalog/publication.js';
 import { inspectServer } from './catalog/server.js';
@@ -20,16 +26,10 @@ export async function findResources(
     const { systemIdentifier: system, database } = await inspectServer(connector, sql);
     const slots = (await readSlots(sql)).filter(({ isInThisDatabase }) => isInThisDatabase);
     const own = slots.find(({ name }) => name === slot);
-    for (const identity of identities)
-      checkOwner(
-        { identity, watermark: '' },
-        { source: 'postgres', system, database, slot },
-        own !== undefined,
-      );
-    const isHere = (identity: SourceIdentity): boolean =>
-      identity['system'] === system && identity['database'] === database;
+    const here = { source: 'postgres', system, database, slot } as const;
+    for (const identity of identities) checkOwner({ identity, watermark: '' }, here, own !== undefined);
     const neighbours = others
-      .filter(({ offset }) => isHere(offset.identity))
+      .filter(({ offset }) => compareIdentities(offset.identity, here, 'log') === 'same')
       .map(({ pipeline, offset }) => ({ pipeline, identity: offset.identity }));
     const publications = await readPublications(sql);
     const found = publications.find(({ name }) => name === publication);
@@ -60,7 +60,10 @@ export async function findResources(
         remove: () => run(connector, statement),
       });
     }
-    return { resources, isSameLog: (identity) => isHere(identity) && identity['slot'] === slot };
+    return {
+      resources,
+      isSameLog: (identity) => compareIdentities(identity, here, 'log', 'slot') === 'same',
+    };
   });
 }
 

@@ -60,7 +60,7 @@ import { PostgresStream } from './stream/stream.js';
 import { explainStreamFailure } from './stream/stream-errors.js';
 import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
-import { compareIdentity } from './continuity/compare-identity.js';
+import { compareIdentity } from './continuity/whose-offset.js';
 import { explainRefusal, mayHaveLostDefaults } from './stream/refused-start.js';
 import { chooseSlot, identifyDatabase, refuseSecondSlot } from './continuity/environment.js';
 import { checkContinuity } from './continuity/continuity.js';

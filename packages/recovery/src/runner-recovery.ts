@@ -19,8 +19,8 @@ import {
   type SavedProgress,
   type Session,
 } from '@strandline/delivery';
-import { warnOfInactivePipelines } from './first-start/earlier-state.js';
 import { FirstStart } from './first-start/first-start.js';
+import { warnOfInactivePipelines } from './first-start/inactive-pipelines.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';

@@ -1,34 +1,23 @@
-import type {
-  LogReaderRequest,
-  LogRelation,
-  OffsetChange,
-  OffsetSeed,
-  PositionRange,
-  Source,
-  SourceIdentity,
+import {
+  compareIdentities,
+  type LogReaderRequest,
+  type LogRelation,
+  type OffsetChange,
+  type OffsetSeed,
+  type PositionRange,
+  type Source,
+  type SourceIdentity,
 } from '@strandline/core';
 import { isLogPosition, repairOf } from '../support/position.js';
 
-/** Identity fields that differ between logs whose positions are unrelated. */
-const LOG_FIELDS = ['source', 'system', 'database', 'flavour', 'cluster', 'topicId'];
-
-/** Whether the identities prove that the logs differ. An offset that another tool has committed lacks these fields. */
+/** Whether the identities prove that the logs differ. */
 export function isOtherLog(a: SourceIdentity, b: SourceIdentity): boolean {
-  return LOG_FIELDS.some((field) => field in a && field in b && a[field] !== b[field]);
+  return compareIdentities(a, b, 'log') === 'other';
 }
 
 /** @param servers whether the server must be the same too. With GTIDs, another one can continue the log. */
 export function isSameLog(a: SourceIdentity, b: SourceIdentity, servers: 'same' | 'any'): boolean {
-  return (
-    LOG_FIELDS.every((field) => a[field] === b[field]) && (servers === 'any' || a['server'] === b['server'])
-  );
-}
-
-/** The fields that `isSameLog` compares. */
-export function serverOf(identity: SourceIdentity): SourceIdentity {
-  return Object.fromEntries(
-    Object.entries(identity).filter(([field]) => field === 'server' || LOG_FIELDS.includes(field)),
-  );
+  return compareIdentities(a, b, 'log', ...(servers === 'same' ? (['server'] as const) : [])) === 'same';
 }
 
 /** How the source's log relates to the one that a position was saved for. */
@@ -47,7 +36,7 @@ export async function relationTo(
 
 /** False after a failover. It saves asking the source in the usual case. */
 export function isSameServer(a: SourceIdentity, b: SourceIdentity): boolean {
-  return isSameLog(a, b, 'same') && a['timeline'] === b['timeline'];
+  return compareIdentities(a, b, 'log', 'server', 'timeline') === 'same';
 }
 
 /** Whether the log no longer has a position: it is another log, or has forked before it, so that new events take its place. */

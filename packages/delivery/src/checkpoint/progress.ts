@@ -1,4 +1,5 @@
 import {
+  compareIdentities,
   databaseOf,
   resetRemedy,
   StrandlineError,
@@ -14,7 +15,7 @@ import { PipelineError } from '../support/errors.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import { isLogPosition } from '../support/position.js';
 import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
-import { isDiscarded, isSameLog } from './log-relation.js';
+import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
 import { refuseWithoutTable } from './waiting-letters.js';
 
@@ -172,8 +173,7 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
   if (isNewer(checkpoint.id, named))
     return { ...found, offset: { ...offset, identity, watermark, completed }, behind: 'offset store' };
   // The source must still learn which events were handled, to detect whether its log has lost any of them.
-  const isComparable =
-    isSameLog(identity, saved.identity, 'any') && identity['outboxes'] === saved.identity['outboxes'];
+  const isComparable = compareIdentities(identity, saved.identity, 'log', 'outboxes') === 'same';
   // The history has gone back with the checkpoint, perhaps to a time when it was off.
   const { historyMark } = recordsOf(identity);
   const newest = withRecords(
@@ -242,8 +242,7 @@ async function withMoveBack(
     // An offset is moved only between two owners.
     parseCheckpointId(older.id).epoch < saved.epoch &&
     [watermark, older.watermark].every(isLogPosition) &&
-    isSameLog(older.identity, identity, 'any') &&
-    older.identity['outboxes'] === identity['outboxes'];
+    compareIdentities(older.identity, identity, 'log', 'outboxes') === 'same';
   const wasMoved = async (opening: Omit<LogReaderRequest, 'from'>): Promise<boolean> =>
     (await config.source.inspect(opening)).compare(watermark, older.watermark) < 0 &&
     !(await isDiscarded(config.source, opening, older));

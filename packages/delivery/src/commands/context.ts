@@ -1,5 +1,5 @@
 import type { Logger, OffsetStore } from '@strandline/core';
-import type { Intent } from '../checkpoint/environment-guard.js';
+import type { Intent } from '../identity/facts.js';
 import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
@@ -32,7 +32,7 @@ export interface IdentityCheck {
   /** For replacing the offset, which is also how a pipeline follows a source that has moved. */
   checkReplacement(force: boolean): Promise<void>;
   /** The part of `check` that also applies to commands which only read, or which compare the offset themselves. */
-  checkEnvironment(intent: Intent): Promise<void>;
+  checkEnvironment(intent: Extract<Intent, 'read' | 'start' | 'repair'>): Promise<void>;
 }
 
 /** A session can be changed only through its controls and interventions. */

@@ -206,7 +206,7 @@ export class DeadLetterOperations implements DeadLetterClient {
   }
 
   async migrate({ apply = false }: { readonly apply?: boolean } = {}): Promise<MigrationReport | null> {
-    if (apply) await this.#context.identity.checkEnvironment('change');
+    if (apply) await this.#context.identity.checkEnvironment('start');
     return (await this.#store.migrate?.({ apply })) ?? null;
   }
 

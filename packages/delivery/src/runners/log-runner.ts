@@ -158,10 +158,10 @@ export class LogRunner implements Runner {
    * process took over.
    */
   async #acquire(): Promise<Acquired | null> {
-    const { config, lifecycle, log, environment } = this.#options;
+    const { config, lifecycle, log, guard } = this.#options;
     const [recovery, { signal }] = [this.#recovery, lifecycle];
     // Recovery may write before the source opens. The start has made the first check.
-    if (environment !== undefined && lifecycle.hasWorked) await environment.check('read');
+    if (lifecycle.hasWorked) await guard?.check('read');
     const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
     const claim = new OffsetClaim(config, isNewServer);
@@ -193,18 +193,18 @@ export class LogRunner implements Runner {
   }
 
   async #openStream(claim: OffsetClaim): Promise<SourceStream> {
-    const { config, lifecycle, log, environment } = this.#options;
+    const { config, lifecycle, log, guard } = this.#options;
     const opened = new AbortController();
     // The source loads once it has the lock. Another owner may have recorded its database while this process stood by.
     const loadChecked: OpenRequest['load'] = async () => {
       const offset = await claim.load();
-      if (!opened.signal.aborted) await environment?.check('change', claim.progress);
+      if (!opened.signal.aborted) await guard?.check('start', { stored: () => claim.progress });
       return offset;
     };
     let following: Promise<void> | undefined;
     const request: OpenRequest = {
       pipeline: config.name,
-      load: environment === undefined ? claim.load : loadChecked,
+      load: loadChecked,
       hasRun: claim.hasRun,
       claim: (seed, server) => {
         claim.server = server;

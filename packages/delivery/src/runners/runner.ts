@@ -1,6 +1,6 @@
 import type { Logger, OffsetStore } from '@strandline/core';
-import type { EnvironmentGuard } from '../checkpoint/environment-guard.js';
 import type { PipelineConfig } from '../config/config.js';
+import type { IdentityGuard } from '../identity/guard.js';
 import type { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import type { RunnerStatus } from '../status/status.js';
@@ -16,8 +16,8 @@ export interface RunnerOptions {
   readonly lifecycle: Lifecycle;
   readonly happenings: Happenings;
   readonly recovery: Pick<Recovery, 'forRunner'>;
-  /** Absent if the source cannot reach another environment, or a command has just checked that. */
-  readonly environment?: EnvironmentGuard | undefined;
+  /** Absent if a command has just made its checks. */
+  readonly guard?: IdentityGuard | undefined;
   /** See `SessionOptions`. */
   readonly onReplayHold?: (() => void) | undefined;
   /** Absent if nobody can wait for an event. */

@@ -125,6 +125,11 @@ export function ownerIdentity(stream: SourceStream, records: Records): SourceIde
   return { ...stream.identity, ...fieldsOf({ ...records, urlDatabase }) };
 }
 
+/** Whether the offset is a replay's. */
+export function isOfReplay(identity: SourceIdentity): boolean {
+  return 'replay' in identity;
+}
+
 /** Only the source's own fields. */
 export function withoutRecords(identity: SourceIdentity): SourceIdentity {
   return Object.fromEntries(Object.entries(identity).filter(([field]) => !FIELDS.includes(field)));

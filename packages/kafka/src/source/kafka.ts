@@ -1,8 +1,9 @@
 import {
-  type PartitionedSource,
-  differingFields,
+  mismatchOf,
+  parseIdentity,
   type IdentityMismatch,
   type IdentityRequest,
+  type PartitionedSource,
   type Source,
 } from '@strandline/core';
 import { parseKafkaOptions, type KafkaOptions } from './config.js';
@@ -54,8 +55,6 @@ async function compareIdentity(
   topic: string,
   request: IdentityRequest,
 ): Promise<IdentityMismatch | null> {
-  const cluster = request.connect ? (await partition.inspect(request)).identity['cluster'] : undefined;
-  const fields = differingFields(request.saved.identity, { source: 'kafka', cluster, topic });
-  if (fields.size === 0) return null;
-  return { differences: [...fields.values()], mayHaveMoved: fields.size === 1 };
+  const { cluster } = parseIdentity(request.connect ? (await partition.inspect(request)).identity : {});
+  return mismatchOf(request.saved.identity, { source: 'kafka', cluster, topic });
 }

@@ -1,5 +1,11 @@
 import { deleteGroupsV2, listGroupsV5, offsetFetchV8, offsetFetchV9 } from '@platformatic/kafka';
-import type { PipelineResource, ResourcesRequest, SourceIdentity, SourceResources } from '@strandline/core';
+import {
+  compareIdentities,
+  type PipelineResource,
+  type ResourcesRequest,
+  type SourceIdentity,
+  type SourceResources,
+} from '@strandline/core';
 import { brokerError } from '../client/broker-error.js';
 import { notAllowed, type Cluster } from '../client/cluster.js';
 import { KafkaSourceError } from './errors.js';
@@ -17,7 +23,7 @@ export async function findResources(
 ): Promise<SourceResources> {
   const clusterId = (await cluster.metadata([])).clusterId ?? '';
   const isSameLog = (identity: SourceIdentity): boolean =>
-    identity['cluster'] === clusterId && identity['topic'] === topic;
+    compareIdentities(identity, { cluster: clusterId, topic }, 'topic') === 'same';
   // An offset that another tool committed has an empty identity.
   if (identities.some((identity) => Object.keys(identity).length > 0 && !isSameLog(identity))) {
     throw new KafkaSourceError(

@@ -5,8 +5,7 @@ import { listMatching } from '../catalog/definitions.js';
 import { readFacts, readLogin } from '../catalog/server.js';
 import type { MysqlConfig } from '../config/config.js';
 import { queryRows } from '../connection/connection.js';
-import { sharesHistory } from './compare-identity.js';
-import { isHidden } from './other-pipeline.js';
+import { sharesHistory, isHidden } from './whose-offset.js';
 
 type InSession = <T>(operation: (sql: MysqlClient) => Promise<T>) => Promise<T>;
 

@@ -1,4 +1,4 @@
-import { SHARED_OFFSET_REMEDY, type Offset, type SourceIdentity } from '@strandline/core';
+import { parseIdentity, SHARED_OFFSET_REMEDY, type Offset, type SourceIdentity } from '@strandline/core';
 import { movedTable } from '@strandline/source-kit';
 import type { ServerFacts } from '../catalog/server.js';
 import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
@@ -31,7 +31,8 @@ export function checkIdentity(
   { identity: saved, watermark }: Pick<Offset, 'identity' | 'watermark'>,
   here: MysqlIdentity,
 ): void {
-  const field = OWNER_FIELDS.find((name) => saved[name] !== here[name]);
+  const names = parseIdentity(saved);
+  const field = OWNER_FIELDS.find((name) => names[name] !== here[name]);
   if (field === undefined) return;
   const moved = field === 'table' ? movedTable(saved, here) : null;
   if (moved !== null) {
@@ -43,7 +44,7 @@ export function checkIdentity(
   }
   throw foreign(
     `another ${field === 'flavour' ? 'kind of server' : field}: ` +
-      `it was saved for ${String(saved[field])}, but this is ${here[field]}`,
+      `it was saved for ${String(names[field])}, but this is ${here[field]}`,
     watermark,
     field === 'table'
       ? `If the table was renamed${'outboxes' in here ? ', or the outbox option added or removed,' : ''} and all rows from before that have been handled, run ${setOffset(watermark)}. `

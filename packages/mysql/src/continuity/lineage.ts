@@ -21,7 +21,7 @@ import { sharedGtids, type SharedGtids } from './shared-gtids.js';
 import { otherLog } from './stream-errors.js';
 import { PositionOrder } from '../position/position-order.js';
 import { snapshotOrigin } from '../position/snapshot-origin.js';
-import { sharesHistory } from './compare-identity.js';
+import { sharesHistory } from './whose-offset.js';
 
 /** `LogRelation` with a parsed position, and the transactions that the fork discarded. */
 export type Lineage =

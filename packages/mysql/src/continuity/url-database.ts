@@ -5,8 +5,7 @@ import { listMatching, readEntry } from '../catalog/definitions.js';
 import { hasDatabase, STARTS_TABLE } from '../catalog/own-database.js';
 import { readFacts, readLogin, type Login } from '../catalog/server.js';
 import type { MysqlConfig } from '../config/config.js';
-import { sharesHistory } from './compare-identity.js';
-import { isHidden } from './other-pipeline.js';
+import { sharesHistory, isHidden } from './whose-offset.js';
 import { readStartTime, StartRecord } from './start-record.js';
 
 /** What the server knows about the URL's database, for a config that reads another one. */

@@ -1,4 +1,10 @@
-import type { Offset, Position, Relation, SourceIdentity } from '@strandline/core';
+import {
+  relationToOutbox,
+  type Offset,
+  type Position,
+  type Relation,
+  type SourceIdentity,
+} from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { parseExecuted, withGtid, type Flavour } from '../position/gtids.js';
 import { PositionOrder } from '../position/position-order.js';
@@ -26,16 +32,12 @@ export interface OutboxIdentity {
  * server of the same topology. Only its watermark shows the topology, so here it counts as a reader.
  */
 export function relationOf(saved: SourceIdentity, here: OutboxIdentity): Relation {
-  const { source, flavour, server, table } = saved;
-  if (source === undefined) return 'unknown';
-  if (source !== 'mysql') return 'other';
-  if (flavour !== undefined && flavour !== here.flavour) return 'other';
-  if (table === undefined) return 'unknown';
-  const patterns = savedPatterns(saved, true);
-  const isRead = (label: string): boolean =>
-    table.toLowerCase() === label.toLowerCase() || patterns.some((pattern) => pattern.matchesLabel(label));
-  if (![here.table, ...(here.others ?? [])].some(isRead)) return 'other';
-  return server === here.server || here.gtids ? 'reads' : 'other';
+  return relationToOutbox(saved, { source: 'mysql', flavour: here.flavour }, ({ table, server }) => {
+    const patterns = savedPatterns(saved, true);
+    const isRead = (label: string): boolean =>
+      table.toLowerCase() === label.toLowerCase() || patterns.some((pattern) => pattern.matchesLabel(label));
+    return [here.table, ...(here.others ?? [])].some(isRead) && (server === here.server || here.gtids);
+  });
 }
 
 /**

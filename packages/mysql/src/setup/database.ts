@@ -34,7 +34,7 @@ import { hasDeletes } from '../catalog/deletions.js';
 import { readAccountGrants, readAccountHosts } from '../catalog/privileges.js';
 import { readLogin } from '../catalog/server.js';
 import { queryRows } from '../connection/connection.js';
-import { findOtherPipeline } from '../continuity/other-pipeline.js';
+import { findOtherPipeline } from '../continuity/whose-offset.js';
 import { accountAmong, readNeeds, readServer } from './needs.js';
 import { readPlacement } from './placement.js';
 import { plan } from './plan.js';

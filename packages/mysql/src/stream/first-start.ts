@@ -5,7 +5,7 @@ import { MysqlSourceError } from '../config/errors.js';
 import { setOffset } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
-import { sharesHistory } from '../continuity/compare-identity.js';
+import { sharesHistory } from '../continuity/whose-offset.js';
 import { offsetLost, StartRecord } from '../continuity/start-record.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 

@@ -24,7 +24,7 @@ import { RESNAPSHOT } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
-import { refuseOtherPipeline } from '../continuity/other-pipeline.js';
+import { refuseOtherPipeline } from '../continuity/whose-offset.js';
 import type { CurrentServer } from '../continuity/lineage.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
 import { markAt, markFields, readFields, type ReadMark } from '../continuity/read-mark.js';

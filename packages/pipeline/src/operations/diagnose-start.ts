@@ -12,7 +12,7 @@ import {
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import {
-  EnvironmentGuard,
+  IdentityGuard,
   inLog,
   OffsetClaim,
   previewKeyMapping,
@@ -135,8 +135,8 @@ async function checkEnvironment(
   config: PipelineConfig,
   { signal, log }: DoctorRequest,
 ): Promise<Verdict | null> {
-  const objection = await new EnvironmentGuard(config, signal, log).objection('change');
-  return objection && (objection.refuses ? fail : warn)(objection.problem, objection.remedy);
+  const objection = (await new IdentityGuard(config, { signal, log }).objections('start')).at(-1);
+  return objection ? (objection.refuses ? fail : warn)(objection.problem, objection.remedy) : null;
 }
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {

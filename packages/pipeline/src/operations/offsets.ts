@@ -198,7 +198,7 @@ export class OffsetOperations implements OffsetClient {
   }
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
-    if (!force) await this.#context.identity.checkEnvironment('change');
+    if (!force) await this.#context.identity.checkEnvironment('start');
     await mustNotRun(this.#context);
     await this.#context.identity.checkReplacement(force);
   }

@@ -1,4 +1,5 @@
 import {
+  parseIdentity,
   resetRemedy,
   SHARED_OFFSET_REMEDY,
   SNAPSHOT_PREFIX,
@@ -43,11 +44,12 @@ const FIELD_NAMES: Readonly<Record<(typeof OWNER_FIELDS)[number], string>> = {
  * @param scoped the pipeline's name if it has `defaults`, under which a reset would leave the other database's offset alone
  */
 export function checkOwner(
-  { identity: saved, watermark }: OffsetSeed,
+  { identity, watermark }: OffsetSeed,
   here: Pick<PostgresIdentity, (typeof OWNER_FIELDS)[number]>,
   hasSlot: boolean,
   scoped?: string,
 ): void {
+  const saved = parseIdentity(identity);
   for (const field of OWNER_FIELDS) {
     if (saved[field] === here[field]) continue;
     throw new PostgresSourceError(

@@ -21,7 +21,7 @@ import { formatLsn, parseLsn } from '../position/lsn.js';
 import { walFacts } from '../catalog/wal.js';
 import { findReadableSlot } from './copied-slot.js';
 import { refuseLostCommits, type Resumption } from './lost-commits.js';
-import { refuseOtherPipeline, tableFields } from './other-pipeline.js';
+import { refuseOtherPipeline, tableFields } from './whose-offset.js';
 import { checkNewEntries, readOutboxes, type OutboxesState } from './outboxes-state.js';
 import type { SessionRequest } from './session-request.js';
 

@@ -1,10 +1,11 @@
-import type {
-  HeldBack,
-  Offset,
-  Position,
-  RegisteredPipeline,
-  Relation,
-  SourceIdentity,
+import {
+  relationToOutbox,
+  type HeldBack,
+  type Offset,
+  type Position,
+  type RegisteredPipeline,
+  type Relation,
+  type SourceIdentity,
 } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { formatLsn, type Lsn } from '../position/lsn.js';
@@ -33,17 +34,12 @@ export interface WalState {
 
 /** A rename changes the name and recreating the table changes the oid, so a match on either counts as reading it. */
 export function relationOf(saved: SourceIdentity, here: OutboxIdentity): Relation {
-  const { source, system, database, table, tableOid } = saved;
-  if (source === undefined) return 'unknown';
-  if (source !== 'postgres') return 'other';
-  if (system !== undefined && system !== here.system) return 'other';
-  if (database !== undefined && database !== here.database) return 'other';
-  if (system === undefined || database === undefined || table === undefined) return 'unknown';
-  const names = [...here.tables.names];
-  if (savedPatterns(saved).some((pattern) => names.some((name) => pattern.matchesLabel(name))))
-    return 'reads';
-  if (table === '') return 'other';
-  return here.tables.names.has(table) || here.tables.oids.has(tableOid ?? '') ? 'reads' : 'other';
+  const { system, database, tables } = here;
+  return relationToOutbox(saved, { source: 'postgres', system, database }, ({ table, tableOid = '' }) => {
+    if (savedPatterns(saved).some((pattern) => [...tables.names].some((name) => pattern.matchesLabel(name))))
+      return true;
+    return table !== '' && (tables.names.has(table) || tables.oids.has(tableOid));
+  });
 }
 
 /** The pipelines that are not proven to have settled everything that committed before `end`. */

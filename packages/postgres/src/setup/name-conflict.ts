@@ -14,7 +14,7 @@ import { readPublishedTables } from '../catalog/publication.js';
 import { readSlot, slotMismatch, type SlotFacts } from '../catalog/slot.js';
 import { describeReader } from '../catalog/slot-owner.js';
 import { slotInDatabase } from '../continuity/environment.js';
-import { findOtherPipeline } from '../continuity/other-pipeline.js';
+import { findOtherPipeline } from '../continuity/whose-offset.js';
 import { namedRole, step } from './executors.js';
 import { publicationOf, slotOf, type Needs } from './needs.js';
 import type { SetupServer } from './server.js';

@@ -6,7 +6,7 @@ import { lockSessionOf, waitForLock } from '../connection/advisory-lock.js';
 import { refuseHiddenRows } from '../catalog/row-security.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
-import { refuseOtherPipeline } from '../continuity/other-pipeline.js';
+import { refuseOtherPipeline } from '../continuity/whose-offset.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { findTableWithData, type TableFacts } from '../catalog/table.js';
 import { logPosition } from '../position/position.js';

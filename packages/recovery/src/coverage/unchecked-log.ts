@@ -1,4 +1,4 @@
-import type { Position, SourceIdentity } from '@strandline/core';
+import { parseIdentity, type Position, type SourceIdentity } from '@strandline/core';
 import { isLogPosition, isSameLog } from '@strandline/delivery';
 import { gapName } from '../history/notes.js';
 import type { Stretch } from '../history/stretches.js';
@@ -15,7 +15,9 @@ import { beganLate, hasLostRows } from './deleted-rows.js';
 
 /** Whether the pipeline may have read the log on another server. Postgres shows a promotion only by its timeline. */
 export function mayHaveChangedServer(timeline: Timeline): boolean {
-  return formerServers(timeline).length > 0 || (timeline.state.identity['timeline'] ?? '1') !== '1';
+  return (
+    formerServers(timeline).length > 0 || (parseIdentity(timeline.state.identity).timeline ?? '1') !== '1'
+  );
 }
 
 /** Whether a stretch of the log begins before a change of server, and the present server guarantees nothing about that part. */

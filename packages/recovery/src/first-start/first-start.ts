@@ -8,6 +8,9 @@ import {
 } from '@strandline/core';
 import {
   checkpointsOf,
+  enforce,
+  firstStartReaders,
+  judge,
   loadProgress,
   requireProgress,
   type PipelineConfig,
@@ -16,9 +19,9 @@ import {
 import { listsOf } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';
 import { SET_UP } from '../ledger/records.js';
+import { beganEmpty } from '../repair/baseline.js';
 import { planFirstStart } from '../start-from/first-start.js';
 import { addToProblem } from '../support/add-to-problem.js';
-import { refuseMovedPipeline, refuseOtherStore } from './earlier-state.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
 import { readSetup, unseenTables, unseenTablesError } from './setup-record.js';
 
@@ -41,7 +44,21 @@ export async function checkFirstStart(config: PipelineConfig, log: Logger): Prom
     (ledger) => ledger.get(SET_UP),
     () => null,
   );
-  await refuseMovedPipeline(config, note !== null && unseenTables(note, database).length === 0, log);
+  await check('first start', config, log, note !== null && unseenTables(note, database).length === 0);
+}
+
+async function check(
+  intent: 'first claim' | 'first start',
+  config: PipelineConfig,
+  log: Logger,
+  isConfirmedNew = false,
+): Promise<void> {
+  const lists = listsOf(config);
+  const readers = firstStartReaders(
+    config,
+    async (pipeline) => lists !== undefined && beganEmpty(lists, pipeline),
+  );
+  enforce(await judge(intent, { ...readers, isConfirmedNew: () => isConfirmedNew }), log);
 }
 
 /** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
@@ -103,7 +120,7 @@ export class FirstStart {
 
   async #withDefaults(): Promise<void> {
     const config = this.#config;
-    const { name, source, environment, offsets, startFrom } = config;
+    const { name, source, offsets, startFrom } = config;
     // This asks the source for the offset's name, and its error says more about a wrong URL than the store's.
     await offsets.load(name);
     const loadOwner = async (): Promise<SavedProgress['owner']> =>
@@ -117,16 +134,14 @@ export class FirstStart {
     const unlessBegun = async (error: unknown): Promise<void> => {
       if ((await loadOwner()) === null) throw error;
     };
-    if (owner === null && environment?.isStoreImplied === true)
-      await refuseOtherStore(config).catch(unlessBegun);
+    const { log } = this.#opening;
+    if (owner === null) await check('first claim', config, log).catch(unlessBegun);
     const hasOffset = (await requireProgress(config)).offset !== null;
     const note = await readSetup(lists, name);
     const unseen = note === null ? [] : unseenTables(note, database);
     if (owner === null && !hasOffset) {
       this.#isFirst = true;
-      await refuseMovedPipeline(config, note !== null && unseen.length === 0, this.#opening.log).catch(
-        unlessBegun,
-      );
+      await check('first start', config, log, note !== null && unseen.length === 0).catch(unlessBegun);
     }
     this.#isPlanned =
       note?.wasEmpty === true && database.settings().start === null && startFrom === undefined;

@@ -1,5 +1,6 @@
 import {
   isUndeliverable,
+  parseIdentity,
   type LogReaderRequest,
   type OffsetSeed,
   type OutboxEvent,
@@ -76,7 +77,9 @@ async function existingSlot({
 }: VerifyContext): Promise<OffsetSeed | null> {
   try {
     const { identity, earliest } = await source.inspect({ pipeline, signal, log });
-    return identity['slot'] === undefined || earliest === null ? null : { identity, watermark: earliest };
+    return parseIdentity(identity).slot === undefined || earliest === null
+      ? null
+      : { identity, watermark: earliest };
   } catch (error) {
     if (recovery.gapOf(error) === null) throw error;
     return null;

@@ -1,4 +1,9 @@
-import type { ExpiredSegment, OutboxReader, RememberedId } from '@strandline/core';
+import {
+  compareIdentities,
+  type ExpiredSegment,
+  type OutboxReader,
+  type RememberedId,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { areOfSeveralRows, errorFields, type SessionContext } from '@strandline/delivery';
 import { isUnexpired } from './expired-keys.js';
@@ -108,7 +113,11 @@ export class Expiry {
     const [{ store, fence, spans }, { stream }] = [this.#owned, this.#context];
     const span = spans.find(({ id }) => id === segment.span);
     // The positions of another kind of database cannot be compared.
-    if (span === undefined || !isLogSpan(span) || span.identity['source'] !== stream.identity['source'])
+    if (
+      span === undefined ||
+      !isLogSpan(span) ||
+      compareIdentities(span.identity, stream.identity, 'source') !== 'same'
+    )
       return segment.ids;
     if (isVoid(span, spans)) return [];
     const entries = isCut(span) ? await entriesOfSegment(store, fence.pipeline, segment) : null;

@@ -1,4 +1,10 @@
-import type { HistorySpan, LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
+import {
+  identityKey,
+  type HistorySpan,
+  type LogRelation,
+  type OffsetSeed,
+  type SourceIdentity,
+} from '@strandline/core';
 import type { Compare } from '@strandline/delivery';
 import {
   cutAt,
@@ -69,5 +75,5 @@ function generationOf({ id, identity }: HistorySpan, spans: readonly HistorySpan
   const generation = identity[GENERATION_FIELD];
   if (generation !== undefined) return generation === VOID ? null : generation;
   if (spans.some((other) => !other.obsolete && other.id < id)) return null;
-  return JSON.stringify([identity['source'], identity['system'], identity['database'], identity['server']]);
+  return identityKey(identity, 'log', 'server');
 }

@@ -1,12 +1,13 @@
-import type {
-  HistorySpan,
-  IdListStore,
-  KeyMapping,
-  OffsetSeed,
-  Position,
-  SourceIdentity,
+import {
+  serverOf,
+  type HistorySpan,
+  type IdListStore,
+  type KeyMapping,
+  type OffsetSeed,
+  type Position,
+  type SourceIdentity,
 } from '@strandline/core';
-import { isSameLog, serverOf, type PipelineConfig } from '@strandline/delivery';
+import { isSameLog, type PipelineConfig } from '@strandline/delivery';
 import { Ledger } from '../ledger/ledger.js';
 import {
   CONTENTS,

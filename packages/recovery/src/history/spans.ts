@@ -1,12 +1,13 @@
 import { crc32 } from 'node:zlib';
-import type {
-  ExpiredSegment,
-  HistoryEntry,
-  HistorySpan,
-  HistoryStore,
-  OffsetSeed,
-  Position,
-  SourceIdentity,
+import {
+  compareIdentities,
+  type ExpiredSegment,
+  type HistoryEntry,
+  type HistorySpan,
+  type HistoryStore,
+  type OffsetSeed,
+  type Position,
+  type SourceIdentity,
 } from '@strandline/core';
 import { isLogPosition, recordsOf, repairOf, type Compare } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
@@ -167,9 +168,12 @@ export function markOf({ id, through }: HistorySpan, watermark: Position): strin
 }
 
 function markedSpan(spans: readonly HistorySpan[], offset: OffsetSeed): HistorySpan | undefined {
-  const { system } = offset.identity;
   const mark = recordsOf(offset.identity).historyMark;
-  return spans.find((span) => span.identity['system'] === system && markOf(span, offset.watermark) === mark);
+  return spans.find(
+    (span) =>
+      markOf(span, offset.watermark) === mark &&
+      compareIdentities(span.identity, offset.identity, 'cluster') === 'same',
+  );
 }
 
 /** The spans, with the marked one extended to the watermark. */

@@ -1,14 +1,15 @@
-import type {
-  HistoryEntry,
-  HistorySegment,
-  HistorySpan,
-  LogReader,
-  LogReaderRequest,
-  LogState,
-  Offset,
-  OffsetSeed,
-  Position,
-  RecordedEntry,
+import {
+  parseIdentity,
+  type HistoryEntry,
+  type HistorySegment,
+  type HistorySpan,
+  type LogReader,
+  type LogReaderRequest,
+  type LogState,
+  type Offset,
+  type OffsetSeed,
+  type Position,
+  type RecordedEntry,
 } from '@strandline/core';
 import {
   earlierPosition,
@@ -202,7 +203,7 @@ export class Timeline {
       if (previous !== undefined)
         mayBeLate =
           previous.hasOldTime === true &&
-          span.identity['source'] === 'mysql' &&
+          parseIdentity(span.identity).kind === 'mysql' &&
           writtenAt >= Date.parse(time);
       isKnown ||= previous !== undefined || (span.since !== null && span.since <= time);
       const reached = this.positionIn(step, hasLater ? (previous?.position ?? span.after) : span.through);

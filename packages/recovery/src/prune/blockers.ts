@@ -1,13 +1,8 @@
-import type { HeldBack, OutboxPruner, Position, SourceIdentity } from '@strandline/core';
-import { isSameLog } from '@strandline/delivery';
+import { movedTo, type HeldBack, type OutboxPruner, type Position } from '@strandline/core';
+import { isSameLog, judge, RETIRE } from '@strandline/delivery';
 import type { KnownPipeline, PipelineRegistry } from './registry.js';
 
 type Outbox = Pick<OutboxPruner, 'relationOf' | 'outbox' | 'heldBack'>;
-
-const RETIRE = 'or retire it with strandline destroy';
-
-/** Identity fields that a move to another cluster changes. */
-const CLUSTER_FIELDS = ['system', 'database', 'flavour', 'server'];
 
 /**
  * The pipelines and other readers of the log that are not known to have settled everything before `end`.
@@ -20,11 +15,21 @@ export async function blockers(
   names: readonly string[],
 ): Promise<readonly HeldBack[]> {
   const byName = new Map(found.map((one) => [one.pipeline, one]));
-  const unproven = [...new Set([...names, ...byName.keys()])].flatMap((name) => {
+  const unproven: HeldBack[] = [];
+  for (const name of new Set([...names, ...byName.keys()])) {
     const known = byName.get(name);
-    const why = withoutProof(pruner, known, names.includes(name));
-    return why === null ? [] : [{ who: `pipeline ${name}`, at: known?.offset?.watermark ?? null, why }];
-  });
+    const objections = await judge('prune', {
+      reader: () =>
+        known ? { relation: pruner.relationOf(known.identity), hasOffset: known.offset !== null } : null,
+      pruning: () => ({ outbox: pruner.outbox, isNamed: names.includes(name) }),
+    });
+    for (const { problem, remedy } of objections)
+      unproven.push({
+        who: `pipeline ${name}`,
+        at: known?.offset?.watermark ?? null,
+        why: remedy === '' ? problem : `${problem}. ${remedy}`,
+      });
+  }
   const registered = found.flatMap(({ pipeline, offset }) => (offset === null ? [] : [{ pipeline, offset }]));
   const atCheckpoint = new Set(
     found.filter((one) => one.atCheckpoint).map(({ pipeline }) => `pipeline ${pipeline}`),
@@ -38,19 +43,6 @@ export async function blockers(
       : held,
   );
   return [...unproven, ...behind];
-}
-
-/** Why a pipeline that may need the rows has no position in this outbox's log. */
-function withoutProof(pruner: Outbox, known: KnownPipeline | undefined, isNamed: boolean): string | null {
-  if (known === undefined)
-    return 'it has no offset in this store: it never ran, was reset, or lost its offset';
-  if (pruner.relationOf(known.identity) === 'other')
-    return isNamed
-      ? `its offset does not belong to ${pruner.outbox}. If the outbox has moved, run strandline verify --repair for it, ${RETIRE}`
-      : null;
-  return known.offset === null
-    ? `it has no offset in this store, and no checkpoint in the SQL store. Start it with this release, ${RETIRE}`
-    : null;
 }
 
 /**
@@ -79,13 +71,4 @@ export async function leftBehind(
     if (servers.some((server) => former.some((one) => isSameLog(one, server, 'same')))) left.push(name);
   }
   return left;
-}
-
-/** Without the table's oid, which means nothing in another cluster. */
-function movedTo(here: SourceIdentity, identity: SourceIdentity): SourceIdentity {
-  const cluster = Object.entries(here).filter(([field]) => CLUSTER_FIELDS.includes(field));
-  return Object.fromEntries([
-    ...Object.entries(identity).filter(([field]) => field !== 'tableOid'),
-    ...cluster,
-  ]);
 }

@@ -1,16 +1,17 @@
 import { createHash } from 'node:crypto';
-import type {
-  ControlStore,
-  HeldBack,
-  HistoryState,
-  HistoryStore,
-  Offset,
-  OldPartition,
-  OutboxPruner,
-  RecordedId,
-  RowKey,
-  RowScan,
-  SourceIdentity,
+import {
+  parseIdentity,
+  type ControlStore,
+  type HeldBack,
+  type HistoryState,
+  type HistoryStore,
+  type Offset,
+  type OldPartition,
+  type OutboxPruner,
+  type RecordedId,
+  type RowKey,
+  type RowScan,
+  type SourceIdentity,
 } from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
 import { isPinned, whileDeleting } from '../history/pin.js';
@@ -254,10 +255,11 @@ export function isContinuous({ spans, epoch }: HistoryState, offset: Offset): bo
 }
 
 /** The event id that another pipeline gives to the same row. Ids name their table in `outboxes`, and not in `outbox`. */
-export function idFor(other: SourceIdentity, own: SourceIdentity, id: string): string {
-  const [ownTable = '', otherTable = ''] = [own['table'], other['table']];
+export function idFor(ofOther: SourceIdentity, ofOwn: SourceIdentity, id: string): string {
+  const [own, other] = [parseIdentity(ofOwn), parseIdentity(ofOther)];
+  const [ownTable = '', otherTable = ''] = [own.table, other.table];
   if (ownTable === otherTable) return id;
-  const hasPrefix = own['outboxes'] !== undefined && (ownTable === '' || TABLE_PREFIX.test(id));
-  if (!hasPrefix) return other['outboxes'] === undefined ? id : `${ownTable}:${id}`;
+  const hasPrefix = own.outboxes !== undefined && (ownTable === '' || TABLE_PREFIX.test(id));
+  if (!hasPrefix) return other.outboxes === undefined ? id : `${ownTable}:${id}`;
   return otherTable !== '' && id.startsWith(`${otherTable}:`) ? id.slice(otherTable.length + 1) : id;
 }

@@ -11,7 +11,7 @@ import {
   type SourceIdentity,
   type StoredOwner,
 } from '@strandline/core';
-import { progressOf } from '@strandline/delivery';
+import { isOfReplay, progressOf } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
 
 export interface KnownPipeline {
@@ -115,7 +115,7 @@ export class PipelineRegistry {
     for (const pipeline of new Set([...saved.keys(), ...owners.keys()])) {
       const one = await this.#describe(pipeline, saved.get(pipeline) ?? null, owners.get(pipeline) ?? null);
       // A replay from the log needs no rows, and one from the history protects its rows with a pin.
-      if (one.identity['replay'] === undefined) found.push(one);
+      if (!isOfReplay(one.identity)) found.push(one);
     }
     return found;
   }

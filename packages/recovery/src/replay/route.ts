@@ -1,6 +1,7 @@
 import {
   isUndeliverable,
   pagesOf,
+  parseIdentity,
   StrandlineError,
   type LogReader,
   type OutboxEvent,
@@ -93,7 +94,11 @@ export async function isReadable(
 async function* recordedIds(stretch: Stretch, { timeline }: RouteRequest): AsyncGenerator<string, void> {
   if (!mayHaveChangedServer(timeline)) return;
   // The log leaves out a table that was removed from `outboxes`, so it is taken as it is if the server vouches for it.
-  if ('outboxes' in timeline.state.identity && !(await isUnchecked(timeline, stretch))) return;
+  if (
+    parseIdentity(timeline.state.identity).outboxes !== undefined &&
+    !(await isUnchecked(timeline, stretch))
+  )
+    return;
   for await (const page of entriesOf(timeline, stretch, { content: false }))
     for (const { id } of page) yield id;
 }
@@ -121,7 +126,10 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     const rest: Leg = { ...stretch, after: isInLog ? after : earliest, source: 'log' };
     const isWhole = await isReadable(rest, request, recordedIds(rest, request));
     // The events that it lacks may be those of a removed table.
-    const isDoubted = !isWhole && 'outboxes' in timeline.state.identity && (await isReadable(rest, request));
+    const isDoubted =
+      !isWhole &&
+      parseIdentity(timeline.state.identity).outboxes !== undefined &&
+      (await isReadable(rest, request));
     if (isDoubted) omissions.judge({ cause: 'unchecked log' });
     if (isWhole || isDoubted)
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];

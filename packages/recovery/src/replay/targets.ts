@@ -1,10 +1,11 @@
-import type {
-  Bookmark,
-  LogReaderRequest,
-  LogStart,
-  LogState,
-  Position,
-  SourceIdentity,
+import {
+  parseIdentity,
+  type Bookmark,
+  type LogReaderRequest,
+  type LogStart,
+  type LogState,
+  type Position,
+  type SourceIdentity,
 } from '@strandline/core';
 import { isLogPosition, PipelineError, relationTo, type PipelineConfig } from '@strandline/delivery';
 import type { LogTarget } from './options.js';
@@ -41,7 +42,7 @@ export function targetOf({
  * Other sources get their identity back as they gave it.
  */
 export function withTakenAt(identity: SourceIdentity, takenAt: string): SourceIdentity {
-  return identity['source'] === 'mysql' ? { ...identity, takenAt } : identity;
+  return parseIdentity(identity).kind === 'mysql' ? { ...identity, takenAt } : identity;
 }
 
 /** Where a reader starts for a target. A position without an identity is taken to be in the current log. */

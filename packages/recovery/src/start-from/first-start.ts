@@ -1,5 +1,6 @@
 import {
   isUndeliverable,
+  parseIdentity,
   type HistoryEntry,
   type IdListStore,
   type Logger,
@@ -113,7 +114,9 @@ async function preparedLog(
 ): Promise<OffsetSeed | null> {
   try {
     const { identity, earliest, head } = await source.inspect(opening);
-    return identity['slot'] === undefined || earliest === null ? null : { identity, watermark: head };
+    return parseIdentity(identity).slot === undefined || earliest === null
+      ? null
+      : { identity, watermark: head };
   } catch (error) {
     if (recovery.gapOf(error) === null) throw error;
     return null;

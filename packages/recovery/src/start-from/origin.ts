@@ -1,10 +1,12 @@
-import type {
-  KeyMapping,
-  LogReaderRequest,
-  LogStart,
-  LogState,
-  OffsetSeed,
-  SourceIdentity,
+import {
+  compareIdentities,
+  parseIdentity,
+  type KeyMapping,
+  type LogReaderRequest,
+  type LogStart,
+  type LogState,
+  type OffsetSeed,
+  type SourceIdentity,
 } from '@strandline/core';
 import {
   loadProgress,
@@ -96,7 +98,8 @@ export class Origin {
   async open({ identity, watermark: until }: OffsetSeed): Promise<OpenedRange> {
     const { source, name } = this.#config;
     const { fromTable, allowIncomplete } = this.#options;
-    if (identity['slot'] !== undefined && identity['slot'] === this.#identity['slot'])
+    const { slot } = parseIdentity(identity);
+    if (slot !== undefined && slot === parseIdentity(this.#identity).slot)
       throw refusal(`This pipeline names the replication slot of ${name}.`, 'Give it a slot of its own.');
     const state = await source.inspect(this.#opening);
     const recorded = await RecordedLog.of(this.#config, this.#opening, state);
@@ -154,7 +157,7 @@ async function checkMapping(
   const key = keyMapping && (await deadLetters?.keyMappings?.().load(name, { readOnly: true }));
   const notes = (await RecordedLog.of(config, opening, state))?.timeline.notes;
   const differences = [
-    ['table', 'outboxes'].some((field) => saved[field] !== state.identity[field]) && 'it reads other tables',
+    compareIdentities(saved, state.identity, 'table', 'outboxes') !== 'same' && 'it reads other tables',
     (key ?? keyMapping?.description) !== keyMapping?.description &&
       `its key is ${key ?? ''}, not ${keyMapping?.description ?? ''}`,
     notes?.contentsChangedAt(keyMapping) !== notes?.contentsChangedAt(undefined) &&

@@ -1,4 +1,10 @@
-import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
+import {
+  compareIdentities,
+  isUndeliverable,
+  type HistoryEntry,
+  type OffsetChange,
+  type OutboxEvent,
+} from '@strandline/core';
 import { deadLetterPages, inLog, isSameServer, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
@@ -158,7 +164,7 @@ export class Comparison {
     if (
       gap === null &&
       timeline !== null &&
-      log.offset.identity['outboxes'] !== timeline.state.identity['outboxes']
+      compareIdentities(log.offset.identity, timeline.state.identity, 'outboxes') !== 'same'
     )
       throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
     const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);

@@ -1,4 +1,11 @@
-import { StrandlineError, type GapKind, type Logger, type LogRecovery, type Offset } from '@strandline/core';
+import {
+  identityKey,
+  StrandlineError,
+  type GapKind,
+  type Logger,
+  type LogRecovery,
+  type Offset,
+} from '@strandline/core';
 import {
   decodeProgress,
   errorFields,
@@ -125,12 +132,7 @@ export class OnGap {
   async #subjectOf({ offset }: SavedProgress): Promise<string> {
     const { source, name: pipeline } = this.#config;
     const { identity } = await source.inspect({ pipeline, signal: this.#signal, log: this.#log });
-    return JSON.stringify([
-      offset?.watermark,
-      identity['timeline'],
-      identity['server'],
-      identity['serverId'],
-    ]);
+    return JSON.stringify([offset?.watermark, identityKey(identity, 'timeline', 'server', 'origin')]);
   }
 
   async #withContext<T>(work: (context: VerifyContext) => Promise<T>): Promise<T> {

@@ -4,7 +4,7 @@ import {
   type RegisteredPipeline,
   type SourceResources,
 } from '@strandline/core';
-import { checkpointsOf, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
+import { checkpointsOf, isOfReplay, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
@@ -30,7 +30,7 @@ export async function planRemoval(
   // Stores that follow from the URL are this environment's own, even if their contents were copied from another.
   const isCertain = reset !== undefined && environment?.hasOwnStore === true;
   if (environment?.hasOwnStore === false) await context.identity.check();
-  else if (!isCertain) await context.identity.checkEnvironment('change');
+  else if (!isCertain) await context.identity.checkEnvironment('start');
   await mustNotRun(context);
   const registered = await offsets.list();
   const own = registered.filter((one) => nameOf(one) === name);
@@ -116,5 +116,5 @@ function nameOf({ pipeline }: RegisteredPipeline): string {
 }
 
 function isReplay({ offset }: RegisteredPipeline): boolean {
-  return offset.identity['replay'] !== undefined;
+  return isOfReplay(offset.identity);
 }

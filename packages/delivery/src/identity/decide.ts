@@ -1,0 +1,35 @@
+import type { Facts, Intent, Objection, Rule } from './facts.js';
+import { formerDatabase, orphanedHistory, otherStore } from './rules/first-start.js';
+import { foreignOffset, replacedOffset } from './rules/offset.js';
+import { unprovenReader } from './rules/pruning.js';
+import { sharedEnvironment } from './rules/shared-environment.js';
+
+/** The checks of each intent, in their order. */
+const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
+  read: [sharedEnvironment],
+  start: [sharedEnvironment],
+  repair: [sharedEnvironment],
+  stop: [sharedEnvironment, foreignOffset],
+  change: [sharedEnvironment, foreignOffset],
+  replace: [replacedOffset],
+  force: [replacedOffset],
+  'first claim': [otherStore],
+  'first start': [orphanedHistory, formerDatabase],
+  prune: [unprovenReader],
+};
+
+/**
+ * Decides whether the caller may use a pipeline's saved state. It returns the warnings, and then the first refusal if there is one. It
+ * throws the error of an unavailable fact without which it cannot decide.
+ *
+ * It is pure. `judge` reads a fact when a rule first looks at it, so a rule must not look at one that it does not need.
+ */
+export function decide(intent: Intent, facts: Facts): readonly Objection[] {
+  const objections: Objection[] = [];
+  for (const rule of RULES[intent]) {
+    const objection = rule(intent, facts);
+    if (objection !== null) objections.push(objection);
+    if (objection?.refuses === true) break;
+  }
+  return objections;
+}

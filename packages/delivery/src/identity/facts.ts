@@ -1,0 +1,115 @@
+import type {
+  Hazard,
+  IdentityMismatch,
+  Offset,
+  Relation,
+  StrandlineError,
+  UrlDatabase,
+  UrlDatabaseFacts,
+} from '@strandline/core';
+import type { Stored } from '../checkpoint/url-database.js';
+
+/**
+ * What the caller is about to do.
+ *
+ * - `read`, and `stop` for a pause or hold, also work while the source is down.
+ * - `start` is a start or takeover, or a command that compares the offset with the log as they do.
+ * - `change` is any other command that changes something.
+ * - `repair` may follow the outbox into a database of another name.
+ * - `replace` sets or resets the offset, and `force` does so with `--force`.
+ * - `first claim` precedes the first claim of the SQL store, and `first start` a start that has found no progress in either store.
+ * - `prune` deletes rows that another pipeline may need.
+ */
+export type Intent =
+  | 'read'
+  | 'stop'
+  | 'start'
+  | 'change'
+  | 'repair'
+  | 'replace'
+  | 'force'
+  | 'first claim'
+  | 'first start'
+  | 'prune';
+
+export interface Objection extends Hazard {
+  /** Otherwise it is a warning. */
+  readonly refuses: boolean;
+  /** That of a refusal's error; `PIPELINE_IDENTITY` by default. */
+  readonly code?: 'PIPELINE_STORE_BEHIND';
+  /** The failure that has kept a fact unknown. A refusal for that reason is transient. */
+  readonly cause?: unknown;
+  /** A warning is logged with these instead of the remedy. */
+  readonly differences?: readonly string[];
+}
+
+/** One of the checks that `decide` makes. */
+export type Rule = (intent: Intent, facts: Facts) => Objection | null;
+
+/** All that `decide` knows. A fact whose type includes an error may be unavailable, and the rule says what follows from that. */
+export interface Facts {
+  readonly config: ConfigFacts;
+  /** Absent unless the databases of the server share one log. */
+  readonly urlDatabase: Pick<UrlDatabase, 'name' | 'foreignTable'> | undefined;
+  /** What the server knows about that database. */
+  readonly inUrlDatabase: UrlDatabaseFacts | StrandlineError;
+  /** A first look at `checkpointElsewhere`, which needs only the SQL store. */
+  readonly seemsShared: boolean;
+  /** A store that is down counts as empty. */
+  readonly stored: Stored;
+  /** How the outbox of the checkpoint differs from the configured one; null unless it lies in another database. */
+  readonly checkpointElsewhere: string | null;
+  /** The same for the offset. */
+  readonly offsetElsewhere: string | null;
+  /** Whether an operator has set or reset the offset, and whose offset that replaced. */
+  readonly replaced: 'never' | 'own' | 'elsewhere';
+  /** Whether this user still sees the outbox that the checkpoint was saved for. */
+  readonly seesFormerOutbox: boolean | StrandlineError;
+
+  readonly comparison: Comparison | StrandlineError;
+  /** A process of the pipeline reports that it reaches its source. */
+  readonly isSourceReached: boolean;
+  /** The offset of the comparison changes while it is watched. */
+  readonly isBeingSaved: boolean;
+
+  /** The pipeline has a checkpoint among the application's tables, where `deadLetters` keeps it unless it is given a schema. */
+  readonly hasOtherStore: boolean;
+  readonly hasHistory: boolean;
+  /** The pipeline's offsets for databases that this one may have replaced. */
+  readonly formerDatabases: readonly FormerDatabase[];
+  /** A set-up has found the outbox empty, or an operator has reset the pipeline or called the environment new. */
+  readonly isConfirmedNew: boolean;
+
+  /** The pipeline that a pruning round considers; null if no store knows it. */
+  readonly reader: { readonly relation: Relation; readonly hasOffset: boolean } | null;
+  /** The pruned outbox, and whether that pipeline must have an offset for it. */
+  readonly pruning: { readonly outbox: string; readonly isNamed: boolean };
+}
+
+export interface ConfigFacts {
+  readonly pipeline: string;
+  /** The name of the offset store. */
+  readonly offsetStore: string;
+  readonly isVolatile: boolean;
+  /** The SQL store follows from the source's URL, so no other environment uses it. */
+  readonly hasOwnStore: boolean;
+  /** The config has `defaults`, and no `deadLetters`. */
+  readonly isStoreImplied: boolean;
+  /** Absent unless the source is `postgres()` or `mysql()`. */
+  readonly database: 'postgres' | 'mysql' | undefined;
+}
+
+/** How the source judges the saved offset. */
+export type Comparison =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'offset store down'; readonly cause: unknown }
+  /** Only the configured names were compared, and they match. */
+  | { readonly kind: 'source down'; readonly cause: unknown }
+  | { readonly kind: 'mismatch'; readonly mismatch: IdentityMismatch; readonly saved: Offset };
+
+export interface FormerDatabase {
+  /** The stored name of its offset. */
+  readonly offsetName: string;
+  /** The other pipelines whose checkpoint in the SQL store is this database's own. Empty if the offset is this database's too. */
+  readonly neighbours: readonly { readonly runsInBoth: boolean; readonly beganEmpty: boolean }[];
+}

@@ -1,0 +1,53 @@
+import { within } from '@strandline/core/timing';
+import type { ProgressConfig } from '../checkpoint/progress.js';
+import type { Intent, Objection } from './facts.js';
+import { enforce, judge, type Readers } from './judge.js';
+import { offsetReaders } from './read-offset.js';
+import { storeReaders, type ReadContext } from './read-stores.js';
+
+/** Milliseconds. */
+const PATIENCE = 1_000;
+
+/** Reads the facts for a start or a command, and enforces the decision. It writes nothing. */
+export class IdentityGuard {
+  readonly #config: ProgressConfig;
+  readonly #context: ReadContext;
+  readonly #readers: Readers;
+  #warned = '';
+
+  constructor(config: ProgressConfig, context: ReadContext) {
+    this.#config = config;
+    this.#context = context;
+    this.#readers = { ...storeReaders(config, context), ...offsetReaders(config, context) };
+  }
+
+  /**
+   * Throws `PIPELINE_IDENTITY`, or warns.
+   *
+   * @param known facts that the caller has just read
+   */
+  async check(intent: Intent, known?: Readers): Promise<void> {
+    const checked = this.objections(intent, known).then((objections) => {
+      enforce(
+        objections.filter((one) => this.#isNew(one)),
+        this.#context.log,
+        ' Nothing was changed.',
+      );
+    });
+    // `status` must not wait long for a store that is down, when the answer can only be a warning.
+    const mayRefuse = intent !== 'read' || this.#config.source.urlDatabase?.foreignTable !== null;
+    await (mayRefuse ? checked : within(PATIENCE, checked));
+  }
+
+  objections(intent: Intent, known?: Readers): Promise<readonly Objection[]> {
+    return judge(intent, { ...this.#readers, ...known });
+  }
+
+  /** A warning with a remedy describes a lasting state, and is logged once. */
+  #isNew({ refuses, problem, remedy }: Objection): boolean {
+    if (refuses || remedy === '') return true;
+    const isNew = problem !== this.#warned;
+    this.#warned = problem;
+    return isNew;
+  }
+}

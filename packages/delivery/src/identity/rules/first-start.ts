@@ -1,0 +1,54 @@
+import { resetRemedy } from '@strandline/core';
+import type { Facts, FormerDatabase, Intent, Objection } from '../facts.js';
+
+/*
+ * A pipeline without an offset and a checkpoint looks new, and a new pipeline skips the rows that are in the table. These rules look
+ * for signs that only a name has changed: that of the SQL store, of the database or of the server.
+ */
+
+export function otherStore(_intent: Intent, facts: Facts): Objection | null {
+  const { pipeline, database = '', isStoreImplied } = facts.config;
+  if (!isStoreImplied || !facts.hasOtherStore) return null;
+  return {
+    refuses: true,
+    code: 'PIPELINE_STORE_BEHIND',
+    problem: `The pipeline ${pipeline} has its dead letters and progress among the application's tables, and not where defaults looks for them.`,
+    remedy: `Keep deadLetters: deadLetters({ ${database}: { url } }) in the config, beside defaults.`,
+  };
+}
+
+export function orphanedHistory(_intent: Intent, { hasHistory, config }: Facts): Objection | null {
+  if (!hasHistory) return null;
+  return {
+    refuses: true,
+    code: 'PIPELINE_STORE_BEHIND',
+    problem: `The SQL store has a history of the pipeline ${config.pipeline}, but no record of its progress.`,
+    remedy: `Restore all tables of the SQL store from one backup. ${resetRemedy(config.pipeline)}`,
+  };
+}
+
+/** The database may have replaced one in which the pipeline has run. */
+export function formerDatabase(_intent: Intent, facts: Facts): Objection | null {
+  const former = facts.formerDatabases.find((one) => !isKnownEnvironment(one));
+  if (former === undefined) return null;
+  const { pipeline, offsetStore } = facts.config;
+  const problem = `This database has no record of the pipeline ${pipeline}, but may have replaced the one whose offset is ${former.offsetName} in ${offsetStore}.`;
+  const remedy =
+    'If it was moved, renamed or restored, bring the SQL store along, and continue with `strandline verify --repair`.';
+  if (facts.isConfirmedNew)
+    return { refuses: false, problem: `${problem} Starting as a new environment.`, remedy };
+  return {
+    refuses: true,
+    problem: `${problem} A first start would skip the undelivered rows.`,
+    remedy: `${remedy} If it is another environment, run \`strandline setup --new-environment --pipeline ${pipeline}\`, which discards nothing.`,
+  };
+}
+
+/**
+ * Whether another pipeline of the SQL store shows that this database has not replaced the other one. It does if it has run in both, or
+ * has found the outbox empty here. Its checkpoint alone is not enough: a team may move production without the SQL store and add a
+ * pipeline in the same deploy. That one starts, because it has no offset anywhere, and must not let the others skip their events.
+ */
+function isKnownEnvironment({ neighbours }: FormerDatabase): boolean {
+  return neighbours.some(({ runsInBoth, beganEmpty }) => runsInBoth || beganEmpty);
+}
