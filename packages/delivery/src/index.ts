@@ -224,7 +224,7 @@ export { IdentityGuard } from './identity/guard.js';
 export { enforce, judge } from './identity/judge.js';
 export { firstStartReaders } from './identity/read-first-start.js';
 export { RETIRE } from './identity/rules/pruning.js';
-export { PROTECTIONS } from './config/defaults.js';
+export { isGuarded, PROTECTIONS } from './config/defaults.js';
 export { payloadViewOf } from './commands/keys.js';
 export { letterRecord, type LetterRecord } from './commands/letter-record.js';
 export { detailsOf, sortInstances, type Instance, type Instances } from './status/instances.js';

@@ -69,7 +69,7 @@ ${relay === null ? handleLines(request.webhook) : relayLines(relay)}
 
 const DEFAULTS = `
   // Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.
-  defaults: '0.6',`;
+  defaults: '0.7',`;
 
 const WITHOUT_DEFAULTS = [
   '  // Without deadLetters, an event that keeps failing halts its key and holds back the log.',

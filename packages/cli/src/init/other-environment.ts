@@ -39,7 +39,7 @@ export function describeMistake(
     ...tables.map(
       (table) => `change '${table.text}' to '${table.inSchema(database).text.slice(prefix.length)}'`,
     ),
-    ...(hasDefaults ? [] : ["add defaults: '0.6'"]),
+    ...(hasDefaults ? [] : ["add defaults: '0.7'"]),
     ...(others.some((other) => store?.schema === ownDatabaseOf(other)) ? ['remove deadLetters'] : []),
     ...(others.some((other) => store?.schema === other) ? ['remove the schema of deadLetters'] : []),
   ];
@@ -139,6 +139,6 @@ function otherStore({ name, kind, store }: PipelineFacts, database: string): str
     return [];
   return [
     `The SQL store of ${name} is in ${schema}, not in ${ownDatabaseOf(database)}, and its grants are left to you. ` +
-      `If ${schema} belongs to another environment, grant nothing there: remove deadLetters from the config, and give it defaults: '0.6'.`,
+      `If ${schema} belongs to another environment, grant nothing there: remove deadLetters from the config, and give it defaults: '0.7'.`,
   ];
 }

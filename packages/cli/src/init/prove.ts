@@ -113,7 +113,7 @@ async function standIn(
   const isOpen = settings.start === null && !hasStartFrom;
   return definePipeline({
     name,
-    defaults: '0.6',
+    defaults: '0.7',
     source: sourceOf({ url, outboxes, ...(!isOpen && { start: 'now' }) }),
     offsets: memoryOffsets(),
     log: createLog('silent'),

@@ -23,7 +23,7 @@ export type ProgressConfig = Pick<
   PipelineConfig,
   'name' | 'partition' | 'offsets' | 'deadLetters' | 'source'
 > &
-  Partial<Pick<PipelineConfig, 'partitioned' | 'environment'>>;
+  Partial<Pick<PipelineConfig, 'partitioned' | 'environment' | 'defaults'>>;
 
 /** A pipeline's progress according to both of its stores. */
 export interface SavedProgress {

@@ -3,7 +3,15 @@ import type { AnyPipelineOptions } from './options.js';
 
 type Options = Partial<Pick<AnyPipelineOptions, 'defaults' | 'source' | 'deadLetters'>>;
 
-/** The part of `defaults: '0.6'` that needs no SQL store. A released set never changes: a new default gets a new name. */
+/** A released set never changes: a new default gets a new name. The sets have the same options, and differ by `isGuarded`. */
+export const DEFAULT_SETS = ['0.6', '0.7'] as const;
+
+/** Whether a config has the protections of `'0.7'`. They could stop a working program, so any other config gets a warning instead. */
+export function isGuarded({ defaults }: { readonly defaults?: Options['defaults'] | undefined }): boolean {
+  return defaults === '0.7';
+}
+
+/** The part of `defaults` that needs no SQL store. */
 export const PROTECTIONS = Object.freeze({
   handlerTimeout: 60_000,
   onMistake: 'fail',
@@ -12,7 +20,7 @@ export const PROTECTIONS = Object.freeze({
 
 /** Fills in the options that `defaults` stands for. They are not validated yet, and may be anything. */
 export function withDefaults<Given extends Options>(options: Given): Given {
-  if ((options as Options | undefined)?.defaults !== '0.6') return options;
+  if (!DEFAULT_SETS.some((set) => set === (options as Options | undefined)?.defaults)) return options;
   const database = databaseOf(options.source);
   const deadLetters = options.deadLetters ?? database?.store('own');
   const implied = {

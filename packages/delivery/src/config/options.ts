@@ -105,7 +105,7 @@ interface CommonOptions {
    * slot and offset, so one config serves every environment. An option that you give takes precedence. A source other than `postgres()` and
    * `mysql()` needs `deadLetters`, and gets no history.
    */
-  readonly defaults?: '0.6';
+  readonly defaults?: '0.6' | '0.7';
   /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */
   readonly source: Source | PartitionedSource;
   /** Where the offset is saved: `redisOffsets()`, `fileOffsets()`, `memoryOffsets()` for tests, or your own store. */

@@ -11,6 +11,7 @@ import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { batchConcurrency, batchSchema } from './batch.js';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
+import { DEFAULT_SETS } from './defaults.js';
 import { filterSchema } from './filter.js';
 import { groupsSchema } from './groups.js';
 import { historySchema } from './history.js';
@@ -91,7 +92,10 @@ const DEFAULT_WINDOW = { events: 10_000, bytes: 64 * 1024 * 1024 };
 const schema = z
   .strictObject({
     name: pipelineName,
-    defaults: z.string("must be '0.6', in quotes").pipe(z.literal('0.6', "must be '0.6'")).optional(),
+    defaults: z
+      .string("must be '0.7' or '0.6', in quotes")
+      .pipe(z.enum(DEFAULT_SETS, "must be '0.7' or '0.6'"))
+      .optional(),
     source: z.custom<Source | PartitionedSource>(
       (value) => hasMethods(value, ['open']) || isPartitioned(value),
       'must be a source, such as postgres({ … })',

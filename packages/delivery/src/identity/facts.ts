@@ -91,6 +91,8 @@ export interface ConfigFacts {
   /** The name of the offset store. */
   readonly offsetStore: string;
   readonly isVolatile: boolean;
+  /** The config has `defaults: '0.7'`. A protection that could stop a working program only warns any other. */
+  readonly isGuarded: boolean;
   /** The SQL store follows from the source's URL, so no other environment uses it. */
   readonly hasOwnStore: boolean;
   /** The config has `defaults`, and no `deadLetters`. */

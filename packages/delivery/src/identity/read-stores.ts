@@ -8,6 +8,7 @@ import {
 import { unlessAborted } from '@strandline/core/timing';
 import { checkpointsOf, type ProgressConfig } from '../checkpoint/progress.js';
 import type { Stored } from '../checkpoint/url-database.js';
+import { isGuarded } from '../config/defaults.js';
 import type { ConfigFacts } from './facts.js';
 import type { Readers } from './judge.js';
 
@@ -16,11 +17,13 @@ export interface ReadContext {
   readonly log: Logger;
 }
 
-export function configFacts({ name, offsets, source, environment }: ProgressConfig): ConfigFacts {
+export function configFacts(config: ProgressConfig): ConfigFacts {
+  const { name, offsets, source, environment } = config;
   return {
     pipeline: name,
     offsetStore: offsets.name,
     isVolatile: offsets.isVolatile === true,
+    isGuarded: isGuarded(config),
     hasOwnStore: environment?.hasOwnStore === true,
     isStoreImplied: environment?.isStoreImplied === true,
     database: databaseOf(source)?.kind,

@@ -6,6 +6,7 @@ export const CONFIG: ConfigFacts = {
   pipeline: 'orders',
   offsetStore: 'redis',
   isVolatile: false,
+  isGuarded: false,
   hasOwnStore: false,
   isStoreImplied: false,
   database: 'mysql',

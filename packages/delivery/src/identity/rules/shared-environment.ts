@@ -129,5 +129,5 @@ function foreignTable(
 }
 
 function separate(database: string): string {
-  return `If ${database} is another environment, name the outbox table without its database, and replace deadLetters with defaults: '0.6', as \`strandline init\` does.`;
+  return `If ${database} is another environment, name the outbox table without its database, and replace deadLetters with defaults: '0.7', as \`strandline init\` does.`;
 }
