@@ -130,6 +130,7 @@ export function relationToOutbox(
   readsTable: (saved: SavedIdentity & { readonly table: string }) => boolean,
 ): Relation {
   const saved = parseIdentity(stored);
+  if (saved.kind === 'kafka') return 'other';
   if (saved.source === undefined) return 'unknown';
   const log = compareIdentities(stored, here, 'log');
   if (log !== 'same') return log;
