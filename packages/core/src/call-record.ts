@@ -42,7 +42,11 @@ export interface CallRecord {
   /** Whether an earlier event of its key has been given to `ctx.fail`, so that this one will be delivered again. */
   isBehindFailure?(event: OutboxEvent): boolean;
   /** `report` records a mistake, and warns of the first of its kind. `fails` is `onMistake: 'fail'`. */
-  readonly mistakes?: { readonly fails: boolean; report(mistake: Mistake): void };
+  readonly mistakes?: {
+    readonly fails: boolean;
+    readonly failsFollowUps?: boolean;
+    report(mistake: Mistake): void;
+  };
   /** Set while `ctx.replay` is true. */
   readonly replayNotes?: ReplayNotes | undefined;
   /** The running calls that user code has made of Strandline's own handlers. */

@@ -20,6 +20,8 @@ export type MistakeErrorCode =
   | 'HANDLER_NOT_AWAITED'
   /** A route, inbox, webhook or relay was called without its `ctx`, or with a spread event. Pass both on as they are. */
   | 'HANDLER_ARGUMENTS'
+  /** With `defaults: '0.7'`: a handler wrote an event during a replay, which would double it. Put the call under `if (!ctx.replay)`. */
+  | 'HANDLER_FOLLOW_UP'
   /** A warning: a handler called `ctx.retryAfter` and then succeeded, so there is no retry. Throw after the call. */
   | 'HANDLER_RETRY_AFTER'
   /** A warning: a handler returned `{ data: null, error }`, as some clients do instead of throwing. The event settles. Throw the error. */

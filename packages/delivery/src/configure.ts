@@ -2,7 +2,7 @@ import { invariant, RateLimiter } from '@strandline/core';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from './config/config.js';
-import { withDefaults } from './config/defaults.js';
+import { isGuarded, withDefaults } from './config/defaults.js';
 import { PipelineFilter } from './config/filter.js';
 import { groupsConfig } from './config/groups.js';
 import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from './config/options.js';
@@ -23,6 +23,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
   const { retryable } = retry;
   const mistakes = new Mistakes(parsed.onMistake === 'fail');
+  mistakes.failsFollowUps = mistakes.fails && isGuarded(parsed);
   refuseInvalidText(mistakes.fails);
   const pool =
     threads &&

@@ -4,7 +4,7 @@
  */
 const LISTENERS: unique symbol = Symbol.for('strandline.writeListeners');
 
-/** Lets a replay warn that its handler writes events. The listeners tell the handler from other callers by the async context. */
+/** Lets a replay warn that its handler writes events, or refuse that by throwing. It tells the handler from other callers by the async context. */
 export function announceWrite(): void {
   for (const listener of (globalThis as { [LISTENERS]?: Iterable<() => void> })[LISTENERS] ?? []) listener();
 }

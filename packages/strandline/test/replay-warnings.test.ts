@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { sendsEvents } from '@strandline/core';
 import * as outbox from '@strandline/outbox';
+import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
 import {
   definePipeline,
   memoryOffsets,
@@ -79,18 +80,44 @@ describe('events that are written in a replay', () => {
   // The tests import the sources, so the build is another copy.
   const copy = createRequire(import.meta.url)('@strandline/outbox') as typeof outbox;
 
-  test.each<[string, object]>([
+  const writers: [string, object][] = [
     ['a handler', { handle: write }],
     ['a batch', { handle: write, batch: { across: 'keys' } }],
     ['a route', { handle: route({ paid: write }, { unknown: 'fail' }) }],
     ['a loaded handler', { load: () => ({ handle: write }) }],
     ['a thread', THREAD],
     ['a batch in a thread', { ...THREAD, batch: { max: 2 } }],
-    ['a query that begins in then', { handle: () => ({ then: (done: () => void) => write().then(done) }) }],
+    [
+      'a query that begins in then',
+      { handle: () => ({ then: (...ends: (() => void)[]) => write().then(...ends) }) },
+    ],
     ['insertEvents', { handle: () => outbox.insertEvents(EXECUTOR, [EVENT]) }],
     ['emitEvent', { handle: () => outbox.emitEvent(EXECUTOR, EVENT, { prefix: 'shop' }) }],
     ['another copy of the package', { handle: () => copy.insertEvent(EXECUTOR, EVENT) }],
-  ])('%s: each replay warns once, and it is no mistake', async (_, options) => {
+  ];
+  const guarded = (): object => ({
+    defaults: '0.7',
+    deadLetters: new MemorySqlStore().store({ state: true }),
+  });
+
+  test.each([
+    ...writers,
+    ['a handler that catches the error', { handle: () => write().catch(() => undefined) }],
+  ])("%s: fails under defaults: '0.7', and writes nothing", async (_, options) => {
+    const shop = await Shop.after({ ...options, ...guarded() });
+    const run = vi.spyOn(EXECUTOR, 'run');
+    onTestFinished(() => void run.mockRestore());
+    await expect(shop.replay()).rejects.toThrow('Put the call under if (!ctx.replay)');
+    expect(run).not.toHaveBeenCalled();
+    expect(shop.pipeline.details().mistakes ?? []).toEqual([]);
+  });
+
+  test.each([{ defaults: '0.6' }, { onMistake: 'warn' }])('with %j it only warns', async (options) => {
+    const shop = await Shop.after({ handle: write, ...guarded(), ...options });
+    expect(await shop.replay()).toMatchObject({ state: 'completed', warnings: [FOLLOW_UPS] });
+  });
+
+  test.each(writers)('%s: each replay warns once, and it is no mistake', async (_, options) => {
     const shop = await Shop.after(options);
     expect(shop.logged).toEqual([]);
     for (const logged of [[FOLLOW_UPS], [FOLLOW_UPS, FOLLOW_UPS]]) {

@@ -101,3 +101,27 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
       });
   },
 );
+
+test("under defaults: '0.7' a rebuild stops at a follow-up event, and finishes once the call is guarded", async () => {
+  await using outbox = await testOutbox('postgres');
+  await using database = await InboxDatabase.create('postgres');
+  await using pipelines = new Pipelines(outbox, 'orders');
+  let isGuarded = false;
+  let written = 0;
+  const run = (): Promise<number> => Promise.resolve((written += 1));
+  const write: Write = async ({ replay }) => {
+    if (!(isGuarded && replay)) await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
+  };
+  const pipeline = await pipelines.start(database.handler(counting(write)) as never, {
+    defaults: '0.7',
+    deadLetters: deadLetters({ postgres: { url: database.url } }),
+    onReplayStart: () => undefined,
+  });
+  await outbox.insert(rowsInTurn(8, 4));
+  await waitUntil('the events are applied', () => pipeline.totals().settled === 8);
+
+  await expect((await pipeline.rebuild()).finished).rejects.toThrow('Put the call under if (!ctx.replay)');
+  isGuarded = true;
+  expect(await (await pipeline.rebuild()).finished).toMatchObject({ state: 'completed', complete: true });
+  expect(written).toBe(8);
+});

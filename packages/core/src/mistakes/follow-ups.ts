@@ -2,11 +2,15 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { callRecordOf } from '../call-record.js';
 import type { HandlerContext } from '../handler-context.js';
 import type { ReplayNotes } from '../replay-notes.js';
+import { errorOf, type Finding } from './report.js';
 import { isThenable } from './results.js';
 
 /*
  * Notices user code that writes events while `ctx.replay` is true. `insertEvent` gets no `ctx`, and the application or a live handler
  * may call it at the same moment, so only the async context tells whose call it is.
+ *
+ * Where such a write fails the call, the listener throws before the statement is sent. The call fails even if it catches that error,
+ * because it would otherwise settle without the work that follows the write.
  *
  * Before Node 24, an enabled AsyncLocalStorage slows every promise of the process. This one is therefore enabled only while a replayed
  * call is running.
@@ -18,7 +22,15 @@ const LISTENERS: unique symbol = Symbol.for('strandline.writeListeners');
 /** A timer or socket that the call has created keeps its context for good, so `notes` is removed when the call ends. */
 interface ReplayedCall {
   notes: ReplayNotes | null;
+  readonly failsWrites: boolean;
+  refusal?: Error;
 }
+
+const FOLLOW_UP: Finding = [
+  'HANDLER_FOLLOW_UP',
+  'A handler called insertEvent, insertEvents or emitEvent while ctx.replay was true. The event was not written, because it would exist twice.',
+  "Put the call under if (!ctx.replay), and run the command again. If the replay is meant to write events, run it with onMistake: 'warn'.",
+];
 
 const CURRENT = new AsyncLocalStorage<ReplayedCall | null>();
 const RUNNING = new Set<ReplayedCall>();
@@ -35,7 +47,8 @@ export function needsWriteWatch(ctx: unknown): boolean {
 export function watchingWrites(ctx: unknown, run: () => unknown): unknown {
   const notes = notesOf(ctx);
   if (notes === undefined) return CURRENT.run(null, run);
-  const call: ReplayedCall = { notes };
+  const failsWrites = callRecordOf(ctx as HandlerContext)?.mistakes?.failsFollowUps === true;
+  const call: ReplayedCall = { notes, failsWrites };
   RUNNING.add(call);
   listeners().add(onWrite);
   let result: unknown;
@@ -48,10 +61,16 @@ export function watchingWrites(ctx: unknown, run: () => unknown): unknown {
   } finally {
     if (!isThenable(result)) end(call);
   }
-  if (!isThenable(result)) return result;
-  return Promise.resolve(result).finally(() => {
-    end(call);
-  });
+  const unlessRefused = (value: unknown): unknown => {
+    if (call.refusal !== undefined) throw call.refusal;
+    return value;
+  };
+  if (!isThenable(result)) return unlessRefused(result);
+  return Promise.resolve(result)
+    .then(unlessRefused)
+    .finally(() => {
+      end(call);
+    });
 }
 
 /** For a replay that has ended. A handler that it has given up on may never return. */
@@ -67,7 +86,10 @@ function end(call: ReplayedCall): void {
 }
 
 function onWrite(): void {
-  CURRENT.getStore()?.notes?.wroteEvents();
+  const call = CURRENT.getStore();
+  if (!call?.notes) return;
+  if (call.failsWrites) throw (call.refusal ??= errorOf(FOLLOW_UP));
+  call.notes.wroteEvents();
 }
 
 function listeners(): Set<() => void> {

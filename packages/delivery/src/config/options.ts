@@ -103,7 +103,8 @@ interface CommonOptions {
    * Names a set of defaults that never changes. `'0.6'` stands for a SQL store on the source's server, `history: {}`,
    * `onUndeliverable: 'park'`, `onPartialReplay: 'refuse'`, `onMistake: 'fail'` and `handlerTimeout: '60s'`. Each database then has its own
    * slot and offset, so one config serves every environment. An option that you give takes precedence. A source other than `postgres()` and
-   * `mysql()` needs `deadLetters`, and gets no history.
+   * `mysql()` needs `deadLetters`, and gets no history. `'0.7'`, which `init` writes, also delivers every event since `setup`, refuses a copy
+   * of a database whose pipeline is running, and fails an event that writes a follow-up event in a replay. A pipeline can switch between the two.
    */
   readonly defaults?: '0.6' | '0.7';
   /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */

@@ -80,6 +80,7 @@ export class Thread {
       acrossKeys,
       hasGroups,
       failsMistakes: mistakes.fails,
+      failsFollowUps: mistakes.failsFollowUps,
       heartbeatInterval,
     };
     const worker = new Worker(mainModule(), {

@@ -208,7 +208,7 @@ export class HandlerWork implements ReplayWork {
       'REPLAY_FAILED',
       `The handler failed permanently for event ${id}, after ${String(attempt)} ` +
         `${attempt === 1 ? 'call' : 'calls'}: ${describe(cause)}.`,
-      `Fix the cause and start the same replay again. ${resumes}`,
+      `${remedyFor(cause)} and start the same replay again. ${resumes}`,
       { cause, key, position },
     );
   }
@@ -237,4 +237,11 @@ function describe(error: unknown): string {
   const { isError, name, code } = readThrown(error);
   if (!isError) return `the thrown value is not an Error (${typeof error})`;
   return code?.startsWith('HANDLER_') === true ? `${name} (${code})` : name;
+}
+
+/** Only a replay meets this mistake, so no dead letter shows its remedy. */
+function remedyFor(cause: unknown): string {
+  return readThrown(cause).code === 'HANDLER_FOLLOW_UP'
+    ? 'It would have written a follow-up event a second time. Put the call under if (!ctx.replay),'
+    : 'Fix the cause';
 }

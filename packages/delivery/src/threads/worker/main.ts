@@ -26,6 +26,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const mistakes = new Mistakes(data.failsMistakes, (mistake) => {
     post({ type: 'mistake', mistake });
   });
+  mistakes.failsFollowUps = data.failsFollowUps;
   const callable = handlers.map((handler) => checked(handler));
   const calls = new CallRunner({
     handlers: callable,
