@@ -1171,6 +1171,33 @@ const environments: readonly Mutation[] = [
   },
 ];
 
+const moves: readonly Mutation[] = [
+  {
+    name: 'a move loses the settled ranges',
+    file: 'delivery/checkpoint/moved-progress.js',
+    line: 'return named === id || named === follows;',
+    becomes: 'return false;',
+  },
+  {
+    name: 'a move keeps ranges whose checkpoint the SQL store lacks',
+    file: 'delivery/checkpoint/moved-progress.js',
+    line: 'return named === id || named === follows;',
+    becomes: 'return true;',
+  },
+  {
+    name: 'the ranges of a former log are matched against the new one',
+    file: 'recovery/verify/change-log.js',
+    line: 'completed: []',
+    becomes: 'completed: offset.completed',
+  },
+  {
+    name: 'a claim does not copy the former offset',
+    file: 'delivery/checkpoint/moved-progress.js',
+    line: 'if (carried !== null)',
+    becomes: 'if (false)',
+  },
+];
+
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
   delivery,
   bursts,
@@ -1179,4 +1206,5 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   recovery,
   projections,
   environments,
+  moves,
 };

@@ -18,6 +18,7 @@ describe.each([
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
   { name: 'environments', runs: 60 },
+  { name: 'moves', runs: 30 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(

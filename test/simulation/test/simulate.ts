@@ -16,6 +16,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   recovery: 200,
   projections: 60,
   environments: 100,
+  moves: 30,
 };
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {

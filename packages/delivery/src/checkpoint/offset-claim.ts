@@ -10,6 +10,7 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
 import { inLog, repairOf } from '../support/position.js';
 import { recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
+import { carryOver } from './moved-progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 import { databaseToRecord } from './url-database.js';
 import { refuseWithoutTable } from './waiting-letters.js';
@@ -69,7 +70,7 @@ export class OffsetClaim {
       return this.#claimed({ saved, owner: null, offset: saved, behind: null, server: null });
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
-    const current = { ...(await this.#require()), server };
+    const current = { ...(await this.#requireHere(seed)), server };
     const saved = await this.#fence(seed, current);
     if (saved === null) return this.claim(seed);
     return this.#claimed({ ...current, saved, offset: this.#resume(seed, current, saved) });
@@ -160,6 +161,14 @@ export class OffsetClaim {
     const progress = await requireProgress(this.#config);
     const isAhead = this.#isNewServer && recordsOf(progress.saved?.identity ?? {}).ahead !== undefined;
     return isAhead ? resumingOn(null, progress) : progress;
+  }
+
+  /** First gives a database that has moved its copy of the former offset. */
+  async #requireHere({ identity }: OffsetSeed): Promise<ClaimedProgress> {
+    const progress = await this.#require();
+    if (progress.former === undefined) return progress;
+    await carryOver(this.#config, progress.former, progress, identity);
+    return this.#require();
   }
 
   #identity(seed: OffsetSeed, offset: Offset | null): SourceIdentity {

@@ -17,6 +17,7 @@ import { isLogPosition } from '../support/position.js';
 import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
 import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
+import { readFormer, type FormerProgress } from './moved-progress.js';
 import { refuseWithoutTable } from './waiting-letters.js';
 
 export type ProgressConfig = Pick<
@@ -35,6 +36,8 @@ export interface SavedProgress {
   readonly offset: Offset | null;
   /** The store that has lost something. `offset` is then the checkpoint, if there is one. */
   readonly behind: 'offset store' | 'SQL store' | null;
+  /** Set while the checkpoint is that of a database with another name in the offset store. See `moved-progress.ts`. */
+  readonly former?: FormerProgress;
 }
 
 /** The progress from which a session begins. `offset` includes what has settled since the checkpoint, if that still holds. */
@@ -50,9 +53,9 @@ export function checkpointsOf(config: ProgressConfig): CheckpointStore | undefin
 }
 
 /**
- * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Five functions add
+ * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Six functions add
  * facts that those two records lack, and each changes one part: `withReserved` and `withMoveBack` the checkpoint's position,
- * `unlessForked` the identity, and `resumingOn` and `unlessUndone` the settled ranges.
+ * `unlessForked` the identity, and `resumingOn`, `unlessUndone` and `withFormer` the settled ranges.
  */
 export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const name = storedAs(config);
@@ -66,9 +69,28 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
     await withReserved(config, saved, await checkpoints.load(name)),
   );
   const wasReset = saved === null && owner !== null && (await config.offsets.replaced(name)) !== null;
-  if (wasReset) return { saved, owner, offset: null, behind: null, server: null };
+  if (wasReset) return withFormer(config, { saved, owner, offset: null, behind: null, server: null });
   const progress = await unlessForked(config, progressOf(saved, owner));
-  return unlessUndone(config, resumingOn(saved && (await serverFor(config, saved)), progress));
+  const resumed = resumingOn(saved && (await serverFor(config, saved)), progress);
+  return withFormer(config, await unlessUndone(config, resumed));
+}
+
+/** In a database that has moved, the checkpoint stands in for the offset together with what the former offset adds to it. */
+async function withFormer(config: ProgressConfig, progress: ClaimedProgress): Promise<ClaimedProgress> {
+  const { saved, owner, behind } = progress;
+  const place = owner?.checkpoint && (await config.environment?.formerPlace(config.name, owner.checkpoint));
+  if (!place) return progress;
+  // A database that moves back finds the offset that it had before it left.
+  const named = recordsOf(saved?.identity ?? {}).checkpoint;
+  const isUnconfirmed = behind !== null || (named !== undefined && named !== owner.checkpoint.id);
+  const found = await readFormer(place, owner);
+  const carried = isUnconfirmed && behind !== 'SQL store' ? found.carried : null;
+  const former = { place, isUnconfirmed, saved: found.saved, carried };
+  if (carried === null) return { ...progress, former };
+  // Like the checkpoint, it was never saved under this database's name.
+  const offset = { ...carried, savedAt: new Date(0).toISOString() };
+  const resumed = resumingOn(await serverFor(config, offset), progressOf(offset, owner));
+  return { ...resumed, saved, behind, former };
 }
 
 /**

@@ -1,10 +1,14 @@
 import {
   partOf,
+  type Bookmark,
+  type Offset,
+  type OffsetChange,
   type PartitionedSource,
   type RateLimiter,
   type RegisteredPipeline,
   type ReplayNotes,
   type ReplayRun,
+  type StoredCheckpoint,
 } from '@strandline/core';
 import type { CallOrigin } from '../support/call-origin.js';
 import type { CompleteSource, CompleteStore } from '../support/complete-ports.js';
@@ -62,6 +66,19 @@ interface Environment {
   readonly hasOwnStore: boolean;
   /** The pipeline's offsets for databases that this one may have replaced. */
   readonly formerOffsets: () => Promise<readonly FormerOffset[]>;
+  /** Null unless the pipeline's checkpoint was saved with an offset under another name, as before a move. */
+  readonly formerPlace: (pipeline: string, checkpoint: StoredCheckpoint) => Promise<FormerPlace | null>;
+}
+
+/** A pipeline's records in the offset store under the name that another database gives them. */
+export interface FormerPlace {
+  /** Such as `orders/shop.3f9a1c0e`. */
+  readonly name: string;
+  load(): Promise<Offset | null>;
+  replaced(): Promise<OffsetChange | null>;
+  bookmarks(): Promise<readonly Bookmark[]>;
+  /** All offsets of that database, by their names without the scope. */
+  list(): Promise<readonly RegisteredPipeline[]>;
 }
 
 export interface FormerOffset extends RegisteredPipeline {

@@ -13,6 +13,7 @@ import type { FormerOffset, PipelineConfig } from '../config/config.js';
 import { overlay } from '../support/overlay.js';
 import { withRequestFields } from '../support/request-fields.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
+import { formerPlace } from './former-place.js';
 import { OffsetNames } from './offset-names.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
 
@@ -42,7 +43,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       }));
   const checkpoints: OperationCheckpoints | undefined = deadLetters.checkpoints;
   const names = new OffsetNames(pipeline, { offsets: parts.offsets, checkpoints, identify });
-  const offsets = overlay(scopedOffsets(parts.offsets, names, pipeline), {
+  const offsets = overlay(scopedOffsets(parts.offsets, names), {
     close(): Promise<void> {
       closed.abort();
       return parts.offsets.close();
@@ -85,6 +86,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       isStoreImplied,
       hasOwnStore: isStoreImplied || followsUrl(deadLetters, database),
       formerOffsets,
+      formerPlace: (name, checkpoint) => formerPlace(parts.offsets, names, name, checkpoint),
     },
     source: withRequestFields(source, () => ({ [SOURCE_DEFAULTS]: defaults })),
   };

@@ -34,8 +34,6 @@ interface Stores {
 
 /** The names under which one environment keeps its pipelines and replays in the offset store. It writes nothing. */
 export class OffsetNames {
-  /** If the pipeline's checkpoint is another database's: the name that its offset has there. */
-  former: string | null = null;
   readonly #pipeline: string;
   readonly #stores: Stores;
   readonly #scopes = new Map<string, Promise<string>>();
@@ -96,9 +94,7 @@ export class OffsetNames {
     // A reset leaves only the offset that it has replaced.
     const plain = (await offsets.load(name)) ?? (await offsets.replaced(name))?.offset ?? null;
     if (plain === null ? isOwn : (await database.relate(plain)) === 'same') return PLAIN;
-    if (name === this.#pipeline) {
-      if (checkpoint !== null && !isOwn) this.former = joined(name, scopeIn(checkpoint));
-    } else if (plain === null) {
+    if (name !== this.#pipeline && plain === null) {
       this.#unknown.add(name);
       return this.scope(this.#pipeline);
     }

@@ -6,7 +6,7 @@ import type { OffsetNames } from './offset-names.js';
 type Named = (name: string, ...rest: unknown[]) => Promise<unknown>;
 
 /** The offset store as one environment sees it. */
-export function scopedOffsets(store: OffsetStore, names: OffsetNames, pipeline: string): OffsetStore {
+export function scopedOffsets(store: OffsetStore, names: OffsetNames): OffsetStore {
   const scoped = <Part extends object>(part: Part, methods: readonly (keyof Part)[]): Partial<Part> => {
     const entries = methods
       .filter((method) => part[method] !== undefined)
@@ -18,20 +18,11 @@ export function scopedOffsets(store: OffsetStore, names: OffsetNames, pipeline: 
   };
   const { bookmarks, instances, controls } = store;
   return overlay(store, {
-    ...scoped(store, ['load', 'commit', 'replace', 'replaced', 'remove']),
+    ...scoped(store, ['load', 'claim', 'commit', 'replace', 'replaced', 'remove']),
     bookmarks: overlay(bookmarks, scoped(bookmarks, ['list', 'get', 'create', 'delete'])),
     instances: overlay(instances, scoped(instances, ['report', 'leave', 'list'])),
     controls: overlay(controls, scoped(controls, ['load', 'newer', 'change'])),
     list: async () => (await names.list()).here,
-    async claim(name, ...rest) {
-      const stored = await names.stored(name);
-      // The pipeline continues in a database that was moved or upgraded. The old one may still be in use, and keeps its own.
-      if (name === pipeline && names.former !== null) {
-        for (const bookmark of await bookmarks.list(names.former)) await bookmarks.create(stored, bookmark);
-        names.former = null;
-      }
-      return store.claim(stored, ...rest);
-    },
   });
 }
 

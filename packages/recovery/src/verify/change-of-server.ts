@@ -297,7 +297,9 @@ async function findShifted(
       'same' && emptied.some(({ span }) => recordedTimeOf(event.transaction) < (span.since ?? ''));
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
-  const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));
+  const ranges = [offset, offset.former?.carried ?? offset.saved ?? offset].map(
+    (one) => new AlreadySettled(inLog(one), compare),
+  );
   const isRecorded = ({ id, key, transaction }: OutboxEvent): boolean => {
     const known = recorded.get(id);
     const isRemapped = transaction.commitTime < timeline.notes.keysChangedAt;

@@ -105,11 +105,11 @@ export async function withRepairLock<T>(
 
 /** Where a start would resume, with the offset store's own copy. */
 export type CheckedOffset = Offset &
-  Pick<SavedProgress, 'saved' | 'behind'> & { readonly progress: Progress };
+  Pick<SavedProgress, 'saved' | 'behind' | 'former'> & { readonly progress: Progress };
 
 /** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
 export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
-  const { saved, owner, offset, behind } = await requireProgress(config);
+  const { saved, owner, offset, behind, former } = await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',
@@ -125,7 +125,7 @@ export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffs
       'its last owner did not record history',
       `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,
     );
-  return { ...offset, progress, saved, behind };
+  return { ...offset, progress, saved, behind, ...(former && { former }) };
 }
 
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */

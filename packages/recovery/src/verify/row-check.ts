@@ -202,8 +202,8 @@ export class RowCheck {
     const isOfOffset =
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
-      // An operator may have set it in a newer generation, which has no span yet.
-      (generation === 0 || offset.progress.isCommitted);
+      // An operator may have set it in a newer generation, which has no span yet. One from before a move is of the checkpoint's.
+      (generation === 0 || offset.progress.isCommitted || offset.former?.isUnconfirmed === true);
     const settled = isOfOffset && !isTable ? new AlreadySettled(inLog(offset), compare) : null;
     const { watermark } = inLog(offset);
     return (entries) => {
