@@ -14,6 +14,7 @@ import {
   type Recording,
   type Recovery,
   type RecoveryStatus,
+  type RepairPosition,
   type RunnerParts,
   type RunnerRecovery,
   type SavedProgress,
@@ -30,6 +31,7 @@ import { unpin } from './history/pin.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
 import { HistoryRecorder } from './history/recorder.js';
 import { Pruning } from './prune/pruning.js';
+import { RepairPlan } from './repair/plan.js';
 import { Baseline } from './repair/baseline.js';
 import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
@@ -126,6 +128,13 @@ export class OwnerRecovery implements RunnerRecovery {
 
   async isStartPlan(plan: string): Promise<boolean> {
     return (this.#lists && (await StartPlan.load(this.#lists, this.#runner.config.name)))?.note.plan === plan;
+  }
+
+  async isEmptyPlan(at: RepairPosition): Promise<boolean> {
+    const lists = this.#lists;
+    return (
+      lists !== undefined && (await new RepairPlan(lists, this.#runner.config.name, at.plan).size(at)) === 0
+    );
   }
 
   async keysChanged(): Promise<void> {

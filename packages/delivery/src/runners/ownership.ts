@@ -109,10 +109,12 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
 }
 
 async function withRenumbered(
-  { config, stream, progress: { offset }, recovery, signal }: ClaimRequest,
+  request: ClaimRequest,
   claimed: ClaimedTable | null,
 ): Promise<ClaimedTable | null> {
   if (claimed === null) return null;
+  const { config, stream, recovery, signal } = request;
+  const { offset } = request.progress;
   const saved = offset?.identity ?? stream.identity;
   // Only an owner that continues in the log meets the dead letters in the order in which they were stored. The offset of a
   // partition keeps no records, and can also be moved with Kafka's own tools.
@@ -121,16 +123,25 @@ async function withRenumbered(
     offset !== null &&
     decodeProgress(offset).isCommitted &&
     isLogPosition(offset.watermark);
-  const isNeeded =
-    (!continues && claimed.keys.length > 0) ||
-    recordsOf(saved).isRenumbered === true ||
-    isRenumbered(saved, stream.identity);
-  if (!isNeeded) return claimed;
+  const hasChanged = recordsOf(saved).isRenumbered === true || isRenumbered(saved, stream.identity);
+  if (!hasChanged && (continues || claimed.keys.length === 0)) return claimed;
   const pages = deadLetterPages(claimed.store, claimed.fence.pipeline, signal);
   const { watermark } = stream.offset;
   const plan = repairOf(watermark)?.plan;
   const repair = plan === undefined || (await recovery.isStartPlan(plan)) ? undefined : plan;
-  return { ...claimed, renumbered: await RenumberedDeadLetters.load(pages, stream, watermark, repair) };
+  const renumbered = await RenumberedDeadLetters.load(pages, stream, watermark, repair);
+  if (!hasChanged && renumbered.isAheadOf(watermark) && (await isMereConfirmation(request))) return claimed;
+  return { ...claimed, renumbered };
+}
+
+/**
+ * Whether the offset is at a repair without rows that continues at the checkpoint, as after a database was renamed. The dead letters
+ * are then met in their order. If they counted as renumbered, each start would drop the settled ranges until the watermark is past them.
+ */
+async function isMereConfirmation({ stream, progress, recovery }: ClaimRequest): Promise<boolean> {
+  const [at, checkpoint] = [repairOf(stream.offset.watermark), progress.owner?.checkpoint];
+  if (at === null || !checkpoint || recordsOf(checkpoint.identity).isRenumbered === true) return false;
+  return at.log === (repairOf(checkpoint.watermark)?.log ?? checkpoint.watermark) && recovery.isEmptyPlan(at);
 }
 
 /** How the log relates to the one that the dead letters came from. */

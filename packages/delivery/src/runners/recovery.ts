@@ -6,6 +6,7 @@ import type { Recording } from '../engine/recorder.js';
 import type { Background, BackgroundWork } from '../session/background.js';
 import type { Session } from '../session/session.js';
 import { NO_REPAIRS, type RunnerStatus } from '../status/status.js';
+import type { RepairPosition } from '../support/position.js';
 import type { Counters } from '../telemetry/counters.js';
 
 /** All that delivery needs from the package `recovery`, which it does not import. */
@@ -45,6 +46,8 @@ export interface RunnerRecovery {
   recover(error: unknown, failedAt: Offset | null): Promise<void>;
   /** Whether the plan that a position names is that of `startFrom`, and not of a repair. */
   isStartPlan(plan: string): Promise<boolean>;
+  /** Whether a repair has no rows to deliver. */
+  isEmptyPlan(at: RepairPosition): Promise<boolean>;
   /** Called before dead letters get the keys of a changed mapping. */
   keysChanged(): Promise<void>;
   /** Claims the history. Null if there is none. */
@@ -73,6 +76,7 @@ export const NO_RECOVERY: Recovery = {
       throw error;
     },
     isStartPlan: no,
+    isEmptyPlan: no,
     keysChanged: nothing,
     record: () => Promise.resolve(null),
     claimed: nothing,
