@@ -218,7 +218,7 @@ export {
 } from './telemetry/handler-call.js';
 export { Happenings, type KeyHistoryEntry, type KeyHistoryKind } from './telemetry/happenings.js';
 export type { HungCall } from './telemetry/hung-calls.js';
-export { hashedKey } from './telemetry/logger.js';
+export { hashedKey, SILENT_LOG } from './telemetry/logger.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
 export { IdentityGuard } from './identity/guard.js';
 export { enforce, judge } from './identity/judge.js';

@@ -112,6 +112,7 @@ export {
   type WaitingEvent,
 } from '@strandline/delivery';
 export type { BookmarkClient, BookmarkView } from './operations/bookmarks.js';
+export type { FormerOffsetView } from './operations/former-offset.js';
 export type { OffsetClient, OffsetLogView, OffsetView, Review } from './operations/offsets.js';
 export type { SkipOptions, SkippedEvent } from './operations/skip-event.js';
 export type { OffsetMove } from './operations/offset-move.js';

@@ -120,6 +120,7 @@ export {
   /** @deprecated Use `OffsetClient`. */
   type OffsetClient as OffsetDesk,
   type OffsetMove,
+  type FormerOffsetView,
   type OffsetView,
   type DestroyItem,
   type DestroyOptions,

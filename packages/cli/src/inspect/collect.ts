@@ -9,7 +9,12 @@ import {
   type OffsetStore,
   type WaitingKey,
 } from '@strandline/core';
-import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
+import {
+  internalsOf,
+  type DeadLetterClient,
+  type FormerOffsetView,
+  type Pipeline,
+} from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
 import { query, valueOf, type QueryResult } from './query.js';
 
@@ -25,6 +30,8 @@ export interface PipelineSnapshot {
   /** Milliseconds since the epoch. */
   readonly at: number;
   readonly offset: QueryResult<Offset | null>;
+  /** Null or absent unless the database is known to have moved, or to be a copy. */
+  readonly former?: FormerOffsetView | null;
   readonly instances: QueryResult<readonly InstanceReport[]>;
   readonly bookmarks: QueryResult<readonly Bookmark[]>;
   readonly controls: QueryResult<Controls>;
@@ -38,13 +45,9 @@ export interface PipelineSnapshot {
 }
 
 /** Queries the offset store, the source and the dead-letter table concurrently. Read-only. */
-export async function collectState({
-  name,
-  offsets,
-  source,
-  deadLetters,
-}: Pipeline): Promise<PipelineSnapshot> {
-  const [offset, instances, bookmarks, controls, log, letters, parked, waiting] = await Promise.all([
+export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot> {
+  const { name, offsets, source, deadLetters } = pipeline;
+  const [offset, instances, bookmarks, controls, log, letters, parked, waiting, former] = await Promise.all([
     query(() => offsets.load(name), OFFSETS_TIMEOUT),
     query(() => offsets.instances.list(name), OFFSETS_TIMEOUT),
     query(() => offsets.bookmarks.list(name), OFFSETS_TIMEOUT),
@@ -53,6 +56,7 @@ export async function collectState({
     deadLetters === null ? null : query(() => deadLetters.counts()),
     query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),
     query(async () => deadLetters?.waitingKeys?.()),
+    query(async () => internalsOf(pipeline)?.formerOffset?.()),
   ]);
   const parkedKeys = valueOf(parked) ?? null;
   const stored = valueOf(waiting) ?? null;
@@ -60,6 +64,7 @@ export async function collectState({
     pipeline: name,
     at: Date.now(),
     offset,
+    former: valueOf(former) ?? null,
     instances,
     bookmarks,
     controls,

@@ -6,6 +6,7 @@ import {
   shortKey,
   sortInstances,
   splitHolds,
+  type FormerOffsetView,
   type Instances,
   type Problem,
   type ReplayHoldView,
@@ -34,6 +35,11 @@ export interface StatusReport extends Instances {
     /** Seconds. */
     readonly age: number;
   } | null;
+  /**
+   * Present in a database that has moved or is a copy, until the move is confirmed or the copy is reset. `offset` is then the other
+   * database's, which has this name in the offset store.
+   */
+  readonly former?: Omit<FormerOffsetView, 'offset'>;
   readonly lag: Lag;
   readonly log: {
     readonly head: string;
@@ -61,12 +67,13 @@ export interface StatusReport extends Instances {
 
 /** @param flags see `Invocation.flagsFor` */
 export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
-  const { pipeline, at } = snapshot;
-  const offset = valueOf(snapshot.offset);
+  const { pipeline, at, former = null } = snapshot;
+  const own = former === null ? valueOf(snapshot.offset) : null;
+  const offset = own ?? former?.offset ?? null;
   const log = valueOf(snapshot.log);
   const controls = valueOf(snapshot.controls);
   const holds = controls && splitHolds(controls.held);
-  const instances = sortInstances(valueOf(snapshot.instances) ?? [], offset?.epoch ?? null);
+  const instances = sortInstances(valueOf(snapshot.instances) ?? [], own?.epoch ?? null);
   const details = detailsOf(instances);
   const rest = {
     ...instances,
@@ -79,7 +86,8 @@ export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
       savedAt: offset.savedAt,
       age: Math.max(0, Math.round((at - Date.parse(offset.savedAt)) / 100) / 10),
     },
-    lag: lagOf(offset, log, details),
+    ...(former && { former: { name: former.name, hasCheckpoint: former.hasCheckpoint } }),
+    lag: lagOf(own, log, details),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: snapshot.letters && valueOf(snapshot.letters),
     parkedKeys: snapshot.parkedKeys ?? null,

@@ -1,10 +1,18 @@
 import type { Order } from '@strandline/core';
-import { errorText, type Instances, type ReplayHoldView, type StoreFacts } from '@strandline/pipeline';
+import {
+  errorText,
+  type FormerOffsetView,
+  type Instances,
+  type ReplayHoldView,
+  type StoreFacts,
+} from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { FailedQuery } from './query.js';
 
 /** The fields of a status report from which problems are derived. */
 interface ReportFacts extends Instances {
+  readonly pipeline: string;
+  readonly former?: Omit<FormerOffsetView, 'offset'>;
   readonly pausedBy: Order | null;
   readonly heldKeys: { readonly count: number } | null;
   readonly replayHolds: readonly ReplayHoldView[] | null;
@@ -36,6 +44,7 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
     replayHolds: replayHolds ?? [],
     parkedKeys,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
+    ...(report.former && { former: { ...report.former, pipeline: report.pipeline } }),
     failures: failed.map(({ host, pid, details }) => ({
       process: `${host} (pid ${String(pid)})`,
       error: details?.error ? errorText(details.error) : null,

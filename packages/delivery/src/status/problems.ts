@@ -38,6 +38,8 @@ export interface StoreFacts {
   readonly parkedKeys: number | null;
   /** Null if there is an owner, or the reports cannot be read. */
   readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
+  /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
+  readonly former?: { readonly pipeline: string; readonly name: string; readonly hasCheckpoint: boolean };
   readonly failures: readonly { readonly process: string; readonly error: string | null }[];
   readonly hasUnreadableOwner: boolean;
   /** Such as `partitions 2-3`. */
@@ -138,7 +140,7 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
 }
 
 function* storeProblems(stores: StoreFacts): Generator<Found> {
-  const { errors, failures, noOwner, hasUnreadableOwner, unownedPartitions } = stores;
+  const { errors, failures, noOwner, former, hasUnreadableOwner, unownedPartitions } = stores;
   for (const { place, error } of errors) {
     const [name, follows] = PLACES[place];
     yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows });
@@ -151,6 +153,7 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
       'OWNER_NOT_REPORTING',
       "a process holds the pipeline's slot or lock, but does not report as its owner",
     );
+  else if (noOwner !== null && former !== undefined) yield awaitsConfirmation(former);
   else if (noOwner !== null) {
     const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
     yield problem('NO_OWNER', NO_OWNER[noOwner], noOwner === 'standbys only' ? { action } : {});
@@ -158,6 +161,23 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
   if (unownedPartitions !== null) yield problem('PARTITIONS_UNOWNED', `no process owns ${unownedPartitions}`);
   if (hasUnreadableOwner)
     yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
+}
+
+function awaitsConfirmation({ pipeline, name, hasCheckpoint }: NonNullable<StoreFacts['former']>): Found {
+  const [found, repair, otherwise] = hasCheckpoint
+    ? ['its progress is that of', 'run', 'a copy for development or tests, run strandline setup --reset']
+    : [
+        'this database may have replaced',
+        'bring its SQL store along and run',
+        'another environment, run strandline setup --new-environment',
+      ];
+  return problem(
+    'NO_OWNER',
+    `no process is running the pipeline here, and ${found} another database (${name})`,
+    {
+      action: `If that database has moved here, ${repair} strandline verify --repair --pipeline ${pipeline}, and start it. If this is ${otherwise} --pipeline ${pipeline}`,
+    },
+  );
 }
 
 function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Found> {

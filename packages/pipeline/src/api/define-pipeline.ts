@@ -40,6 +40,7 @@ import { BookmarkOperations, type BookmarkClient } from '../operations/bookmarks
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnoseSource, diagnoseStores } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
+import { findFormerOffset } from '../operations/former-offset.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
 import { PRUNED_REBUILDS, rebuildsNeedRows } from '../operations/pruned-rebuilds.js';
@@ -187,6 +188,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         options,
         inboxNeeds,
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
+        formerOffset: () => findFormerOffset(config),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),
       }
     );

@@ -2,6 +2,7 @@ import type { InboxNeeds } from '@strandline/core';
 import type { AnyPipelineOptions, LoadingPipelineOptions } from '@strandline/delivery';
 import type { DestroyItem } from '../operations/destroy/destroy.js';
 import type { Reset } from '../operations/destroy/plan.js';
+import type { FormerOffsetView } from '../operations/former-offset.js';
 import type { Pipeline } from './pipeline.js';
 
 /** Registered, because a config and a command may load different copies of this package. */
@@ -17,6 +18,8 @@ export interface PipelineInternals {
   reset(keepsInbox: boolean, together?: Reset['together']): Promise<readonly DestroyItem[]>;
   /** The events in the log that a start would deliver; null if it would not begin there. Since 0.7.0. */
   unreadEvents?(signal: AbortSignal): Promise<number | null>;
+  /** For `status`. Since 0.7.0. */
+  formerOffset?(): Promise<FormerOffsetView | null>;
 }
 
 /** Undefined for a pipeline of an older release. */

@@ -3,6 +3,7 @@ import {
   failWith,
   findingsOf,
   pass,
+  resetRemedy,
   StrandlineError,
   warn,
   type DiagnosisRequest,
@@ -140,7 +141,7 @@ async function checkEnvironment(
 }
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
-  const { saved, offset, owner, behind } = await requireProgress(config);
+  const { saved, offset, owner, behind, former } = await requireProgress(config);
   if (offset === null) return null;
   const repair = repairOf(offset.watermark);
   if (repair !== null) {
@@ -151,6 +152,11 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
   const hazard = unknownLetters(config, saved);
   if (hazard !== null) return warn(hazard.problem, hazard.remedy);
   if (owner === null) return null;
+  if (former?.isUnconfirmed === true)
+    return warn(
+      `the SQL store has the progress of another database, whose offset is ${former.place.name}`,
+      `If that database has moved here, run \`strandline verify --repair\`. ${resetRemedy(config.name)}`,
+    );
   // While an owner runs, the saved offset always seems a little older than the checkpoint.
   if (saved !== null && behind !== 'SQL store')
     return pass('the offset and the SQL store agree on where to resume');

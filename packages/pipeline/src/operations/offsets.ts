@@ -16,18 +16,21 @@ import {
   replacing,
   withSettledAhead,
   type OperationsContext,
-  type ProgressConfig,
+  type PipelineConfig,
 } from '@strandline/delivery';
 import { HistoryNotes, listsOf, withoutRefuted, type LogTarget } from '@strandline/recovery';
+import { findFormerOffset, type FormerOffsetView } from './former-offset.js';
 import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
-import { planSkip, type SkipConfig, type SkipOptions, type SkippedEvent } from './skip-event.js';
+import { planSkip, type SkipOptions, type SkippedEvent } from './skip-event.js';
 
 /** An offset, and the extent of its log. */
 export interface OffsetView {
-  /** Null when there is none: the pipeline never ran, or was reset. */
+  /** Null when there is none: the pipeline never ran, was reset, or has `former`. */
   readonly offset: Offset | null;
+  /** Present in a database that has moved or is a copy, until the move is confirmed or the copy is reset. */
+  readonly former?: FormerOffsetView;
   /** The offset that `undo` would restore. */
   readonly replaced: ReplacedOffset | null;
   /** Null if the log cannot be inspected; `trouble` says why. */
@@ -95,9 +98,9 @@ export interface OffsetClient {
 
 export class OffsetOperations implements OffsetClient {
   readonly #context: OperationsContext;
-  readonly #config: SkipConfig & ProgressConfig;
+  readonly #config: PipelineConfig;
 
-  constructor(context: OperationsContext, config: SkipConfig) {
+  constructor(context: OperationsContext, config: PipelineConfig) {
     this.#context = context;
     this.#config = { ...config, name: context.name, source: context.source, offsets: context.offsets };
   }
@@ -119,10 +122,12 @@ export class OffsetOperations implements OffsetClient {
     // and its end afterwards.
     const { state: before, trouble } = await this.#tryInspect();
     const offset = await offsets.load(name);
-    if (before === null) return { offset, replaced, log: null, trouble };
+    const former = await this.#former();
+    if (before === null) return { offset, ...former, replaced, log: null, trouble };
     const after = await this.#tryInspect();
     return {
       offset,
+      ...former,
       replaced,
       log: after.state && viewOf(offset, after.state, before.earliest),
       trouble: after.trouble,
@@ -251,6 +256,15 @@ export class OffsetOperations implements OffsetClient {
       if (!(error instanceof StrandlineError)) throw error;
       return { state: null, trouble: error };
     }
+  }
+
+  /** `show` also works while the SQL store is unreachable. */
+  async #former(): Promise<Pick<OffsetView, 'former'>> {
+    const former = await findFormerOffset(this.#config).catch((error: unknown) => {
+      if (error instanceof StrandlineError) return null;
+      throw error;
+    });
+    return former === null ? {} : { former };
   }
 
   #load(): Promise<Offset | null> {

@@ -9,26 +9,33 @@ export async function show(
   { pipeline, client, streams }: OffsetContext,
   options: PipelineOptions,
 ): Promise<void> {
-  const { offset, replaced, log, trouble } = await client.show();
+  const view = await client.show();
+  const { offset, former, replaced, log, trouble } = view;
   const fault = trouble && { code: trouble.code, message: trouble.message, remedy: trouble.remedy };
   await written(
     streams.stdout,
     options.json === true
-      ? json({ pipeline, offset, replaced, log, trouble: fault })
-      : describe(pipeline, { offset, replaced, log, trouble }),
+      ? json({ pipeline, offset, former, replaced, log, trouble: fault })
+      : describe(pipeline, view),
   );
 }
 
-function describe(pipeline: string, { offset, replaced, log, trouble }: OffsetView): string {
+function describe(pipeline: string, { offset, former, replaced, log, trouble }: OffsetView): string {
+  const none = former === undefined ? 'none (never started, or reset)' : 'none for this database';
   const { bytesBehind: behind = null, reachable = null } = log ?? {};
   const fields: readonly (readonly [string, string | null | undefined])[] = [
     ['pipeline', pipeline],
-    ['watermark', offset === null ? 'none (never started, or reset)' : offset.watermark],
+    ['watermark', offset?.watermark ?? none],
     ['settled above', offset && amount(offset.completed.length, 'range')],
     ['epoch', offset && String(offset.epoch)],
     ['saved at', offset?.savedAt],
     // That field is a list of ranges of any length.
     ...Object.entries(offset?.identity ?? {}).filter(([name]) => name !== 'ahead'),
+    [
+      'former offset',
+      former && `${former.name}, of a database that this one has replaced or was copied from`,
+    ],
+    ['former watermark', former?.offset?.watermark],
     ['log ends at', log?.head],
     ['log begins after', log === null ? null : (log.earliest ?? 'no log is available')],
     ['behind', behind === null ? null : bytesText(behind)],

@@ -34,13 +34,13 @@ const PRUNING: Readonly<Record<string, string>> = {
 };
 
 export function statusText(report: StatusReport, colors: Ansis, flags = ''): string {
-  const { pipeline, owners, standbys, others, offset, bookmarks, stuckKeys, problemDetails } = report;
+  const { pipeline, owners, standbys, others, bookmarks, stuckKeys, problemDetails } = report;
   const details = detailsOf(report);
   const facts: (readonly [string, string])[] = [
     ...sharingOf(owners),
     ...standbys.map((one) => ['standby', instanceText(one)] as const),
     ...others.map((one) => [one.state, instanceText(one)] as const),
-    ['saved', offset === null ? savedNothing(report) : savedText(offset)],
+    ['saved', savedOf(report)],
     ['lag', lagText(report)],
     ...(details === null ? [] : [...workOf(details), ...deliveryFacts(details)]),
     ...lettersOf(report),
@@ -130,7 +130,10 @@ function instanceText({ host, pid, startedAt }: Instance): string {
   return `${host} (pid ${String(pid)}) since ${startedAt}`;
 }
 
-function savedNothing({ unasked }: StatusReport): string {
+function savedOf({ offset, former, unasked }: StatusReport): string {
+  if (former !== undefined)
+    return `for another database, as ${former.name}${offset === null ? '' : `: ${savedText(offset)}`}`;
+  if (offset !== null) return savedText(offset);
   return unasked.some(({ place }) => place === 'offsets') ? UNKNOWN : 'nothing yet';
 }
 
