@@ -26,6 +26,8 @@ export interface OperationCheckpoints {
 
 export interface SourceDefaults {
   readonly pipeline: string;
+  /** The set has protections that could stop a working program. */
+  readonly isGuarded?: boolean;
   /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
   savedIdentity(pipeline: string): Promise<SourceIdentity | null>;
   /** The offset that the pipeline has from before `defaults`, if it is another database's. */

@@ -59,7 +59,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const ports =
     parsed.defaults === undefined
       ? parts
-      : inEnvironment(parsed.name, parts, options.deadLetters === undefined);
+      : inEnvironment(parsed.name, parts, options.deadLetters === undefined, isGuarded(options));
   return Object.freeze({
     ...parsed,
     ...ports,

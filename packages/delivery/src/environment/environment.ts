@@ -28,7 +28,12 @@ interface Parts extends Pick<PipelineConfig, 'offsets' | 'environment'> {
  *
  * @param isStoreImplied `defaults` has supplied the SQL store
  */
-export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: boolean): Parts {
+export function inEnvironment(
+  pipeline: string,
+  parts: Parts,
+  isStoreImplied: boolean,
+  isGuarded: boolean,
+): Parts {
   const { source, deadLetters } = parts;
   const database = databaseOf(source);
   if (database === undefined || deadLetters === undefined) return parts;
@@ -71,6 +76,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
   };
   const defaults: SourceDefaults = {
     pipeline,
+    isGuarded,
     async sharedOffset() {
       const plain = await parts.offsets.load(pipeline);
       return plain && (await (await identify()).relate(plain)) === 'other' ? plain : null;

@@ -11,6 +11,8 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 
 type LogOptions = Omit<LiveLogOptions, 'start'>;
 
+const IF_LOST = `If it had an offset of its own in another store, this skips its undelivered rows. Then stop it, and run ${setOffset('earliest')}.`;
+
 /** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
 export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<StartRequest> {
   const { connector } = live;
@@ -22,8 +24,10 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
   if (startedAt !== null) {
     const shared = await sharedTable(live);
     if (shared === null) throw offsetLost(pipeline, startedAt);
+    const maySkip = live.config.firstStart !== 'snapshot';
+    if (maySkip && live.config.defaults?.isGuarded === true) throw lostOrShared(pipeline, startedAt, shared);
     live.log.warn(
-      { startedAt },
+      { startedAt, ...(maySkip && { remedy: IF_LOST }) },
       `This environment has shared the pipeline ${pipeline} of ${shared}. It now starts a pipeline of its own.`,
     );
     return open;
@@ -51,6 +55,16 @@ async function sharedTable(live: LogOptions): Promise<string | null> {
   const table = shared?.identity['table'] ?? '';
   if (!shared || !table.endsWith(`.${anchorOf(live).name}`)) return null;
   return (await withSession(live.connector, (sql) => sharesHistory(sql, live.facts, shared))) ? table : null;
+}
+
+/** A pipeline that had no SQL store, and has just changed its offset store, leaves the same signs as one that was shared. */
+function lostOrShared(pipeline: string, startedAt: string, table: string): Error {
+  return new MysqlSourceError(
+    'MYSQL_OFFSET_MISSING',
+    `The pipeline ${pipeline} first started at ${startedAt}, but the offset store has an offset only for ${table}. A first start would skip the undelivered rows.`,
+    `If it had an offset of its own, go back to that Redis or directory, or run ${setOffset('earliest')} to deliver everything in the binlog again. ` +
+      `If this environment has only shared the pipeline of ${table}, run ${setOffset('now')}.`,
+  );
 }
 
 /**
