@@ -80,7 +80,7 @@ export { withReadOptions } from './stream/read-options.js';
 export { Reconnector, START_OVER_DELAY, StartOverError } from './stream/retries.js';
 export { CombinedSession } from './table/combined-session.js';
 export { insertionOrder, NOT_A_TIME, type OrderCandidate } from './table/insertion-order.js';
-export { orderedRows, tableSize, type OrderedTable } from './table/order-columns.js';
+export { orderedRows, rowDates, tableSize, tableStamp, type OrderedTable } from './table/order-columns.js';
 export { orderProblem, type SortedRow } from './table/order-problem.js';
 export {
   SqlOutboxReader,

@@ -49,6 +49,12 @@ export async function connectOutbox(
         const hidden = tables.outboxes && (await findHiddenTables(sql, facts, tables.outboxes));
         return hidden && `${hidden.problem} Run: ${hidden.remedy}`;
       },
+      async *inSnapshot(scan) {
+        await sql.run('set transaction isolation level repeatable read');
+        await sql.run('start transaction with consistent snapshot, read only');
+        yield* scan;
+        await sql.run('commit');
+      },
       logEnd: async () => formatPoint(facts.server, await logEnd(sql, facts)),
     });
     return { session, close };

@@ -6,6 +6,7 @@ import {
   type RowReference,
   type ScannedRows,
   type TableSize,
+  type TableStamp,
 } from '@strandline/core';
 import {
   filteredOut,
@@ -13,7 +14,9 @@ import {
   insertionOrder,
   orderedRows,
   orderProblem,
+  rowDates,
   tableSize,
+  tableStamp,
   type Avoided,
   type KeepsRow,
   type OrderedTable,
@@ -31,11 +34,12 @@ import {
   quoteTable,
   type MysqlClient,
 } from '@strandline/sql';
-import { readEntries } from '../catalog/definitions.js';
+import { readEntries, readEntry } from '../catalog/definitions.js';
 import type { ServerFacts } from '../catalog/server.js';
 import { checkUnchanged, type ColumnType, type MappedTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { queryRows } from '../connection/connection.js';
 import type { LongQueries } from '../connection/long-queries.js';
 import type { TransactionContext } from '../position/event.js';
 import { formatPoint } from '../position/position.js';
@@ -124,6 +128,27 @@ export class MysqlOutboxSession implements OutboxSession {
 
   async sizes(): Promise<TableSize[]> {
     return [await tableSize(this.#ordered)];
+  }
+
+  async stamps(): Promise<TableStamp[]> {
+    const { sql, table } = this.#connected;
+    const [clock] = await queryRows(sql, 'select unix_timestamp(now(6)) * 1000 as clock');
+    // InnoDB's id of the table would need the privilege PROCESS.
+    const storage = (await readEntry(sql, table))?.created ?? '';
+    return [tableStamp(this.#ordered, { identity: '', storage, now: Number(clock?.['clock']) })];
+  }
+
+  dates(ids: readonly string[]): Promise<Map<string, number>> {
+    const { sql, table } = this.#connected;
+    return rowDates(this.#ordered, ids, async (column) => {
+      if (table.columns.find(({ name }) => name === column)?.type.startsWith('timestamp') === true) return 0;
+      const query = `select timestampdiff(second, convert_tz(now(), '+00:00', @@global.time_zone), now()) as behind`;
+      return Number((await queryRows(sql, query))[0]?.['behind'] ?? 0) * 1_000;
+    });
+  }
+
+  snapshot(): AsyncGenerator<string[]> {
+    return this.scan('insertion');
   }
 
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {

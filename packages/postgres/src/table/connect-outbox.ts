@@ -30,15 +30,23 @@ export async function connectOutbox(request: SessionRequest, avoided: Avoided): 
     const [first] = await findTables();
     if (first !== undefined && config.outboxes.length === 0)
       return { session: new PostgresOutboxSession(sql, first, request, avoided), close };
+    let isInSnapshot = false;
     const session = new CombinedSession({
       table: listTables(mappingsOf(config).map(({ table }) => table)),
       tables: async () =>
         new Map(
           (await findTables()).map((mapped) => [
             mapped.outbox.idPrefix ?? '',
-            () => new PostgresOutboxSession(sql, mapped, request, avoided),
+            () => new PostgresOutboxSession(sql, mapped, request, avoided, isInSnapshot),
           ]),
         ),
+      async *inSnapshot(scan) {
+        await sql.query('begin isolation level repeatable read read only');
+        isInSnapshot = true;
+        yield* scan;
+        isInSnapshot = false;
+        await sql.query('commit');
+      },
       logEnd: () => logEnd(sql),
     });
     return { session, close };

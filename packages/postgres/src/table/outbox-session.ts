@@ -7,6 +7,7 @@ import {
   type RowSuccession,
   type ScannedRows,
   type TableSize,
+  type TableStamp,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
 import {
@@ -15,7 +16,9 @@ import {
   insertionOrder,
   orderedRows,
   orderProblem,
+  rowDates,
   tableSize,
+  tableStamp,
   type Avoided,
   type KeepsRow,
   type OrderedTable,
@@ -60,6 +63,8 @@ export class PostgresOutboxSession implements OutboxSession {
   readonly #mapper: LargeObjectMapper;
   readonly #orderBy: string;
   readonly #avoided: readonly string[];
+  /** The caller has begun a transaction, which a scan must not end. */
+  readonly #isInSnapshot: boolean;
   /** The publication, if its row filter leaves rows to other pipelines. */
   readonly #filteredBy: string | null;
   /** The columns' names and types when they were last found unchanged. */
@@ -70,7 +75,9 @@ export class PostgresOutboxSession implements OutboxSession {
     { table: facts, outbox }: MappedTable,
     { config, publication }: SessionRequest,
     avoided?: Avoided,
+    isInSnapshot = false,
   ) {
+    this.#isInSnapshot = isInSnapshot;
     this.#filteredBy = config.filtered ? publication : null;
     this.table = facts.name;
     this.#sql = sql;
@@ -138,6 +145,30 @@ export class PostgresOutboxSession implements OutboxSession {
     return [await tableSize(await this.#ordered())];
   }
 
+  async stamps(): Promise<TableStamp[]> {
+    const text = 'select pg_relation_filenode($1::oid), extract(epoch from clock_timestamp()) * 1000';
+    const { oid } = this.#facts;
+    const [[storage, now] = []] = await textRows(this.#sql, { text, values: [oid] });
+    const found = { identity: String(oid), storage: storage ?? '', now: Number(now) };
+    return [tableStamp(await this.#ordered(), found)];
+  }
+
+  async dates(ids: readonly string[]): Promise<Map<string, number>> {
+    return rowDates(await this.#ordered(), ids, async (column) => {
+      if (
+        this.#facts.columns.find(({ name }) => name === column)?.typeName.endsWith('with time zone') === true
+      )
+        return 0;
+      // This session has UTC. The log's zone is usually the one that other sessions get.
+      const text = `select extract(epoch from (now() at time zone 'UTC') - (now() at time zone current_setting('log_timezone')))`;
+      return Number((await textRows(this.#sql, { text }))[0]?.[0]) * 1_000;
+    });
+  }
+
+  snapshot(): AsyncGenerator<string[]> {
+    return this.scan('insertion');
+  }
+
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
     const id = quoteName(this.#outbox.id);
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
@@ -174,12 +205,12 @@ export class PostgresOutboxSession implements OutboxSession {
 
   async *#pages<T>(select: string, pick: (cells: Cells) => T | null, size = ID_PAGE): AsyncGenerator<T[]> {
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
-    await this.#sql.query('begin isolation level read committed read only');
+    if (!this.#isInSnapshot) await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
     const fetch = withoutTimeout(`fetch ${String(size)} from strandline_scan`);
     for (let page; (page = await pickRows(this.#sql, fetch, pick)).count > 0;) yield page.rows;
-    await this.#sql.query('commit');
+    await this.#sql.query(this.#isInSnapshot ? 'close strandline_scan' : 'commit');
   }
 
   /** Throws what reading and scanning would throw. It reads one row, whatever the size of the table. */

@@ -6,13 +6,23 @@ import type {
   RowSuccession,
   ScannedRows,
   TableSize,
+  TableStamp,
 } from '@strandline/core';
 import type { KeepsRow, OutboxSession } from './sql-outbox-reader.js';
 
 /** The queries of one table. They take and return ids as the table stores them. */
 export type TableQueries = Pick<
   OutboxSession,
-  'rows' | 'remap' | 'hasRowsWithoutId' | 'ids' | 'scan' | 'orderProblem' | 'orderValues' | 'sizes'
+  | 'rows'
+  | 'remap'
+  | 'hasRowsWithoutId'
+  | 'ids'
+  | 'scan'
+  | 'orderProblem'
+  | 'orderValues'
+  | 'sizes'
+  | 'stamps'
+  | 'dates'
 >;
 
 /**
@@ -22,6 +32,8 @@ type TablesByPrefix = ReadonlyMap<string, () => TableQueries>;
 
 interface CombinedOptions extends Pick<OutboxSession, 'table' | 'hiddenTables' | 'logEnd'> {
   tables(): Promise<TablesByPrefix>;
+  /** Runs the scan in a transaction, in which all queries see the same commits. */
+  inSnapshot(scan: AsyncIterable<readonly string[]>): AsyncIterable<readonly string[]>;
 }
 
 /**
@@ -81,6 +93,23 @@ export class CombinedSession implements OutboxSession {
     const found: TableSize[] = [];
     for (const open of (await this.#options.tables()).values()) found.push(...(await open().sizes()));
     return found;
+  }
+
+  async stamps(): Promise<TableStamp[]> {
+    const found: TableStamp[] = [];
+    for (const open of (await this.#options.tables()).values()) found.push(...(await open().stamps()));
+    return found;
+  }
+
+  async dates(ids: readonly string[]): Promise<Map<string, number>> {
+    const found = new Map<string, number>();
+    for await (const { prefix, queries, stored } of this.#byTable(ids))
+      for (const [id, date] of await queries.dates(stored)) found.set(prefix + id, date);
+    return found;
+  }
+
+  snapshot(): AsyncIterable<readonly string[]> {
+    return this.#options.inSnapshot(this.scan('insertion'));
   }
 
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {

@@ -1,4 +1,5 @@
-import type { OrderedRows, TableSize } from '@strandline/core';
+import type { OrderedRows, TableSize, TableStamp } from '@strandline/core';
+import { describeField } from '../options/outbox-field.js';
 import { hasIdPath, type OutboxTable } from '../options/outbox-options.js';
 import { insertionOrder, isCreationTime, named, type OrderCandidate } from './insertion-order.js';
 
@@ -13,7 +14,7 @@ type Texts = readonly [id: string | null, ...values: (string | null)[]];
 /** One table, as `orderedRows` and `tableSize` need it. */
 export interface OrderedTable {
   readonly table: string;
-  readonly outbox: Pick<OutboxTable, 'id' | 'snapshotOrder' | 'selectors'>;
+  readonly outbox: Pick<OutboxTable, 'id' | 'idPrefix' | 'snapshotOrder' | 'selectors'>;
   readonly columns: readonly OrderColumn[];
   readonly avoided: readonly string[];
   read(columns: readonly string[], ids: readonly string[]): Promise<readonly Texts[]>;
@@ -61,6 +62,45 @@ export async function tableSize(ordered: OrderedTable): Promise<TableSize> {
     ? { problem: 'its id is a path in a document', remedy: 'Map the id to an indexed column.' }
     : unindexed;
   return { table, rows: await ordered.estimateRows(), slowLookUp };
+}
+
+/** One table of `StampedOutbox.stamps`. */
+export function tableStamp(
+  { table, outbox, columns }: OrderedTable,
+  found: Pick<TableStamp, 'identity' | 'storage' | 'now'>,
+): TableStamp {
+  const { columns: order, canTie } = insertionOrder(outbox, columns);
+  const idField = describeField({ column: outbox.id, ...outbox.selectors?.id });
+  return { table, idPrefix: outbox.idPrefix ?? '', idField, order, canTie, ...found };
+}
+
+/**
+ * `StampedOutbox.dates` for one table.
+ *
+ * @param behindUtc milliseconds by which the values of a column may be behind UTC, because it has no time zone
+ */
+export async function rowDates(
+  ordered: OrderedTable,
+  ids: readonly string[],
+  behindUtc: (column: string) => Promise<number>,
+): Promise<Map<string, number>> {
+  const column = ordered.columns.find(isCreationTime);
+  const dates = new Map<string, number>();
+  if (column === undefined) return dates;
+  const isTime = column.kind === 'time';
+  const shift = isTime ? Math.max(0, await behindUtc(column.name)) : 0;
+  for (const [id, text = null] of await ordered.read([column.name], ids)) {
+    const value = orderValue(text);
+    const date = value === null ? undefined : isTime ? Number(value) / 1_000 : unixTime(Number(value));
+    // The column may lack fractions of a second.
+    if (date !== undefined) dates.set(id ?? '', date + shift + (date % 1_000 === 0 ? 1_000 : 0));
+  }
+  return dates;
+}
+
+/** Seconds, milliseconds or microseconds since 1970, whichever gives a year from 2001 to 2286. */
+function unixTime(value: number): number | undefined {
+  return [value * 1_000, value, value / 1_000].find((date) => date >= 1e12 && date < 1e13);
 }
 
 const TIME = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d{1,6}))?(?:\+00)?$/;

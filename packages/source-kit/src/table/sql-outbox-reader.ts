@@ -1,7 +1,9 @@
 import {
   StrandlineError,
   type OrderedRows,
+  type StampedOutbox,
   type TableSize,
+  type TableStamp,
   type OutboxEvent,
   type OutboxReader,
   type Position,
@@ -18,7 +20,7 @@ export type Avoided = ReadonlyMap<string, readonly string[]>;
 export type KeepsRow = (id: string, bytes: number) => boolean;
 
 /** The queries of one database on one connection. */
-export interface OutboxSession {
+export interface OutboxSession extends StampedOutbox {
   readonly table: string;
   readonly order: string;
   readonly orderProblem?: OutboxReader['orderProblem'];
@@ -52,7 +54,7 @@ interface OutboxDriver {
 }
 
 /** An `OutboxReader` that replaces its connection after any failure. */
-export class SqlOutboxReader implements OutboxReader {
+export class SqlOutboxReader implements OutboxReader, StampedOutbox {
   readonly table: string;
   order: string;
   readonly #avoided = new Map<string, readonly string[]>();
@@ -126,11 +128,29 @@ export class SqlOutboxReader implements OutboxReader {
     return this.#query((session) => session.sizes());
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
+  stamps(): Promise<readonly TableStamp[]> {
+    return this.#query((session) => session.stamps());
+  }
+
+  async dates(ids: readonly string[]): Promise<ReadonlyMap<string, number>> {
+    return ids.length === 0 ? new Map() : this.#query((session) => session.dates(ids));
+  }
+
+  scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
+    return this.#pages((session) => session.scan(rows));
+  }
+
+  snapshot(): AsyncGenerator<readonly string[]> {
+    return this.#pages((session) => session.snapshot());
+  }
+
+  async *#pages(
+    scan: (session: OutboxSession) => AsyncIterable<readonly string[]>,
+  ): AsyncGenerator<readonly string[]> {
     let isDone = false;
     this.#running += 1;
     try {
-      yield* (await this.#connected()).scan(rows);
+      yield* scan(await this.#connected());
       isDone = true;
     } catch (error) {
       throw this.#explain(error);
