@@ -169,4 +169,5 @@ export {
   type Instances,
   type LetterRecord,
 } from '@strandline/delivery';
-export { recordSetup } from '@strandline/recovery';
+export { recordSetup, type RecordedSetup } from '@strandline/recovery';
+export { isGuarded } from '@strandline/delivery';

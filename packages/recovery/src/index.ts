@@ -56,6 +56,7 @@ export type {
   VerifyOptions,
   VerifyReport,
 } from './verify/report.js';
-export { checkFirstStart } from './first-start/first-start.js';
+export { checkFirstStart } from './first-start/checks.js';
 export { countUnread } from './repair/unread-ids.js';
-export { recordSetup } from './first-start/setup-record.js';
+export { recordSetup, type RecordedSetup } from './first-start/setup-record.js';
+export { stopAwaiting } from './first-start/starting-line.js';

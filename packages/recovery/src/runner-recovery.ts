@@ -22,10 +22,11 @@ import {
 } from '@strandline/delivery';
 import { FirstStart } from './first-start/first-start.js';
 import { warnOfInactivePipelines } from './first-start/inactive-pipelines.js';
+import { removeSetup } from './first-start/starting-line.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
-import { LAST_REPAIR, SET_UP, type RepairRecord } from './ledger/records.js';
+import { LAST_REPAIR, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
 import { unpin } from './history/pin.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
@@ -162,7 +163,7 @@ export class OwnerRecovery implements RunnerRecovery {
       // Another process may have planned the latest repair.
       this.#lastRepair = ledger.get(LAST_REPAIR);
       // The checkpoint has taken its place.
-      if (ledger.has(SET_UP)) await ledger.list(SET_UP).remove();
+      await removeSetup(lists, ledger, config.name);
     }
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import type { Pipeline } from '@strandline/pipeline';
+import { internalsOf, isGuarded, type Pipeline } from '@strandline/pipeline';
 import { SetupError } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
@@ -9,10 +9,9 @@ import { findConfig } from '../config/find-config.js';
 import { configuredOf } from '../init/configured.js';
 import { shownUrl } from '../init/connection-url.js';
 import { DEFAULT_ENV_FILE } from '../init/options.js';
-import { FIRST_START_CHECK, isOfDatabase } from '../init/report.js';
+import { isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
-import { examineAll } from '../inspect/examine.js';
 import { query, valueOf } from '../inspect/query.js';
 import { describeError } from '../output/print-error.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
@@ -21,6 +20,7 @@ import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { findLogins, type Logins } from '../setup/login.js';
 import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
 import { Setup } from '../setup/setup.js';
+import { examineStarts, stopsStart } from '../setup/start-checks.js';
 import { reportText, scriptText } from '../setup/text.js';
 
 interface SetupFlags extends PipelineOptions {
@@ -34,21 +34,25 @@ interface SetupFlags extends PipelineOptions {
 
 const HELP = `
 Creates what the pipelines of the config need in one database: the role, the publication, the SQL store and the grants, including
-an inbox's. It then runs the checks of doctor. It is safe to run again, and never writes a config or changes a password.
+an inbox's. It then runs the checks of a start and of doctor. It is safe to run again, and never writes a config or changes a password.
+
+It also draws the starting line of a new pipeline, whose first start delivers every row that commits after the set-up. That takes an
+empty outbox, or defaults: '0.7'. A repeated set-up does not move the line.
 
 The role and its password are those in STRANDLINE_DATABASE_URL. If that is not set, they come from the env file, or are
 generated and saved there.
 
 --reset is for a database that was recreated or copied for development or tests. It discards the progress, dead letters and
 history that the pipelines have in this database: all of them, or the one that --pipeline names. It first shows what each would
-lose, and whether it could continue. After a restore of production, use verify --repair instead.
+lose, and whether it could continue, and then draws a new line. After a restore of production, use verify --repair instead.
 
---new-environment answers a first start that has found the pipeline's offset for another database of this name. It discards
-nothing, and lets that start skip the existing rows. Do not use it if production has moved here.
+--new-environment answers a first start that has found the pipeline's offset for another database of this name, or a replaced
+table. It discards nothing, and moves no line. Do not use it if production has moved here.
 
 Exit codes:
-  0    the database fits the config; Redis or a receiver may not be running yet
-  1    the server is unreachable or refused a statement, a manual step remains, or a check of the database fails
+  0    the database fits the config, and the pipelines with defaults: '0.7' will start; for the others, see the last line
+  1    the server is unreachable or refused a statement, a manual step remains, or a check of the database fails;
+       with defaults: '0.7', also if a start would stop, or cannot be checked because Redis is down or the password unknown
   2    invalid arguments or config
 `;
 
@@ -144,31 +148,54 @@ async function run(
         await written(stdout, reportText(setup.report, colors));
       throw error;
     });
-  const examined = knowsLogin && applied.complete ? await examineAll(pipelines) : [];
+  const isChecked = knowsLogin && applied.complete;
+  const examined = isChecked ? await examineStarts(pipelines) : [];
   const failures = examined
-    .map((one) => ({ ...one, findings: one.findings.filter(({ result }) => result === 'fail') }))
+    .map(({ pipeline, findings }) => ({
+      pipeline,
+      findings: findings.filter((one) => one.result === 'fail' || stopsStart(one)),
+    }))
     .filter(({ findings }) => findings.length > 0);
-  const complete = applied.complete && !failures.some(({ findings }) => findings.some(isOfDatabase));
-  const report = { ...applied, complete, notes: [...loginNotes, ...applied.notes] };
-  const refused = failures.filter(({ findings }) =>
-    findings.some(({ check }) => check === FIRST_START_CHECK),
+  const fits =
+    applied.complete &&
+    !failures.some(({ findings }) => findings.some((one) => one.result === 'fail' && isOfDatabase(one)));
+  const stopped = pipelines.filter(
+    ({ name }) =>
+      !isChecked ||
+      setup.refusals.has(name) ||
+      failures.some(({ pipeline, findings }) => pipeline === name && findings.some(stopsStart)),
   );
-  const proviso =
-    refused.length === 0
-      ? ''
-      : `, but ${refused.map(({ pipeline }) => pipeline).join(', ')} will not start until you do what is listed above`;
+  const complete = fits && !stopped.some((one) => isGuarded(internalsOf(one)?.options ?? {}));
+  const report = { ...applied, complete, notes: [...loginNotes, ...applied.notes] };
+  const names = stopped.map(({ name }) => name).join(', ');
   const text = [
     reportText(report, colors),
     ...failures.map((one) => `\n${examinationText(one, colors)}`),
-    complete
-      ? `\n${setup.address} fits the config${proviso}.\n`
-      : `\nThe set-up is not finished. ${applied.complete ? 'Do' : 'Run it with an administrator in --url, or do'} what is listed above and run it again.\n`,
+    `\n${lastLine(setup.address, names, { isApplied: applied.complete, fits, knowsLogin })}\n`,
   ];
+  const canStart = applied.complete && !knowsLogin ? null : stopped.length === 0;
   await written(
     stdout,
-    flags.json === true ? json({ ...report, failures, ...(flags.reset && { reset: plans }) }) : text.join(''),
+    flags.json === true
+      ? json({ ...report, canStart, failures, ...(flags.reset && { reset: plans }) })
+      : text.join(''),
   );
   return complete ? exitCodes.stopped : exitCodes.fault;
+}
+
+/** @param stopped the names of the pipelines that are not known to start */
+function lastLine(
+  address: string,
+  stopped: string,
+  { isApplied, fits, knowsLogin }: Record<'isApplied' | 'fits' | 'knowsLogin', boolean>,
+): string {
+  if (!isApplied)
+    return 'The set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.';
+  if (!fits)
+    return `The set-up is not finished, and ${stopped} will not start until you do what is listed above. Then run it again.`;
+  if (!knowsLogin)
+    return `${address} fits the config, but only a set-up with the role's password can tell whether ${stopped} will start.`;
+  return `${address} fits the config${stopped === '' ? '' : `, but ${stopped} will not start until you do what is listed above`}.`;
 }
 
 /** Returns a sentence that says how the pipeline gets its URL. */

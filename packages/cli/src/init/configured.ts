@@ -1,5 +1,5 @@
 import { databaseOf, schemaOf, type SourceDatabase, type SourceSettings } from '@strandline/core';
-import { internalsOf, type Pipeline, type PipelineInternals } from '@strandline/pipeline';
+import { internalsOf, isGuarded, type Pipeline, type PipelineInternals } from '@strandline/pipeline';
 import { TablePattern } from '@strandline/source-kit';
 import { SetupError, tableMatcher, type Choice, type Step, type Survey } from '@strandline/source-kit/setup';
 import { OWN_SCHEMA, ownDatabaseOf } from '@strandline/sql';
@@ -12,6 +12,7 @@ export interface PipelineFacts {
   readonly kind: SourceDatabase['kind'];
   readonly settings: SourceSettings;
   readonly hasDefaults: boolean;
+  readonly isGuarded: boolean;
   readonly hasStartFrom: boolean;
   /** The option `deadLetters`, with its `schemaOf`; null without that option. */
   readonly store: { readonly schema: string | null | undefined } | null;
@@ -50,6 +51,7 @@ export function factsOf(pipeline: Pipeline): PipelineFacts | null {
     kind: database.kind,
     settings,
     hasDefaults: defaults !== undefined,
+    isGuarded: isGuarded(options),
     hasStartFrom: startFrom !== undefined,
     store: deadLetters === undefined ? null : { schema: schemaOf(deadLetters) },
     prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,

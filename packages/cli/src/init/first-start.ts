@@ -1,6 +1,8 @@
-import { databaseOf, StrandlineError } from '@strandline/core';
-import { recordSetup } from '@strandline/pipeline';
+import { databaseOf, StrandlineError, type Source } from '@strandline/core';
+import { recordSetup, type RecordedSetup } from '@strandline/pipeline';
 import { tablesOf, type Choice, type ConnectionTarget } from '@strandline/source-kit/setup';
+import { createLog } from '../output/log.js';
+import { amount } from '../output/text.js';
 import type { Configured } from './configured.js';
 import { parseTarget } from './connection-url.js';
 import { openDatabase } from './open-database.js';
@@ -11,40 +13,80 @@ export interface Logins {
   readonly url?: string | null;
 }
 
-/**
- * Records in the SQL store whether the outbox is empty, so that a first start skips no row that is written from now on.
- *
- * @returns a sentence that says where the first start will begin; null if the pipeline has run, or its config decides that
- */
+/** What the command `setup` adds. `init` leaves it out, because teams run that long before they switch over. */
+export interface SetupRequest {
+  readonly wasReset: boolean;
+  readonly isNew: boolean;
+  /** Whether an outbox that has rows gets a starting line. */
+  readonly mayDraw: () => Promise<boolean>;
+}
+
+export interface NotedStart {
+  /** Sentences that say where the first start will begin; none if the pipeline has run, or its config decides that. */
+  readonly notes: readonly string[];
+  /** Null if the pipeline has run, or its config decides the first start. */
+  readonly record: RecordedSetup | 'failed' | null;
+}
+
+/** Records a starting line in the SQL store, so that a first start skips no row that commits from now on. */
 export async function noteFirstStart(
-  { options, database, settings }: Configured,
+  configured: Configured,
   choice: Choice,
   { admin, url }: Logins,
-  wasReset = false,
-): Promise<string | null> {
-  if (options.defaults === undefined) return null;
+  request?: SetupRequest,
+): Promise<NotedStart> {
+  const { options, database, settings } = configured;
+  const nothing = { notes: [], record: null };
+  if (options.defaults === undefined) return nothing;
   const { name } = options;
   const login = url === undefined ? settings.url : url;
-  const source = url === undefined ? undefined : database.at(url ?? asRole(admin, choice.role));
+  const source =
+    url === undefined ? (options.source as Source) : database.at(url ?? asRole(admin, choice.role));
   const own = (databaseOf(source) ?? database).store('own');
-  const option = database.kind === 'postgres' ? 'start' : 'firstStart';
   const isOpen = settings.start === null && options.startFrom === undefined;
+  const isBinding = isOpen && configured.isGuarded;
   try {
     const reader = await openDatabase(login === null ? admin : parseTarget(login));
-    const found = { wasEmpty: await reader.isEmpty(tablesOf(choice)), wasReset };
-    const delivers = await recordSetup(options.deadLetters ?? own, name, database, found);
-    if (delivers === null || !isOpen) return null;
-    return delivers
-      ? `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`
-      : `The outbox has rows. The first start of ${name} will skip the existing rows, including those written until then. To deliver them, give the source ${option}: 'snapshot' for that start.`;
+    const { wasReset = false, isNew = false, mayDraw } = request ?? {};
+    const found = { wasEmpty: await reader.isEmpty(tablesOf(choice)), wasReset: wasReset || isNew, isNew };
+    const record = await recordSetup(options.deadLetters ?? own, name, database, found, {
+      source,
+      signal: new AbortController().signal,
+      log: createLog('silent'),
+      isBinding,
+      mayDraw: isBinding ? mayDraw : undefined,
+    });
+    return record === null || !isOpen
+      ? nothing
+      : { notes: [startText(configured, record, request === undefined)], record };
   } catch (error) {
     if (!(error instanceof StrandlineError)) throw error;
-    return isOpen
-      ? `The set-up could not be recorded (${String(error.code)}), so a first start of ${name} would skip the existing rows. Run strandline setup again before the application writes events.`
-      : null;
+    const note = `The set-up could not be recorded (${String(error.code)}), so a first start of ${name} would skip the existing rows. Run strandline setup again before the application writes events.`;
+    return isOpen ? { notes: [note], record: 'failed' } : nothing;
   } finally {
     await own.close();
   }
+}
+
+function startText(
+  { name, kind, isGuarded }: Configured,
+  { existing, isKept, unseen }: RecordedSetup,
+  isInit: boolean,
+): string {
+  const option = kind === 'postgres' ? 'start' : 'firstStart';
+  if (unseen.length > 0)
+    return `An earlier set-up of ${name} was made for other tables than ${unseen.join(', ')}, so its first start will stop.`;
+  if (existing === 0)
+    return `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`;
+  if (existing === null) {
+    const later =
+      isGuarded && isInit ? ' To begin at a known moment instead, run strandline setup then.' : '';
+    return `The outbox has rows. The first start of ${name} will skip the existing rows, including those written until then. To deliver them, give the source ${option}: 'snapshot' for that start.${later}`;
+  }
+  const rows = amount(existing, 'row');
+  return isKept
+    ? `The first start of ${name} will skip the ${rows} that an earlier set-up found, and deliver every row that has committed since.`
+    : `The first start of ${name} will skip the existing rows (${String(existing)}), and deliver every row that commits from now on.`;
 }
 
 /** On Postgres a table belongs to the role that creates it. On MySQL it has no owner. */

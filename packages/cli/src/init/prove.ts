@@ -84,23 +84,23 @@ export async function noteFirstStarts(
   variables: ReadonlyMap<string, string>,
   logins: Required<Logins>,
 ): Promise<string[]> {
-  const sentences: (string | null)[] = [];
+  const sentences: string[] = [];
   const note = async (pipeline: Pipeline, choice: Choice): Promise<void> => {
     await using own = pipeline;
     const configured = configuredOf(own);
-    if (configured !== null) sentences.push(await noteFirstStart(configured, choice, logins));
+    if (configured !== null) sentences.push(...(await noteFirstStart(configured, choice, logins)).notes);
   };
   if (config.result !== 'kept') await note(await generatedPipeline(config.text, variables), decision.choice);
   else
     for (const [one, choice] of kept)
       // Only the store that `defaults` implies is known to be on this server.
       if (one.hasDefaults && one.store === null) await note(await standIn(one, logins.admin), choice);
-  return sentences.filter((sentence) => sentence !== null);
+  return sentences;
 }
 
 /** A pipeline with the name, tables and first start of one in a kept config, and none of that config's code. */
 async function standIn(
-  { name, settings, hasStartFrom }: PipelineFacts,
+  { name, settings, isGuarded, hasStartFrom }: PipelineFacts,
   { protocol, url }: ConnectionTarget,
 ): Promise<Pipeline> {
   const { memoryOffsets } = await import('@strandline/stores/local');
@@ -113,7 +113,7 @@ async function standIn(
   const isOpen = settings.start === null && !hasStartFrom;
   return definePipeline({
     name,
-    defaults: '0.7',
+    defaults: isGuarded ? '0.7' : '0.6',
     source: sourceOf({ url, outboxes, ...(!isOpen && { start: 'now' }) }),
     offsets: memoryOffsets(),
     log: createLog('silent'),

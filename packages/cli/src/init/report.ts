@@ -91,9 +91,12 @@ const RETENTION_CHECK = 'mysql-binlog-age';
 /** The database fits the config although this fails. Only an operator can say which environment it is. */
 export const FIRST_START_CHECK = 'pipeline-first-start';
 
+/** Likewise, for what a start finds only when it reads the whole outbox. */
+export const REHEARSAL_CHECK = 'setup-start';
+
 /** Whether the failure of this check means that the set-up is not finished. */
 export function isOfDatabase({ place, check }: ComponentFinding): boolean {
-  return !EXTERNAL.includes(place) && check !== RETENTION_CHECK && check !== FIRST_START_CHECK;
+  return !EXTERNAL.includes(place) && ![RETENTION_CHECK, FIRST_START_CHECK, REHEARSAL_CHECK].includes(check);
 }
 
 /** The checks that try a capability. */
@@ -103,9 +106,11 @@ const ATTEMPT =
 /** Whether every check has run and none has failed. An attempt that timed out is only a warning, but proves nothing. */
 export function isProved(checks: Checks | null): boolean {
   if (checks?.skipped !== null || failuresOf(checks).length > 0) return false;
-  return !checks.findings.some(
-    ({ check, found }) => ATTEMPT.test(check) && found.startsWith('could not be checked'),
-  );
+  return !checks.findings.some(isUnproved);
+}
+
+export function isUnproved({ check, found }: ComponentFinding): boolean {
+  return ATTEMPT.test(check) && found.startsWith('could not be checked');
 }
 
 export function outboxReport(decision: Decision): InitReport['outbox'] {

@@ -16,10 +16,12 @@ import {
 import { backquoteTable, quoteTable } from '@strandline/sql';
 import { choiceOf, configuredOf, withoutRepeats, type Configured } from '../init/configured.js';
 import { parseTarget } from '../init/connection-url.js';
-import { noteFirstStart } from '../init/first-start.js';
+import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { openDatabase } from '../init/open-database.js';
 import { tableText } from '../init/table-text.js';
+import { forecastOf } from './forecast.js';
 import type { SetupReport } from './report.js';
+import { judgeFirstStart } from './start-checks.js';
 import { checkLogin, checkNames, placeOf } from './target.js';
 
 const INBOX_WHY = "Lets the handler's inbox record events.";
@@ -38,6 +40,8 @@ export class Setup {
   beforeNewRole: (() => void) | undefined;
   /** A pipeline that is getting its first SQL store has run, but only the offset store knows. `setup()` does not connect to that. */
   hasOffset: ((pipeline: Pipeline) => Promise<boolean>) | undefined;
+  /** The pipelines with `defaults: '0.7'` that have got no starting line: why their start would stop, or null if a note says why. */
+  readonly refusals = new Map<string, Error | null>();
   readonly #pipelines: readonly Configured[];
   readonly #target: Target;
   readonly #notes: string[];
@@ -113,13 +117,7 @@ export class Setup {
       if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
       else if (reset)
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
-      const note = await noteFirstStart(
-        one,
-        choice,
-        knowsLogin ? { admin } : { admin, url: null },
-        resets || isNew,
-      );
-      if (note !== null && (await this.hasOffset?.(one.pipeline)) !== true) this.#notes.push(note);
+      await this.#drawLine(one, choice, knowsLogin, { wasReset: resets, isNew });
     }
     return this.report;
   }
@@ -134,6 +132,40 @@ export class Setup {
       here.push(...script.here, ...inboxSteps(inboxes));
     }
     return { anywhere: withoutRepeats(anywhere), here: withoutRepeats(here) };
+  }
+
+  async #drawLine(
+    one: Configured,
+    choice: Choice,
+    knowsLogin: boolean,
+    answers: Omit<SetupRequest, 'mayDraw'>,
+  ): Promise<void> {
+    const { admin, server, survey } = this.#target;
+    const start = { hasRun: false };
+    const mayDraw = async (): Promise<boolean> => {
+      const found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
+      if (found instanceof Error) this.refusals.set(one.name, found);
+      start.hasRun = found === 'has run';
+      // The line confirms nothing, so a start that can ask the offset store still stops at a former pipeline.
+      return found === 'first' || found === 'unknown';
+    };
+    const logins = knowsLogin ? { admin } : { admin, url: null };
+    const { notes, record } = await noteFirstStart(one, choice, logins, { ...answers, mayDraw });
+    if (record === null || start.hasRun || (await this.hasOffset?.(one.pipeline)) === true) return;
+    if (this.refusals.has(one.name)) {
+      this.#notes.push(
+        `Nothing was recorded for the first start of ${one.name}, because the existing rows may be waiting events.`,
+      );
+      return;
+    }
+    this.#notes.push(...notes);
+    if (record === 'failed') {
+      if (one.isGuarded) this.refusals.set(one.name, null);
+    } else if (record.existing !== null) {
+      const names = new Set(tablesOf(choice).map(tableText));
+      const tables = survey.tables.filter((table) => names.has(tableText(table)));
+      this.#notes.push(...(await forecastOf(one, record.stamps, tables, server)));
+    }
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {

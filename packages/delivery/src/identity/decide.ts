@@ -3,6 +3,7 @@ import { formerDatabase, orphanedHistory, otherStore } from './rules/first-start
 import { foreignOffset, replacedOffset } from './rules/offset.js';
 import { unprovenReader } from './rules/pruning.js';
 import { sharedEnvironment } from './rules/shared-environment.js';
+import { awaitedReader, changedTable, copiedRows, otherTables } from './rules/starting-line.js';
 
 /** The checks of each intent, in their order. */
 const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
@@ -15,7 +16,8 @@ const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
   force: [replacedOffset],
   'first claim': [otherStore],
   'first start': [orphanedHistory, formerDatabase],
-  prune: [unprovenReader],
+  'starting line': [otherTables, changedTable, copiedRows],
+  prune: [awaitedReader, unprovenReader],
 };
 
 /**

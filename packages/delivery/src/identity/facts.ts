@@ -18,6 +18,7 @@ import type { Stored } from '../checkpoint/url-database.js';
  * - `repair` may follow the outbox into a database of another name.
  * - `replace` sets or resets the offset, and `force` does so with `--force`.
  * - `first claim` precedes the first claim of the SQL store, and `first start` a start that has found no progress in either store.
+ * - `starting line` is a start that is about to deliver the rows since a set-up.
  * - `prune` deletes rows that another pipeline may need.
  */
 export type Intent =
@@ -30,13 +31,14 @@ export type Intent =
   | 'force'
   | 'first claim'
   | 'first start'
+  | 'starting line'
   | 'prune';
 
 export interface Objection extends Hazard {
   /** Otherwise it is a warning. */
   readonly refuses: boolean;
   /** That of a refusal's error; `PIPELINE_IDENTITY` by default. */
-  readonly code?: 'PIPELINE_STORE_BEHIND';
+  readonly code?: 'PIPELINE_STORE_BEHIND' | 'PIPELINE_CONFIG';
   /** The failure that has kept a fact unknown. A refusal for that reason is transient. */
   readonly cause?: unknown;
   /** A warning is logged with these instead of the remedy. */
@@ -80,6 +82,21 @@ export interface Facts {
   /** A set-up has found the outbox empty, or an operator has reset the pipeline or called the environment new. */
   readonly isConfirmedNew: boolean;
 
+  /**
+   * What the set-up has recorded: whether the outbox was empty, whether an operator has called the environment new, and which tables of
+   * the config it has not seen.
+   */
+  readonly startingLine: {
+    readonly wasEmpty: boolean;
+    readonly isNew: boolean;
+    readonly unseen: readonly string[];
+  };
+  readonly tableChange: TableChange | null;
+  /** The id of a row that is dated before the set-up. */
+  readonly rowBeforeSetup: string | null;
+  /** The pipeline that a pruning round considers has a starting line in this outbox, which a config with `'0.7'` has drawn. */
+  readonly isAwaited: boolean;
+
   /** The pipeline that a pruning round considers; null if no store knows it. */
   readonly reader: { readonly relation: Relation; readonly hasOffset: boolean } | null;
   /** The pruned outbox, and whether that pipeline must have an offset for it. */
@@ -115,3 +132,8 @@ export interface FormerDatabase {
   /** The other pipelines whose checkpoint in the SQL store is this database's own. Empty if the offset is this database's too. */
   readonly neighbours: readonly { readonly runsInBoth: boolean; readonly beganEmpty: boolean }[];
 }
+
+/** What has happened to the outbox since a set-up. */
+export type TableChange =
+  | { readonly kind: 'replaced' | 'other ids'; readonly table: string }
+  | { readonly kind: 'reused id'; readonly id: string };

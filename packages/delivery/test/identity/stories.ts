@@ -33,6 +33,11 @@ export const OWN: Facts = {
   formerDatabases: [],
   isConfirmedNew: false,
 
+  startingLine: { wasEmpty: false, isNew: false, unseen: [] },
+  tableChange: null,
+  rowBeforeSetup: null,
+  isAwaited: false,
+
   reader: { relation: 'reads', hasOffset: true },
   pruning: { outbox: 'shop.outbox', isNamed: false },
 };

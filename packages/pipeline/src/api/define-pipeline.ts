@@ -13,8 +13,10 @@ import {
   type InstanceView,
   type OperationsContext,
   type PipelineConfig,
+  SILENT_LOG,
 } from '@strandline/delivery';
 import {
+  checkFirstStart,
   countUnread,
   OnGap,
   openWork,
@@ -38,7 +40,7 @@ import {
 } from '@strandline/recovery';
 import { BookmarkOperations, type BookmarkClient } from '../operations/bookmarks.js';
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
-import { diagnoseSource, diagnoseStores } from '../operations/diagnose-start.js';
+import { diagnoseSource, diagnoseStores, rehearseStart } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
 import { findFormerOffset } from '../operations/former-offset.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
@@ -189,6 +191,8 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         inboxNeeds,
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
         formerOffset: () => findFormerOffset(config),
+        checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),
+        rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),
       }
     );

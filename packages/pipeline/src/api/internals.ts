@@ -20,6 +20,10 @@ export interface PipelineInternals {
   unreadEvents?(signal: AbortSignal): Promise<number | null>;
   /** For `status`. Since 0.7.0. */
   formerOffset?(): Promise<FormerOffsetView | null>;
+  /** Whether the next start is the first. Throws if that start would stop before it reads the rows. Since 0.7.0. */
+  checkFirstStart?(signal: AbortSignal): Promise<boolean>;
+  /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. Since 0.7.0. */
+  rehearseStart?(signal: AbortSignal): Promise<void>;
 }
 
 /** Undefined for a pipeline of an older release. */

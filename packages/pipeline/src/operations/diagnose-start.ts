@@ -84,7 +84,9 @@ export async function diagnoseStores(
     verdictOf(checkEnvironment(config, request)),
     verdictOf(checkProgress(config)),
   ]);
-  const firstStart = await verdictOf(checkFirstStart(config, request.log).then(() => null));
+  const firstStart = await verdictOf(
+    checkFirstStart(config, request.log, { signal: request.signal }).then(() => null),
+  );
   const mapping = await verdictOf(checkKeys(config, request));
   const origin = await verdictOf(checkOrigin(config, request));
   // The source's checks report why the table cannot be read.
@@ -104,7 +106,7 @@ export async function diagnoseStores(
         judge: () => checkpoint,
       },
       {
-        /** With `defaults`: appears if a first start would stop, because the pipeline may have run in a database that this one replaces. */
+        /** With `defaults`: appears if a first start would stop, because the pipeline may have run in a database that this one replaces, or the outbox is not that of the set-up. */
         check: 'pipeline-first-start',
         why: 'A first start skips the existing rows, which after a move include the undelivered events.',
         judge: () => firstStart,
@@ -130,6 +132,14 @@ export async function diagnoseStores(
     ],
     null,
   );
+}
+
+/** For `setup`: the checks of a start that read the whole outbox. It throws their refusal, and any failure of a store. */
+export async function rehearseStart(config: PipelineConfig, { signal, log }: DoctorRequest): Promise<void> {
+  if (config.partitioned !== undefined) return;
+  await requireProgress(config);
+  await checkFirstStart(config, log, { signal, withRows: true });
+  await new OnGap(config, signal, log).rehearse();
 }
 
 async function checkEnvironment(

@@ -2,28 +2,21 @@ import {
   databaseOf,
   OwnershipLostError,
   resetRemedy,
-  type Logger,
   type LogReaderRequest,
   type StrandlineError,
 } from '@strandline/core';
 import {
   checkpointsOf,
-  enforce,
-  firstStartReaders,
-  judge,
-  loadProgress,
   requireProgress,
   type PipelineConfig,
   type SavedProgress,
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';
-import { SET_UP } from '../ledger/records.js';
-import { beganEmpty } from '../repair/baseline.js';
 import { planFirstStart } from '../start-from/first-start.js';
 import { addToProblem } from '../support/add-to-problem.js';
+import { checkBeginning, checkFirstClaim, checkLineAgain, lineToFollow } from './checks.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
-import { readSetup, unseenTables, unseenTablesError } from './setup-record.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -32,34 +25,6 @@ const NOT_SET_UP =
   /_(PRIVILEGE|AUTHENTICATION|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
 /** Those with which a running pipeline meets a dropped schema. */
 const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
-
-/** For `doctor`: throws what a first start under `defaults` would throw because the pipeline may have run in another database. */
-export async function checkFirstStart(config: PipelineConfig, log: Logger): Promise<void> {
-  const [lists, database] = [listsOf(config), databaseOf(config.source)];
-  if (config.environment === undefined || lists === undefined || database === undefined) return;
-  const { owner, offset } = await loadProgress(config);
-  if (owner !== null || offset !== null) return;
-  // A database that was never set up has no tables, and a check must not create them.
-  const note = await Ledger.read(lists, config.name).then(
-    (ledger) => ledger.get(SET_UP),
-    () => null,
-  );
-  await check('first start', config, log, note !== null && unseenTables(note, database).length === 0);
-}
-
-async function check(
-  intent: 'first claim' | 'first start',
-  config: PipelineConfig,
-  log: Logger,
-  isConfirmedNew = false,
-): Promise<void> {
-  const lists = listsOf(config);
-  const readers = firstStartReaders(
-    config,
-    async (pipeline) => lists !== undefined && beganEmpty(lists, pipeline),
-  );
-  enforce(await judge(intent, { ...readers, isConfirmedNew: () => isConfirmedNew }), log);
-}
 
 /** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
 export class FirstStart {
@@ -120,7 +85,7 @@ export class FirstStart {
 
   async #withDefaults(): Promise<void> {
     const config = this.#config;
-    const { name, source, offsets, startFrom } = config;
+    const { name, source, offsets } = config;
     // This asks the source for the offset's name, and its error says more about a wrong URL than the store's.
     await offsets.load(name);
     const loadOwner = async (): Promise<SavedProgress['owner']> =>
@@ -132,21 +97,20 @@ export class FirstStart {
     if (this.#hasRun || lists === undefined || database === undefined) return;
     // The state that a check finds may be that of another process, which has just made the first start.
     const unlessBegun = async (error: unknown): Promise<void> => {
-      if ((await loadOwner()) === null) throw error;
+      if (owner !== null || (await loadOwner()) === null) throw error;
     };
-    const { log } = this.#opening;
-    if (owner === null) await check('first claim', config, log).catch(unlessBegun);
+    const opening = this.#opening;
+    if (owner === null) await checkFirstClaim(config, opening).catch(unlessBegun);
     const hasOffset = (await requireProgress(config)).offset !== null;
-    const note = await readSetup(lists, name);
-    const unseen = note === null ? [] : unseenTables(note, database);
-    if (owner === null && !hasOffset) {
-      this.#isFirst = true;
-      await check('first start', config, log, note !== null && unseen.length === 0).catch(unlessBegun);
-    }
-    this.#isPlanned =
-      note?.wasEmpty === true && database.settings().start === null && startFrom === undefined;
-    if (!this.#isPlanned || hasOffset) return;
-    if (unseen.length > 0) throw unseenTablesError(unseen, database);
-    await planRowsSinceSetup(config, this.#opening);
+    await lists.prepare();
+    const ledger = await Ledger.read(lists, name);
+    this.#isPlanned = lineToFollow(config, ledger, database) !== null;
+    if (hasOffset) return;
+    this.#isFirst ||= owner === null;
+    await checkBeginning(config, opening, { owner, ledger, lists, database }).catch(unlessBegun);
+    if (this.#isPlanned)
+      await planRowsSinceSetup(config, opening, () =>
+        checkLineAgain(config, opening, { ledger, lists, database }),
+      );
   }
 }

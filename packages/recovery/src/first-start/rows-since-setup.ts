@@ -11,25 +11,29 @@ import { RowOrder } from '../coverage/row-order.js';
 import { HistoryNotes } from '../history/notes.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { Ledger } from '../ledger/ledger.js';
-import { SET_UP } from '../ledger/records.js';
-import { recordEmptyBaseline } from '../repair/baseline.js';
+import type { StartingLine } from '../ledger/records.js';
+import { idsOf, recordBaseline } from '../repair/baseline.js';
 import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { readIds } from '../repair/unread-ids.js';
 import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
-import { openContext, withRepairLock, type VerifyContext } from '../verify/context.js';
+import { openContext, withRepairLock, type LockedContext, type VerifyContext } from '../verify/context.js';
+import { amendLine, lineIn } from './starting-line.js';
 
 /** Ids for each read of rows. */
 const PAGE = 500;
 
 /**
- * Gives a new pipeline its first offset, if every row of the outbox was written after the set-up. The log begins now, and the rows
- * that precede it are delivered as those of a repair are. Unlike a start snapshot, that locks no table and keeps a slot that an
- * administrator has created. The offset is saved last, so a crash starts this over.
+ * Gives a new pipeline with a starting line its first offset. The log begins now, and the rows between the line and the log are
+ * delivered as those of a repair are. Unlike a start snapshot, that locks no table and keeps a slot that an administrator has
+ * created. The offset is saved last, so a crash starts this over.
+ *
+ * @param checkLine is called once the log has begun. A row that took a listed id just before that would be in neither part.
  */
 export async function planRowsSinceSetup(
   config: PipelineConfig,
   { signal, log }: Omit<LogReaderRequest, 'from'>,
+  checkLine: () => Promise<void>,
 ): Promise<void> {
   const context = await openContext(config, signal, log);
   const { lists, offsets, pipeline, outbox } = context;
@@ -37,11 +41,11 @@ export async function planRowsSinceSetup(
     await withRepairLock(context, async ({ confirmLock }) => {
       if ((await loadProgress(config)).offset !== null) return;
       const ledger = await Ledger.read(lists, pipeline);
-      const note = ledger.get(SET_UP);
-      if (note === null) return;
-      const offset = note.offset ?? (await firstOffset(context, confirmLock));
+      const line = lineIn(ledger);
+      if (line === null) return;
+      const offset = line.offset ?? (await firstOffset({ ...context, confirmLock }, line, checkLine));
       await confirmLock();
-      await ledger.set(SET_UP, { ...note, offset });
+      await amendLine(ledger, { offset });
       await offsets.claim(pipeline, offset, -1);
       log.info(
         { position: offset.watermark },
@@ -53,18 +57,40 @@ export async function planRowsSinceSetup(
   }
 }
 
-async function firstOffset(context: VerifyContext, confirmLock: () => Promise<void>): Promise<OffsetSeed> {
-  const { recovery } = context;
+/** Throws what `planRowsSinceSetup` would throw because of the rows that are there now. It reads the whole table, and changes nothing. */
+export async function checkRowsSinceSetup(
+  config: PipelineConfig,
+  line: StartingLine,
+  { signal, log }: Omit<LogReaderRequest, 'from'>,
+): Promise<void> {
+  const context = await openContext(config, signal, log);
+  const join = new IdJoin();
+  try {
+    await findRows(context, join, line, await existingSlot(context));
+    for await (const page of plannedRows(context, join)) void page;
+  } finally {
+    await Promise.all([join.close(), context.outbox.close()]);
+  }
+}
+
+async function firstOffset(
+  context: LockedContext,
+  line: StartingLine,
+  checkLine: () => Promise<void>,
+): Promise<OffsetSeed> {
+  const { recovery, confirmLock } = context;
   const prepared = await existingSlot(context);
   const seed = prepared ?? (await recovery.restart());
-  const watermark = await storePlan(context, seed).catch(async (error: unknown) => {
-    // A slot that nobody reads would retain the log.
-    if (prepared === null)
-      await confirmLock()
-        .then(() => recovery.undoRestart())
-        .catch(() => undefined);
-    throw error;
-  });
+  const watermark = await checkLine()
+    .then(() => storePlan(context, line, seed))
+    .catch(async (error: unknown) => {
+      // A slot that nobody reads would retain the log.
+      if (prepared === null)
+        await confirmLock()
+          .then(() => recovery.undoRestart())
+          .catch(() => undefined);
+      throw error;
+    });
   return { identity: seed.identity, watermark };
 }
 
@@ -86,30 +112,62 @@ async function existingSlot({
   }
 }
 
-/** Resolves with the first watermark. */
-async function storePlan(context: VerifyContext, { identity, watermark }: OffsetSeed): Promise<Position> {
+/** Leaves the rows that are neither before the line nor in the log unmatched, and resolves with their number. */
+async function findRows(
+  context: VerifyContext,
+  join: IdJoin,
+  { existing }: StartingLine,
+  start: OffsetSeed | null,
+): Promise<number> {
   const { source, outbox, lists, pipeline, signal, log } = context;
+  const { counts } = await searchRows(context, join, {
+    rows: outbox.scan('insertion'),
+    log: async (logEnd) => {
+      if (join.rows === 0 || start === null) return;
+      const end = await logEnd();
+      const from = { after: start.watermark, identity: start.identity };
+      await readIds(
+        await source.reader({ pipeline, signal, log, from }),
+        end,
+        (ids) => join.addKnown('pending', ids),
+        signal,
+      );
+    },
+    stored: async () => {
+      if (existing === undefined) return;
+      let listed = 0;
+      for await (const ids of idsOf(lists, pipeline, existing.list)) {
+        listed += ids.length;
+        await join.addKnown('preexisting', ids);
+      }
+      if (listed !== existing.rows) throw listDamaged(pipeline);
+    },
+  });
+  return join.rows - counts.pending - counts.preexisting;
+}
+
+function listDamaged(pipeline: string): Error {
+  return new PipelineError(
+    'HISTORY_CORRUPT',
+    'The SQL store has only a part of the ids that the set-up has recorded, so old rows would be delivered.',
+    `Restore all tables of the SQL store from one backup. To skip every row that is in the outbox now, run \`strandline setup --reset --pipeline ${pipeline}\`.`,
+  );
+}
+
+/** Resolves with the first watermark. */
+async function storePlan(context: VerifyContext, line: StartingLine, start: OffsetSeed): Promise<Position> {
+  const [{ lists, pipeline }, { watermark }] = [context, start];
   const join = new IdJoin();
   try {
-    const { counts } = await searchRows(context, join, {
-      rows: outbox.scan('insertion'),
-      log: async (logEnd) => {
-        if (join.rows === 0) return;
-        const end = await logEnd();
-        const reader = await source.reader({ pipeline, signal, log, from: { after: watermark, identity } });
-        await readIds(reader, end, (ids) => join.addKnown('pending', ids), signal);
-      },
-      stored: () => Promise.resolve(),
-    });
-    if (counts.pending === join.rows) {
-      await recordEmptyBaseline(lists, pipeline);
+    if ((await findRows(context, join, line, start)) === 0) {
+      await recordBaseline(context, line);
       return watermark;
     }
     const plan = new RepairPlan(lists, pipeline);
     await plan.begin();
     const size = await plan.write(plannedRows(context, join));
     await (await HistoryNotes.read(lists, pipeline)).setGap(plan.id, { state: 'compared', plan: plan.id });
-    await recordEmptyBaseline(lists, pipeline);
+    await recordBaseline(context, line);
     await plan.finish(size);
     return repairPosition({ plan: plan.id, row: 0, log: watermark });
   } finally {

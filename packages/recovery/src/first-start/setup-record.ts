@@ -1,56 +1,180 @@
-import type { DeadLetterStore, IdListStore, SourceDatabase } from '@strandline/core';
+import { randomBytes } from 'node:crypto';
+import {
+  stamped,
+  StrandlineError,
+  type DeadLetterStore,
+  type IdListStore,
+  type LogReaderRequest,
+  type OutboxReader,
+  type Source,
+  type TableStamp,
+} from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
-import { Ledger } from '../ledger/ledger.js';
-import { SET_UP, type SetupNote } from '../ledger/records.js';
+import { inPages, Ledger } from '../ledger/ledger.js';
+import { BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from '../ledger/records.js';
+import { Edges, mappingOf, sampleOf } from './row-sample.js';
+import {
+  amendLine,
+  awaitFirstStart,
+  lineIn,
+  removeExistingRows,
+  removeSetup,
+  unseenTables,
+  type Database,
+} from './starting-line.js';
 
-type Database = Pick<SourceDatabase, 'kind' | 'settings'>;
+/** Ids in each page of the list. */
+const PAGE = 10_000;
 
-export async function readSetup(lists: IdListStore, pipeline: string): Promise<SetupNote | null> {
-  await lists.prepare();
-  return (await Ledger.read(lists, pipeline)).get(SET_UP);
+export interface SetupFindings {
+  readonly wasEmpty: boolean;
+  /** An operator has reset the pipeline, or has called the environment new. */
+  readonly wasReset: boolean;
+  /** It was the latter, so the rows that the line does not list are events, however they are dated. */
+  readonly isNew?: boolean;
+}
+
+export interface SetupReader extends Omit<LogReaderRequest, 'from' | 'pipeline'> {
+  /** As it was configured, because with `defaults` a source needs the offset store, which may not be running yet. */
+  readonly source: Source;
+  /** The config has `defaults: '0.7'`, and leaves the first start open. */
+  readonly isBinding: boolean;
+  /** Asked before the ids of existing rows are recorded. Without it, only an empty outbox gets a line. */
+  readonly mayDraw?: (() => Promise<boolean>) | undefined;
+}
+
+export interface RecordedSetup {
+  /** How many rows the first start leaves out; null if there is no line, so that it skips all. */
+  readonly existing: number | null;
+  /** An earlier set-up has drawn the line. */
+  readonly isKept: boolean;
+  /** The tables of the config that this line does not cover. */
+  readonly unseen: readonly string[];
+  readonly stamps: readonly TableStamp[];
 }
 
 /**
- * The tables of the config that the set-up has not seen. Its finding does not hold for them, because they may have had years of rows at
- * that time. `outbox` and `public.outbox` are one table, as are `outbox` and `shop.outbox` in the MySQL database `shop`.
- */
-export function unseenTables(note: SetupNote, source: Database): string[] {
-  const { tables, database } = source.settings();
-  const schema = source.kind === 'postgres' ? 'public' : (database ?? '');
-  const qualified = (table: string): string => (table.includes('.') ? table : `${schema}.${table}`);
-  const seen = new Set(note.tables.map(qualified));
-  return tables.filter((table) => !seen.has(qualified(table)));
-}
-
-/** The set-up has promised that the first start skips no row, so a changed config must not make it do so unannounced. */
-export function unseenTablesError(tables: readonly string[], { kind }: Database): PipelineError {
-  return new PipelineError(
-    'PIPELINE_CONFIG',
-    `The config names ${tables.join(', ')}, but the set-up was made for other tables. A first start would skip the rows that were written since.`,
-    `If the outbox has rows that must be delivered, give the source ${kind === 'postgres' ? 'start' : 'firstStart'}: 'snapshot' for this start. Then run \`strandline setup\` again.`,
-  );
-}
-
-/**
- * Notes what a set-up has found, for the first start. A repeated set-up keeps the earlier finding that the outbox was empty.
+ * Draws the starting line of a pipeline. A repeated set-up keeps the line, unless the outbox is empty, so that no row lies between the two.
  *
- * @returns whether the first start will deliver the rows of the table; null if the pipeline has run
+ * @returns null if the pipeline has run
  */
 export async function recordSetup(
   store: DeadLetterStore,
   pipeline: string,
-  source: Database,
-  found: Pick<SetupNote, 'wasEmpty' | 'wasReset'>,
-): Promise<boolean | null> {
+  database: Database,
+  { wasEmpty, wasReset, isNew = false }: SetupFindings,
+  reader?: SetupReader,
+): Promise<RecordedSetup | null> {
   const lists = store.idLists?.();
   if (((await store.checkpoints?.load(pipeline)) ?? null) !== null) return null;
-  if (lists === undefined) return false;
-  const earlier = await readSetup(lists, pipeline);
-  if (earlier?.wasEmpty === true && unseenTables(earlier, source).length === 0) return true;
-  const ledger = await Ledger.read(lists, pipeline);
-  if (found.wasEmpty || found.wasReset)
-    await ledger.set(SET_UP, { tables: source.settings().tables, ...found });
-  // The caller announces that rows will be skipped, which ends the earlier promise.
-  else if (earlier?.wasEmpty === true) await ledger.list(SET_UP).remove();
-  return found.wasEmpty;
+  if (lists === undefined) return { existing: null, isKept: false, unseen: [], stamps: [] };
+  await lists.prepare();
+  const read = (): Promise<Ledger> => Ledger.read(lists, pipeline);
+  const { tables } = database.settings();
+  const stamps = reader === undefined ? [] : await stampsOf(pipeline, reader);
+  let ledger = await read();
+  const earlier = lineIn(ledger);
+  const found = foundNow(stamps, isNew || earlier?.found?.isNew === true);
+  const isKept = earlier !== null && (!wasEmpty || earlier.offset !== undefined);
+  if (!isKept && wasEmpty) {
+    await ledger.set(SET_UP, { tables, wasEmpty, wasReset, found });
+    if (ledger.has(LINE)) await removeExistingRows(ledger);
+  } else if (earlier !== null && reader?.isBinding !== true && unseenTables(earlier, database).length > 0) {
+    // The caller announces that rows will be skipped, which ends the earlier promise.
+    await removeSetup(lists, ledger, pipeline);
+  } else if (earlier?.found !== undefined && isNew) {
+    // The operator vouches for the tables as they are now. That does not change which field the listed ids are from.
+    const before = new Map(earlier.found.stamps.map((stamp) => [stamp.table, stamp]));
+    const accepted = found.stamps.map(({ identity, storage, ...stamp }) => ({
+      ...stamp,
+      ...before.get(stamp.table),
+      identity,
+      storage,
+    }));
+    await amendLine(ledger, { found: { ...earlier.found, stamps: accepted, isNew } });
+  }
+  ledger = await read();
+  if (wasReset && ledger.get(SET_UP)?.wasEmpty !== true)
+    await ledger.set(SET_UP, { tables, wasEmpty: false, wasReset });
+  if (lineIn(ledger) === null && reader?.mayDraw !== undefined && (await reader.mayDraw()))
+    await recordExistingRows(lists, pipeline, { tables, found }, reader);
+  const line = lineIn(await read());
+  if (line !== null && reader?.isBinding === true)
+    await awaitFirstStart(lists, { pipeline, mapping: reader.source.keyMapping?.description ?? null });
+  const unseen = line === null ? [] : unseenTables(line, database);
+  return { existing: line && (line.existing?.rows ?? 0), isKept, unseen, stamps };
+}
+
+function foundNow(stamps: readonly TableStamp[], isNew: boolean): NonNullable<StartingLine['found']> {
+  return {
+    at: stamps[0]?.now ?? Date.now(),
+    stamps: stamps.map(({ table, idPrefix, idField, identity, storage }) => ({
+      table,
+      idPrefix,
+      idField,
+      identity,
+      storage,
+    })),
+    isNew,
+  };
+}
+
+/** None if the mapping does not fit the table. An empty outbox gets its line all the same, and the checks report the mapping. */
+async function stampsOf(
+  pipeline: string,
+  { source, signal, log }: SetupReader,
+): Promise<readonly TableStamp[]> {
+  let outbox: OutboxReader | null = null;
+  try {
+    outbox = (await source.outbox?.({ pipeline, signal, log })) ?? null;
+    return outbox === null ? [] : await stamped(outbox).stamps();
+  } catch (error) {
+    if (!(error instanceof StrandlineError) || error.transient) throw error;
+    return [];
+  } finally {
+    await outbox?.close();
+  }
+}
+
+/** One set-up at a time does this. The note comes last, so a crash leaves no line, and a draft by which the next attempt finds the pages. */
+async function recordExistingRows(
+  lists: IdListStore,
+  pipeline: string,
+  line: Required<Pick<StartingLine, 'tables' | 'found'>>,
+  { source, signal, log }: SetupReader,
+): Promise<void> {
+  const request = { pipeline, signal, log };
+  const lock = await (await source.recovery?.(request))?.lock?.();
+  let outbox: OutboxReader | null = null;
+  try {
+    const ledger = await Ledger.read(lists, pipeline);
+    outbox = lineIn(ledger) === null ? ((await source.outbox?.(request)) ?? null) : null;
+    if (outbox === null) return;
+    await removeExistingRows(ledger);
+    const list = randomBytes(8).toString('hex');
+    await ledger.set(LINE_DRAFT, '', list);
+    const edges = new Edges(line.found?.stamps ?? []);
+    await ledger.list(BASELINE, list).write(inPages(edges.of(stamped(outbox).snapshot()), { size: PAGE }));
+    const existing = {
+      list,
+      rows: edges.rows,
+      mapping: mappingOf(source),
+      sample: await sampleOf(outbox, edges.ids),
+    };
+    const latest = await Ledger.read(lists, pipeline);
+    if ((await lock?.isHeld()) === false || !latest.has(LINE_DRAFT, list)) throw interrupted();
+    if (lineIn(latest) === null) await ledger.set(LINE, { ...line, existing });
+  } finally {
+    await outbox?.close();
+    await lock?.release();
+  }
+}
+
+function interrupted(): Error {
+  return new PipelineError(
+    'PIPELINE_STATE',
+    'The database has lost a connection or writes while the existing rows were recorded.',
+    'Run `strandline setup` again.',
+    { transient: true },
+  );
 }

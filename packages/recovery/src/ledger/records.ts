@@ -171,20 +171,62 @@ export type RowCounts = z.infer<typeof rowCounts>;
 
 // A first start.
 
-const setUp = z.object({
+const line = z.object({
   /** As the config names them. */
   tables: texts,
-  /** They had no rows, so the first start delivers all that it finds. */
-  wasEmpty: z.boolean(),
-  /** An operator has confirmed that the pipeline begins anew in this database. */
-  /** An operator has reset the pipeline, or has called the environment new. */
-  wasReset: z.boolean(),
   /** The offset that a first start has planned, in case the offset store loses it before there is a checkpoint. */
   offset: z.optional(z.object({ identity: z.record(text, text), watermark: text })),
+  /** Since 0.7.0. */
+  found: z.optional(
+    z.object({
+      /** The server's clock, in Unix milliseconds, and a part of each `TableStamp`. */
+      at: number,
+      stamps: z.array(
+        z.object({ table: text, idPrefix: text, idField: text, identity: text, storage: text }),
+      ),
+      /** An operator has called the environment new. */
+      isNew: z.boolean(),
+    }),
+  ),
+});
+const setUp = line.extend({
+  /** The tables had no rows, so the first start delivers all that it finds. */
+  wasEmpty: z.boolean(),
+  /** An operator has reset the pipeline, or has called the environment new. */
+  wasReset: z.boolean(),
 });
 /** What a set-up found before the pipeline had run. The first session removes it. `setup` and `init`, 0.6.0. */
 export const SET_UP = kind('set up', { note: json(setUp) });
-export type SetupNote = NoteOf<typeof SET_UP>;
+
+/** The checksums of a row's content and key, and its date. The first is null if the row was already gone. */
+const sampledRow = z.object({
+  id: text,
+  checksum: number.nullable(),
+  key: number.nullable(),
+  date: number.nullable(),
+});
+export type SampledRow = z.infer<typeof sampledRow>;
+const lineAfterRows = line.extend({
+  existing: z.optional(
+    z.object({
+      /** The `BASELINE` whose pages have their ids. The first start gives it its note. */
+      list: text,
+      rows: number,
+      /** Some of the rows, and a hash of the mapping by which they were read. */
+      sample: z.array(sampledRow),
+      mapping: text,
+    }),
+  ),
+});
+/** The starting line in an outbox that had rows. The first session removes it. `setup`, 0.7.0. */
+export const LINE = kind('starting line', { note: json(lineAfterRows) });
+export type StartingLine = NoteOf<typeof LINE>;
+/** By `BASELINE`, an empty note that precedes the pages of a line, so that they can be found after a crash. `setup`, 0.7.0. */
+export const LINE_DRAFT = kind('line draft:', { note: TEXT });
+/** By a hash of its name, a pipeline whose line holds back pruning. These are not among that pipeline's lists. `setup` and `init`, 0.7.0. */
+export const AWAITED = kind('awaited:', {
+  note: json(z.object({ pipeline: text, mapping: text.nullable() })),
+});
 
 // A start from the history of another pipeline.
 

@@ -7,20 +7,23 @@ type Outbox = Pick<OutboxPruner, 'relationOf' | 'outbox' | 'heldBack'>;
 /**
  * The pipelines and other readers of the log that are not known to have settled everything before `end`.
  * @param names pipelines that must have an offset for this outbox, even if the stores do not list them
+ * @param awaited pipelines with a starting line in this outbox
  */
 export async function blockers(
   pruner: Outbox,
   end: Position,
   found: readonly KnownPipeline[],
   names: readonly string[],
+  awaited: readonly string[] = [],
 ): Promise<readonly HeldBack[]> {
   const byName = new Map(found.map((one) => [one.pipeline, one]));
   const unproven: HeldBack[] = [];
-  for (const name of new Set([...names, ...byName.keys()])) {
+  for (const name of new Set([...names, ...awaited, ...byName.keys()])) {
     const known = byName.get(name);
     const objections = await judge('prune', {
       reader: () =>
         known ? { relation: pruner.relationOf(known.identity), hasOffset: known.offset !== null } : null,
+      isAwaited: () => awaited.includes(name),
       pruning: () => ({ outbox: pruner.outbox, isNamed: names.includes(name) }),
     });
     for (const { problem, remedy } of objections)

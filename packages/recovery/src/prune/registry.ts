@@ -12,6 +12,7 @@ import {
   type StoredOwner,
 } from '@strandline/core';
 import { isOfReplay, progressOf } from '@strandline/delivery';
+import { awaitedPipelines, type AwaitedPipeline } from '../first-start/starting-line.js';
 import { HistoryNotes } from '../history/notes.js';
 
 export interface KnownPipeline {
@@ -64,6 +65,11 @@ export class PipelineRegistry {
   /** Without listing the offset store again. */
   async known(): Promise<readonly KnownPipeline[]> {
     return this.#known === null ? this.all() : this.#withOwners(await this.#load([...this.#known]));
+  }
+
+  /** The pipelines that are set up. Ask before the others: a first start saves its offset, and then removes its line. */
+  async awaited(): Promise<readonly AwaitedPipeline[]> {
+    return this.#stores.lists === undefined ? [] : awaitedPipelines(this.#stores.lists);
   }
 
   /** The servers that a pipeline has read from, as far as they are known. */

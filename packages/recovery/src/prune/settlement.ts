@@ -63,13 +63,16 @@ export class Settlement {
     const { pruner, registry, pipeline, names, tracker } = this.#options;
     // A listing may miss pipelines that register while it runs, so its time is that of its start.
     const now = performance.now();
+    const awaited: string[] = [];
+    for (const { pipeline: name, mapping } of await registry.awaited())
+      if (mapping === null || (await pruner.isAccountedFor?.(name, mapping)) !== true) awaited.push(name);
     const found = which === 'all' ? await registry.all() : await registry.known();
     if (which === 'all') this.#listedAt = now;
     const required = [...names, ...(await leftBehind(pruner, registry, found, pipeline))];
     const relevant: KnownPipeline[] = [];
     for (const one of found)
       if (required.includes(one.pipeline) || !(await this.#isAccountedFor(one))) relevant.push(one);
-    const heldBack = await blockers(pruner, end, relevant, required);
+    const heldBack = await blockers(pruner, end, relevant, required, awaited);
     tracker.set({ heldBack });
     return heldBack;
   }

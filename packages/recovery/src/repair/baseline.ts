@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import {
   isUndeliverable,
   keyChecksumOf,
+  UNDELIVERABLE_CHECKSUM,
   type IdListStore,
   type Logger,
   type Offset,
@@ -24,7 +25,7 @@ import { checksumOf } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { type NoteOf } from '../ledger/kind.js';
 import { Ledger, PagedList, type ListOf } from '../ledger/ledger.js';
-import { BASELINE } from '../ledger/records.js';
+import { BASELINE, type StartingLine } from '../ledger/records.js';
 import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { StartPlan } from './start-plan.js';
@@ -78,9 +79,22 @@ export async function acceptRows(
   await list.writeNote({ scope: 'accepted', takenAt: new Date().toISOString() });
 }
 
-/** For a pipeline that owes the handler every row of the table. No scan is due afterwards. */
-export function recordEmptyBaseline(lists: IdListStore, pipeline: string): Promise<void> {
-  return listOf(lists, pipeline).writeNote({ scope: 'all', takenAt: new Date().toISOString() });
+/** For a pipeline that owes the handler every row that its starting line does not list. No scan is due afterwards. */
+export async function recordBaseline(
+  {
+    lists,
+    pipeline,
+    outbox,
+  }: Pick<BaselineRequest, 'lists' | 'pipeline'> & { readonly outbox: OutboxReader },
+  { existing }: StartingLine,
+): Promise<void> {
+  const note = { scope: 'all', takenAt: new Date().toISOString() } as const;
+  if (existing === undefined) return listOf(lists, pipeline).writeNote(note);
+  // The rows are read again, because the mapping may have changed. One that is gone still shows that the outbox was not empty.
+  const first = existing.sample.slice(0, SAMPLE).map(({ id }) => id);
+  const now = await fingerprints(outbox, first);
+  const sample = { ...Object.fromEntries(first.map((id) => [id, UNDELIVERABLE_CHECKSUM])), ...now.sample };
+  await listOf(lists, pipeline, existing.list).writeNote({ ...note, ...now, sample });
 }
 
 /** Whether new rows have taken the ids of a list's first rows. */

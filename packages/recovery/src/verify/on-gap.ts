@@ -9,6 +9,7 @@ import {
 import {
   decodeProgress,
   errorFields,
+  inLog,
   loadProgress,
   problemOf,
   type PipelineConfig,
@@ -18,6 +19,7 @@ import { listsOf } from '../history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
 import { addToProblem } from '../support/add-to-problem.js';
 import { asGap, isUnproven, refuteLog } from './change-of-server.js';
+import { Comparison, type Compared } from './comparison.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from './context.js';
 import {
   describeLostEvents,
@@ -106,6 +108,43 @@ export class OnGap {
     }
   }
 
+  /**
+   * Throws what a start would throw after it has compared the table: on a new server, or at a gap that it may repair. It plans no
+   * repair. The source's own checks report the other gaps.
+   */
+  async rehearse(): Promise<void> {
+    const { source, name: pipeline } = this.#config;
+    const opening = { pipeline, signal: this.#signal, log: this.#log };
+    const { offset } = await loadProgress(this.#config);
+    if (
+      offset === null ||
+      listsOf(this.#config) === undefined ||
+      decodeProgress(offset).at.kind === 'snapshot'
+    )
+      return;
+    if ((await source.inspect(opening)).isOwned === true) return;
+    const { watermark: after, identity } = inLog(offset);
+    const gap = await source.reader({ ...opening, from: { after, identity }, isOffset: true }).then(
+      (reader) => reader.close().then(() => null),
+      (cause: unknown) => (cause instanceof StrandlineError ? (cause as StrandlineError) : null),
+    );
+    if (gap !== null && !(await this.mayRepair(gap))) return;
+    await this.#withContext(async (context) => {
+      const refutation = await refuteLog(context, gap === null ? 'start' : 'repair');
+      const error = gap ?? refutation;
+      if (error === null) return;
+      if (!(await this.mayRepair(error))) throw error;
+      const refuted = { ...context, refuted: refutation && asGap(refutation, 'lost') };
+      const comparison = new Comparison(refuted);
+      try {
+        const compared = await comparison.run(undefined);
+        if (compared.report.gap !== null) await this.#approve(refuted, error, compared);
+      } finally {
+        await comparison.close();
+      }
+    });
+  }
+
   /** Adds the known facts about a gap to the error that stops the pipeline. Never rejects. */
   explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
     return this.#withHistory(async (request) => {
@@ -175,9 +214,7 @@ export class OnGap {
         {
           approve: async (compared) => {
             if (compared.report.gap === null) throw new NoGap();
-            const reason = await whyUnsafe(context, compared);
-            if (!repairs && (reason !== null || compared.report.missing > 0)) throw error;
-            if (reason !== null) throw notRepaired(error, reason);
+            await this.#approve(context, error, compared);
           },
           // A refuted log still has events, and is given up only after the approval.
           mayRestartFirst: async (lost) =>
@@ -206,6 +243,12 @@ export class OnGap {
       if (this.#attempts < ATTEMPTS) return null;
       throw notRepaired(error, cause.message);
     }
+  }
+
+  async #approve(context: VerifyContext, error: StrandlineError, compared: Compared): Promise<void> {
+    const reason = await whyUnsafe(context, compared);
+    if (this.#config.onGap !== 'repair' && (reason !== null || compared.report.missing > 0)) throw error;
+    if (reason !== null) throw notRepaired(error, reason);
   }
 
   async #kindOf(error: StrandlineError): Promise<GapKind | null> {

@@ -61,7 +61,8 @@ export function chooseOnGap(choice: Choice, tables: readonly TableFacts[]): GapC
     : { ...chosen, explanation: [...chosen.explanation, ACROSS_TABLES] };
 }
 
-function deletionSign(table: TableFacts): string | null {
+/** Why the application is thought to delete the table's rows; null if nothing shows that. */
+export function deletionSign(table: TableFacts): string | null {
   if ((table.writes?.deleted ?? 0) > 0 || table.hasDeletes === true) return 'rows of this table get deleted';
   const framework = knownLayout(table)?.framework ?? '';
   if (DELETING_FRAMEWORKS.has(framework)) return `${framework} deletes the messages that it has sent`;

@@ -1,11 +1,13 @@
 import type { OffsetStore, PipelineResource } from '@strandline/core';
 import { changeControls, type PipelineConfig } from '@strandline/delivery';
+import { listsOf, stopAwaiting } from '@strandline/recovery';
 
 /** The pipeline's rows in the SQL store, table by table. */
 export async function sqlResources(
-  { deadLetters: store }: PipelineConfig,
+  config: PipelineConfig,
   names: readonly string[],
 ): Promise<PipelineResource[]> {
+  const [{ deadLetters: store }, lists] = [config, listsOf(config)];
   if (store === undefined) return [];
   const tables = await store.pipelineRows?.(names, { remove: false });
   if (tables?.length === 0) return [];
@@ -15,6 +17,7 @@ export async function sqlResources(
       detail: tables?.map(({ table, rows }) => `${table}: ${counted(rows, 'row')}`).join(', '),
       shared: tables === undefined ? 'this store cannot remove the rows of one pipeline' : undefined,
       async remove() {
+        if (lists !== undefined) await stopAwaiting(lists, config.name);
         await store.pipelineRows?.(names, { remove: true });
         return 'removed';
       },

@@ -1,0 +1,74 @@
+import { withDeadline } from '@strandline/core/timing';
+import { internalsOf, type Pipeline } from '@strandline/pipeline';
+import type { Configured } from '../init/configured.js';
+import { FIRST_START_CHECK, isOfDatabase, isUnproved, REHEARSAL_CHECK } from '../init/report.js';
+import { examine, type ComponentFinding, type Examination } from '../inspect/examine.js';
+import { firstLineOf, isStrandlineError } from '../output/print-error.js';
+
+/* `setup` has no rules of its own about a start. It runs the start's checks, and counts one that cannot be made as a failure. */
+
+/** Milliseconds. An offset store that hangs must not keep the line from being drawn. */
+const STORE_TIMEOUT = 10_000;
+
+/** The checks of the offset store without which no offset is saved. The others concern its durability. */
+const SAVES_OFFSETS = /^(offsets|redis-(version|role|cluster|commands)|file-directory)$/;
+/** The dry run of the source's start. */
+const DRY_START = /^(postgres|mysql)-offset$/;
+
+/** Whether the pipeline is not known to start. A receiver that is down only delays its events. */
+export function stopsStart(finding: ComponentFinding): boolean {
+  const { result, check } = finding;
+  if (result !== 'fail') return DRY_START.test(check) && isUnproved(finding);
+  return (
+    isOfDatabase(finding) ||
+    check === FIRST_START_CHECK ||
+    check === REHEARSAL_CHECK ||
+    SAVES_OFFSETS.test(check)
+  );
+}
+
+/** What a start without a starting line would find, or its refusal. `unknown` if a store does not answer. */
+export async function judgeFirstStart(one: Configured): Promise<'first' | 'has run' | 'unknown' | Error> {
+  try {
+    const isFirst = await withDeadline(
+      STORE_TIMEOUT,
+      async (signal) => one.checkFirstStart?.(signal),
+      () => new Error('no response'),
+    );
+    return isFirst === false ? 'has run' : 'first';
+  } catch (error) {
+    if (!isStrandlineError(error)) return 'unknown';
+    return error.code === 'PIPELINE_IDENTITY' || error.code === 'PIPELINE_STORE_BEHIND' ? error : 'unknown';
+  }
+}
+
+/** The checks of `doctor`, one pipeline at a time, and then those that read the whole outbox. */
+export async function examineStarts(pipelines: readonly Pipeline[]): Promise<Examination[]> {
+  const examinations: Examination[] = [];
+  for (const pipeline of pipelines) {
+    const { findings } = await examine(pipeline);
+    const rehearsed = findings.some(stopsStart) ? [] : await rehearse(pipeline);
+    examinations.push({ pipeline: pipeline.name, findings: [...findings, ...rehearsed] });
+  }
+  return examinations;
+}
+
+async function rehearse(pipeline: Pipeline): Promise<ComponentFinding[]> {
+  try {
+    await internalsOf(pipeline)?.rehearseStart?.(new AbortController().signal);
+    return [];
+  } catch (error) {
+    const isOwn = isStrandlineError(error);
+    return [
+      {
+        place: 'pipeline',
+        /** Appears if a start would stop at the rows since the set-up, or refuse the repair of a gap. Only `setup` makes this check. */
+        check: 'setup-start',
+        result: 'fail',
+        found: isOwn ? `a start would stop with ${error.code}` : 'a start would fail',
+        why: 'A first start, a change of server and a repair depend on the rows that are in the outbox.',
+        remedy: isOwn ? error.message : firstLineOf(error),
+      },
+    ];
+  }
+}

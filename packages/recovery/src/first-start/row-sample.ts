@@ -1,0 +1,107 @@
+import { createHash } from 'node:crypto';
+import {
+  isUndeliverable,
+  keyChecksumOf,
+  stamped,
+  UNDELIVERABLE_CHECKSUM,
+  type OutboxReader,
+  type Source,
+  type TableStamp,
+} from '@strandline/core';
+import { checksumOf, identify } from '@strandline/delivery';
+import { rowsWithIds } from '../history/recorded-rows.js';
+import type { SampledRow } from '../ledger/records.js';
+
+/*
+ * A line lists ids, so a new row that takes a listed id would be skipped. Reading every row would make a set-up slow, so it keeps the
+ * checksums of the oldest and the newest rows of each table. A counter that starts over meets the former first, and one that is set
+ * back meets the latter.
+ */
+
+/** The rows at each end, which the tables share, and the least for one table. */
+const EDGE = { all: 250, least: 4 };
+/** Milliseconds. A date includes the server's distance from UTC, which summer time changes by a multiple of this. */
+const QUARTER_HOUR = 900_000;
+
+/** Counts the ids of a scan, and keeps those at both ends of each table. */
+export class Edges {
+  rows = 0;
+  /** The longest first, because the table of `outbox` has an empty one. */
+  readonly #prefixes: readonly string[];
+  readonly #size: number;
+  readonly #tables = new Map<string, { readonly first: string[]; last: string[] }>();
+
+  constructor(tables: readonly Pick<TableStamp, 'idPrefix'>[]) {
+    this.#prefixes = tables.map(({ idPrefix }) => idPrefix).toSorted((a, b) => b.length - a.length);
+    this.#size = Math.max(EDGE.least, Math.floor(EDGE.all / Math.max(1, tables.length)));
+  }
+
+  get ids(): string[] {
+    return [...this.#tables.values()].flatMap(({ first, last }) => [...first, ...last]);
+  }
+
+  /** @param pages each has the rows of one table */
+  async *of(pages: AsyncIterable<readonly string[]>): AsyncGenerator<readonly string[]> {
+    for await (const ids of pages) {
+      const prefix = this.#prefixes.find((one) => ids[0]?.startsWith(one) === true) ?? '';
+      const table = this.#tables.get(prefix) ?? { first: [], last: [] };
+      this.#tables.set(prefix, table);
+      const wanted = this.#size - table.first.length;
+      table.first.push(...ids.slice(0, wanted));
+      table.last = [...table.last, ...ids.slice(wanted)].slice(-this.#size);
+      this.rows += ids.length;
+      yield ids;
+    }
+  }
+}
+
+/** Checksums can be compared only under the same mapping. */
+export function mappingOf({ keyMapping }: Pick<Source, 'keyMapping'>): string {
+  const text = JSON.stringify([keyMapping?.description, keyMapping?.contents]);
+  return createHash('sha256').update(text).digest('hex').slice(0, 16);
+}
+
+/** A row that was deleted since the scan has only its id. */
+export async function sampleOf(outbox: OutboxReader, ids: readonly string[]): Promise<SampledRow[]> {
+  const dates = await stamped(outbox).dates(ids);
+  const sample: SampledRow[] = [];
+  for await (const [rows, from] of rowsWithIds(outbox, ids))
+    for (const [index, row] of rows.entries()) {
+      const id = ids[from + index] ?? '';
+      const isRead = row !== null && !isUndeliverable(row);
+      sample.push({
+        id,
+        checksum: row && (isRead ? checksumOf(row) : UNDELIVERABLE_CHECKSUM),
+        key: isRead ? keyChecksumOf(row.key) : null,
+        date: dates.get(id) ?? null,
+      });
+    }
+  return sample;
+}
+
+/**
+ * The sampled ids that other rows have taken, and those whose rows are certainly the same. Equal contents do not prove that, because a
+ * script can write the same events again. It takes an equal date.
+ */
+export async function compareSample(
+  outbox: OutboxReader,
+  sample: readonly SampledRow[],
+  isSameMapping: boolean,
+): Promise<Record<'reused' | 'kept', string[]>> {
+  const ids = sample.map(({ id }) => id);
+  const dates = await stamped(outbox).dates(ids);
+  const found = { reused: [] as string[], kept: [] as string[] };
+  for await (const [rows, from] of rowsWithIds(outbox, ids))
+    for (const [index, row] of rows.entries()) {
+      const earlier = sample[from + index];
+      if (row === null || earlier === undefined) continue;
+      const { id, checksum, key, date } = earlier;
+      const now = dates.get(id) ?? null;
+      const isSameDate = date === null || now === null ? null : Math.abs(now - date) % QUARTER_HOUR < 0.001;
+      const stamp = { keyChecksum: key ?? 0, committedAt: 0 };
+      const isOther = isSameMapping && key !== null && identify({ checksum, stamp }, row) === 'other';
+      if (checksum === null || isOther || isSameDate === false) found.reused.push(id);
+      else if (isSameDate === true) found.kept.push(id);
+    }
+  return found;
+}

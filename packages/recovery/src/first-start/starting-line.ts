@@ -1,0 +1,102 @@
+import { createHash } from 'node:crypto';
+import { StrandlineError, type IdListStore, type OffsetSeed, type SourceDatabase } from '@strandline/core';
+import { Ledger, PagedList } from '../ledger/ledger.js';
+import { AWAITED, BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from '../ledger/records.js';
+
+/*
+ * A set-up draws a starting line: the first start delivers every row of the outbox that the line does not list, and then the log. It
+ * is a list of ids, and not the highest one, because a transaction can take the id 7 before the set-up, and commit after the row 8.
+ *
+ * An empty list is stored in `SET_UP`, where 0.6.0 finds it too. Any other is stored in `LINE`, because 0.6.0 takes every `SET_UP` for
+ * the confirmation of a new environment, and rows that were already there may be the waiting events of a database that has moved.
+ */
+
+/** The id lists are kept by pipeline, and cannot be searched. This name, which no pipeline can have, lists those with a line. */
+const DIRECTORY = '/set up';
+
+export type Database = Pick<SourceDatabase, 'kind' | 'settings'>;
+
+export function lineIn(ledger: Ledger): StartingLine | null {
+  const note = ledger.get(SET_UP);
+  return note?.wasEmpty === true ? note : ledger.get(LINE);
+}
+
+/** Changes the line that `lineIn` has found. */
+export async function amendLine(
+  ledger: Ledger,
+  change: Pick<StartingLine, 'found'> | { readonly offset: OffsetSeed },
+): Promise<void> {
+  const [note, line] = [ledger.get(SET_UP), ledger.get(LINE)];
+  if (note?.wasEmpty === true) await ledger.set(SET_UP, { ...note, ...change });
+  else if (line !== null) await ledger.set(LINE, { ...line, ...change });
+}
+
+/**
+ * The tables of the config that the set-up has not seen. Its finding does not hold for them, because they may have had years of rows at
+ * that time. `outbox` and `public.outbox` are one table, as are `outbox` and `shop.outbox` in the MySQL database `shop`.
+ */
+export function unseenTables(note: Pick<StartingLine, 'tables'>, source: Database): string[] {
+  const { tables, database } = source.settings();
+  const schema = source.kind === 'postgres' ? 'public' : (database ?? '');
+  const qualified = (table: string): string => (table.includes('.') ? table : `${schema}.${table}`);
+  const seen = new Set(note.tables.map(qualified));
+  return tables.filter((table) => !seen.has(qualified(table)));
+}
+
+/** Removes `LINE`, and the ids of every attempt to draw it, unless they have become the baseline. */
+export async function removeExistingRows(ledger: Ledger): Promise<void> {
+  if (ledger.has(LINE)) await ledger.list(LINE).remove();
+  for (const id of ledger.ids(LINE_DRAFT)) {
+    if (!ledger.has(BASELINE, id)) await ledger.list(BASELINE, id).remove();
+    await ledger.list(LINE_DRAFT, id).remove();
+  }
+}
+
+/** Removes all that a set-up has recorded. */
+export async function removeSetup(lists: IdListStore, ledger: Ledger, pipeline: string): Promise<void> {
+  if (lineIn(ledger) !== null) await stopAwaiting(lists, pipeline);
+  await removeExistingRows(ledger);
+  if (ledger.has(SET_UP)) await ledger.list(SET_UP).remove();
+}
+
+export interface AwaitedPipeline {
+  readonly pipeline: string;
+  /** `KeyMapping.description`, which names its tables. */
+  readonly mapping: string | null;
+}
+
+/** Makes pruning wait while the pipeline has a line. */
+export function awaitFirstStart(lists: IdListStore, awaited: AwaitedPipeline): Promise<void> {
+  return entryOf(lists, awaited.pipeline).writeNote(awaited);
+}
+
+export async function stopAwaiting(lists: IdListStore, pipeline: string): Promise<void> {
+  const entries = (await readIfPresent(lists, DIRECTORY)).each(AWAITED);
+  if (entries.some(([, entry]) => entry.pipeline === pipeline)) await entryOf(lists, pipeline).remove();
+}
+
+/** The pipelines whose first start needs the rows since their set-up. An entry that has outlasted its line does not count. */
+export async function awaitedPipelines(lists: IdListStore): Promise<AwaitedPipeline[]> {
+  const awaited: AwaitedPipeline[] = [];
+  for (const [, entry] of (await readIfPresent(lists, DIRECTORY)).each(AWAITED))
+    if (lineIn(await Ledger.read(lists, entry.pipeline)) !== null) awaited.push(entry);
+  return awaited;
+}
+
+/** A database that was never set up has no table of lists, and a reader must not create it. */
+export function readIfPresent(lists: IdListStore, pipeline: string): Promise<Ledger> {
+  return Ledger.read(lists, pipeline).catch((error: unknown) => {
+    if (!(error instanceof StrandlineError) || error.transient) throw error;
+    return Ledger.read(undefined, pipeline);
+  });
+}
+
+/** A pipeline's name can be longer than a list's. */
+function entryOf(lists: IdListStore, pipeline: string): PagedList<AwaitedPipeline, never> {
+  return new PagedList(
+    lists,
+    DIRECTORY,
+    AWAITED,
+    createHash('sha256').update(pipeline).digest('hex').slice(0, 32),
+  );
+}

@@ -1,0 +1,58 @@
+import { stamped, type OutboxReader, type Source } from '@strandline/core';
+import type { TableChange } from '@strandline/delivery';
+import type { StartingLine } from '../ledger/records.js';
+import { compareSample, mappingOf } from './row-sample.js';
+
+/* What has happened to the outbox since a set-up. `decide` judges these facts. */
+
+/** Ids for each query of dates. */
+const PAGE = 1_000;
+
+/** Null if the tables are those of the set-up. Their rows may have been deleted, and a pattern may match more tables or fewer. */
+export async function changeSince(
+  { found, existing }: StartingLine,
+  outbox: OutboxReader,
+  source: Pick<Source, 'keyMapping'>,
+): Promise<TableChange | null> {
+  if (found === undefined) return null;
+  const before = new Map(found.stamps.map((stamp) => [stamp.table, stamp]));
+  const tables = (await stamped(outbox).stamps()).flatMap((now) => {
+    const then = before.get(now.table);
+    return then === undefined ? [] : [{ now, then }];
+  });
+  const remapped = tables.find(
+    ({ now, then }) => now.idPrefix !== then.idPrefix || now.idField !== then.idField,
+  );
+  if (existing !== undefined && remapped !== undefined)
+    return { kind: 'other ids', table: remapped.now.table };
+  const { reused, kept } = await compareSample(
+    outbox,
+    existing?.sample ?? [],
+    existing?.mapping === mappingOf(source),
+  );
+  if (reused[0] !== undefined) return { kind: 'reused id', id: reused[0] };
+  // A table that was only rebuilt, as by `VACUUM FULL` or `ALTER TABLE`, still has its rows.
+  const replaced = tables.find(
+    ({ now, then }) =>
+      now.identity !== then.identity ||
+      (now.storage !== then.storage && !kept.some((id) => id.startsWith(now.idPrefix))),
+  );
+  return replaced === undefined ? null : { kind: 'replaced', table: replaced.now.table };
+}
+
+/** The id of a row that is dated before the set-up, or null. */
+export async function rowDatedBefore(at: number, open: () => Promise<OutboxReader>): Promise<string | null> {
+  // A scan occupies its reader's connection.
+  const scanner = await open();
+  let reader: OutboxReader | undefined;
+  try {
+    for await (const page of scanner.scan('all'))
+      for (let from = 0; from < page.length; from += PAGE) {
+        const dates = await stamped((reader ??= await open())).dates(page.slice(from, from + PAGE));
+        for (const [id, date] of dates) if (date < at) return id;
+      }
+    return null;
+  } finally {
+    await Promise.all([scanner.close(), reader?.close()]);
+  }
+}
