@@ -1166,8 +1166,35 @@ const environments: readonly Mutation[] = [
   {
     name: 'a first start skips the rows since the set-up',
     file: 'recovery/first-start/rows-since-setup.js',
-    line: 'counts.pending === join.rows',
-    becomes: 'true',
+    line: 'join.rows - counts.pending - counts.preexisting',
+    becomes: '0',
+  },
+];
+
+const setups: readonly Mutation[] = [
+  {
+    name: 'a first start delivers the rows before the line',
+    file: 'recovery/first-start/rows-since-setup.js',
+    line: "join.addKnown('preexisting', ids)",
+    becomes: 'undefined',
+  },
+  {
+    name: 'a repeated set-up moves the line',
+    file: 'recovery/first-start/starting-line.js',
+    line: 'note?.wasEmpty === true ? note : ledger.get(LINE)',
+    becomes: 'ledger.get(LINE)',
+  },
+  {
+    name: 'a first start does not notice reused ids',
+    file: 'recovery/first-start/table-changes.js',
+    line: 'reused[0] !== undefined',
+    becomes: 'false',
+  },
+  {
+    name: 'a first start does not notice copied rows',
+    file: 'recovery/first-start/table-changes.js',
+    line: 'date < at',
+    becomes: 'false',
   },
 ];
 
@@ -1203,6 +1230,7 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   bursts,
   overflow,
   groups,
+  setups,
   recovery,
   projections,
   environments,

@@ -3,6 +3,7 @@ export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
   environments: async () => (await import('./environments/environments.js')).environments,
   moves: async () => (await import('./environments/moves.js')).moves,
+  setups: async () => (await import('./environments/setups.js')).setups,
   bursts: async () => (await import('./delivery.js')).bursts,
   overflow: async () => (await import('./delivery.js')).overflow,
   groups: async () => (await import('./delivery.js')).groups,

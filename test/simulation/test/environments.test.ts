@@ -19,3 +19,14 @@ test('the regression schedules pass', async () => {
   expect(broken).toEqual([]);
   expect(runs).toBeGreaterThan(1);
 });
+
+test(
+  `a first start delivers the rows since its set-up, and no others (${String(SHORT_RUN.setups)} schedules)`,
+  { timeout: 240_000 },
+  async () => {
+    const figures = await simulate('setups', '--seed', String(testSeed), '--runs', String(SHORT_RUN.setups));
+    expect(violations('setups', figures)).toEqual([]);
+    for (const outcome of ['calls', 'skipped', 'stops']) expect(figures.seen[outcome]).toBeGreaterThan(0);
+    expect((await simulate('setups', '--found')).broken).toEqual([]);
+  },
+);
