@@ -42,6 +42,10 @@ export interface SourceDatabase {
   store(place: 'own' | 'application'): DeadLetterStore;
   /** Needs only a login. */
   identify(request: Omit<LogReaderRequest, 'from'>): Promise<DatabaseIdentity>;
+  /** The connection's hosts with their ports, sorted and joined by commas. It has no credentials. */
+  readonly address?: string;
+  /** A text that is equal for two connections exactly if they reach one running server. A restart changes it. Needs only a login. */
+  runningServer?(request: Omit<LogReaderRequest, 'from'>): Promise<string>;
   /** A source of the same tables on another connection. */
   at(url: string): Source;
   /** A source of the same tables that starts from now, and shares no slot or server id with this one. */

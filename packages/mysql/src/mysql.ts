@@ -62,6 +62,8 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
     store: (place) =>
       impliedStore({ mysql: address, schema: place === 'own' ? ownDatabaseOf(application) : application }),
     identify: async (request) => (await load()).identify(request),
+    address: config.connection.canonicalAddress,
+    runningServer: async (request) => (await load()).runningServer(request),
     at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }),
     // `firstStart` would leave a record behind.
     throwaway: () => sourceOf({ ...config, start: 'now', firstStart: undefined, serverId: null }, address),

@@ -43,7 +43,7 @@ import { MysqlSourceError } from './config/errors.js';
 import { isTransient, statementError, timeLimitError } from './connection/connect-errors.js';
 import { createConnector, randomServerId, withSession, type Connector } from './connection/connection.js';
 import { lockHolder, lockName, Ownership } from './connection/lock.js';
-import { identifyDatabase } from './continuity/environment.js';
+import { identifyDatabase, readRunningServer } from './continuity/environment.js';
 import { identityOf } from './continuity/identity.js';
 import { compareIdentity, refuseOtherPipeline } from './continuity/whose-offset.js';
 import { readLogState } from './continuity/log-state.js';
@@ -184,6 +184,10 @@ export class MysqlSource implements Source {
 
   identify(request: Pick<LogReaderRequest, 'signal'>): Promise<DatabaseIdentity> {
     return identifyDatabase(this.#config, (operation) => this.#inSession(request, operation));
+  }
+
+  runningServer(request: Pick<LogReaderRequest, 'signal'>): Promise<string> {
+    return this.#inSession(request, readRunningServer);
   }
 
   inspectUrlDatabase(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<UrlDatabaseFacts> {

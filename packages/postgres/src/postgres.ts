@@ -52,6 +52,8 @@ function sourceOf(
     }),
     store: (place) => impliedStore({ postgres: address, ...(place === 'own' && { schema: OWN_SCHEMA }) }),
     identify: async (request) => (await load()).identify(request),
+    address: connection.canonicalAddress,
+    runningServer: async (request) => (await load()).runningServer(request),
     at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }, start),
     throwaway: (shared) =>
       sourceOf(

@@ -62,7 +62,12 @@ import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/whose-offset.js';
 import { explainRefusal, mayHaveLostDefaults } from './stream/refused-start.js';
-import { chooseSlot, identifyDatabase, refuseSecondSlot } from './continuity/environment.js';
+import {
+  chooseSlot,
+  identifyDatabase,
+  readRunningServer,
+  refuseSecondSlot,
+} from './continuity/environment.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
 import { isFailoverUnproven, onNewSession, relateLog } from './continuity/relate.js';
@@ -147,6 +152,10 @@ export class PostgresSource implements Source {
     return this.#asObserver(open, ({ connector }) =>
       withSession(connector, (sql) => identifyDatabase(connector, sql)),
     );
+  }
+
+  runningServer(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<string> {
+    return this.#asObserver(open, ({ connector }) => withSession(connector, readRunningServer));
   }
 
   async reader(open: LogReaderRequest): Promise<LogReader> {

@@ -104,7 +104,7 @@ class FinalRelease {
   async #release(stream: SourceStream, marker: HistoryMarker, stopped: Stopped): Promise<void> {
     const { offset, checkpoint, named } = stopped;
     const { epoch } = offset;
-    const { lettersWait } = recordsOf(offset.identity);
+    const { lettersWait, ownerAddress, ownerServer } = recordsOf(offset.identity);
     const revision = offset.revision + 1;
     const id = checkpointId(epoch, revision);
     const fieldsAt = await marker(this.#config, stream, offset);
@@ -117,7 +117,8 @@ class FinalRelease {
       await this.#save(epoch, checkpoint);
       throw new Error(UNSETTLED);
     }
-    const identity = { ...stream.identity, ...fieldsAt(end), ...fieldsOf({ checkpoint: id, lettersWait }) };
+    const records = fieldsOf({ checkpoint: id, lettersWait, ownerAddress, ownerServer });
+    const identity = { ...stream.identity, ...fieldsAt(end), ...records };
     const next = { ...offset, identity, watermark: end, revision, savedAt: new Date().toISOString() };
     if ((await this.#config.offsets.commit(this.#config.name, next)) !== 'saved')
       throw new Error('the offset has changed');

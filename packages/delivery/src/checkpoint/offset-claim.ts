@@ -1,4 +1,5 @@
 import {
+  databaseOf,
   OwnershipLostError,
   StrandlineError,
   type Offset,
@@ -108,7 +109,11 @@ export class OffsetClaim {
     const config = this.#config;
     const claim = (known: Offset | null, revision?: number): Promise<Offset> => {
       const { lettersWait } = recordsOf((config.deadLetters && known?.identity) ?? {});
-      const identity = withRecords(withoutRecords(seed.identity), { ...this.#database(), lettersWait });
+      const identity = withRecords(withoutRecords(seed.identity), {
+        ...this.#database(),
+        ...this.#owner(),
+        lettersWait,
+      });
       return config.offsets.claim(storedAs(config), { ...seed, identity }, revision);
     };
     // A source may claim without loading.
@@ -178,7 +183,13 @@ export class OffsetClaim {
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
       ...(this.#isNewServer && { ahead: undefined }),
+      ...this.#owner(),
     });
+  }
+
+  /** The session adds the server, so that asking for it does not delay a takeover. */
+  #owner(): Records {
+    return { ownerAddress: databaseOf(this.#config.source)?.address, ownerServer: undefined };
   }
 
   #database(): Records {

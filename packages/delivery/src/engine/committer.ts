@@ -67,6 +67,8 @@ export class Committer {
   savedSettled = 0;
   /** The last revision that the store has acknowledged. */
   savedRevision: number;
+  /** The source's running server, once it is known. Each commit records it. */
+  ownerServer: string | undefined;
   readonly #context: SessionContext;
   readonly #checkpoint: () => Checkpoint;
   readonly #saved: (watermark: Position) => void;
@@ -272,7 +274,7 @@ export class Committer {
     this.#sent = { watermark, completed };
     const letters = this.#letters && (await this.#letters.beforeCommit(watermark));
     const result = await config.offsets.commit(storedAs(config), {
-      identity: ownerIdentity(stream, { ...records, ...letters }),
+      identity: ownerIdentity(stream, { ...records, ...letters, ownerServer: this.ownerServer }),
       watermark,
       completed,
       epoch: stream.offset.epoch,

@@ -1,4 +1,4 @@
-import type { Bookmark } from '@strandline/core';
+import { databaseOf, type Bookmark } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
@@ -9,7 +9,8 @@ const CHECK = 1_000;
 
 /**
  * Writes the offset and the bookmarks again when the offset store has lost them. Commits alone do not: an idle pipeline
- * makes none, and its next start would find an offset behind the log that it has released.
+ * makes none, and its next start would find an offset behind the log that it has released. It also keeps the offset's
+ * record of the source's running server current.
  */
 export class OffsetKeeper {
   readonly #context: SessionContext;
@@ -22,7 +23,9 @@ export class OffsetKeeper {
   #isRestoring = false;
   #timer: NodeJS.Timeout | undefined;
   #checking: Promise<void> = Promise.resolve();
-  #closed = false;
+  readonly #closing = new AbortController();
+  /** The stream's count of reconnects when the server was last asked. Null if it has to be asked. */
+  #askedAt: number | null = null;
 
   constructor(context: SessionContext, committer: Committer) {
     this.#context = context;
@@ -33,6 +36,7 @@ export class OffsetKeeper {
   /** In a partitioned pipeline, only the owner of the first partition does this. */
   start(): void {
     if (this.#closed || (this.#context.config.partition ?? 0) > 0) return;
+    void this.#learnServer();
     this.#timer = setTimeout(() => {
       this.#checking = this.#check().then(() => {
         this.start();
@@ -53,8 +57,29 @@ export class OffsetKeeper {
   }
 
   close(): void {
-    this.#closed = true;
+    this.#closing.abort();
     clearTimeout(this.#timer);
+  }
+
+  get #closed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  /** Never rejects, and nothing waits for it: the offset must be saved while the source is down too. */
+  async #learnServer(): Promise<void> {
+    const { config, stream, log } = this.#context;
+    const database = databaseOf(config.source);
+    if (database?.runningServer === undefined) return;
+    const { state, reconnects } = stream.status();
+    if (state === 'reconnecting' || reconnects === this.#askedAt) return;
+    this.#askedAt = reconnects;
+    try {
+      const request = { pipeline: config.name, signal: this.#closing.signal, log };
+      this.#committer.ownerServer = await database.runningServer(request);
+    } catch (error) {
+      this.#askedAt = null;
+      log.debug({ err: errorFields(error) }, 'Cannot ask which server the source has reached.');
+    }
   }
 
   /** Never rejects: the committer reports a store that fails. */

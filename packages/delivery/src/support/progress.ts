@@ -31,6 +31,10 @@ export interface Records {
   readonly urlDatabase?: string | undefined;
   /** Whether any key has events in the dead-letter table. See `checkpoint/waiting-letters.ts`. */
   readonly lettersWait?: boolean | undefined;
+  /** The address of the last owner's SQL source. See `SourceDatabase.address`. Releases before 0.7.0 record none. */
+  readonly ownerAddress?: string | undefined;
+  /** The running server behind that address. It is absent until the owner has asked, just after its claim. */
+  readonly ownerServer?: string | undefined;
 }
 
 export interface Ahead {
@@ -66,6 +70,8 @@ const FIELDS: readonly string[] = [
   'history',
   'urlDatabase',
   'lettersWait',
+  'ownerAddress',
+  'ownerServer',
   SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
@@ -86,7 +92,7 @@ export function asCommitted(offset: Offset): Offset {
 
 export function recordsOf(identity: SourceIdentity): Records {
   const { checkpoint, ahead, controls, history, urlDatabase, [RENUMBERED_FIELD]: renumbered } = identity;
-  const { lettersWait } = identity;
+  const { lettersWait, ownerAddress, ownerServer } = identity;
   const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
   return {
     checkpoint,
@@ -96,6 +102,8 @@ export function recordsOf(identity: SourceIdentity): Records {
     isRenumbered: renumbered === undefined ? undefined : renumbered === 'yes',
     urlDatabase,
     lettersWait: lettersWait === undefined ? undefined : lettersWait === 'yes',
+    ownerAddress,
+    ownerServer,
   };
 }
 
@@ -107,8 +115,12 @@ export function fieldsOf({
   isRenumbered,
   urlDatabase,
   lettersWait,
+  ownerAddress,
+  ownerServer,
 }: Records): SourceIdentity {
   return {
+    ...(ownerAddress !== undefined && { ownerAddress }),
+    ...(ownerServer !== undefined && { ownerServer }),
     ...(lettersWait !== undefined && { lettersWait: lettersWait ? 'yes' : 'no' }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
@@ -119,10 +131,10 @@ export function fieldsOf({
   };
 }
 
-/** The identity that an owner saves: the log's present one with these records, and the database that its claim has recorded. */
+/** The identity that an owner saves: the log's present one with these records, and the database and address that its claim has recorded. */
 export function ownerIdentity(stream: SourceStream, records: Records): SourceIdentity {
-  const { urlDatabase } = stream.offset.identity;
-  return { ...stream.identity, ...fieldsOf({ ...records, urlDatabase }) };
+  const { urlDatabase, ownerAddress } = stream.offset.identity;
+  return { ...stream.identity, ...fieldsOf({ ...records, urlDatabase, ownerAddress }) };
 }
 
 /** Whether the offset is a replay's. */
@@ -146,15 +158,16 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
 }
 
 /**
- * The identity for an offset that an operator puts in place of another. The pause, the holds and the dead letters stay the same.
+ * The identity for an offset that an operator puts in place of another. The pause, the holds, the dead letters and the last owner stay the same.
  *
  * @param database replaces the recorded database. Otherwise that stays in the checkpoint or, without one, in the offset.
  */
 export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
   const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
-  const { lettersWait } = recordsOf(saved?.identity ?? identity);
+  const { lettersWait, ownerAddress, ownerServer } = recordsOf(saved?.identity ?? identity);
   const kept = checkpoint === undefined ? urlDatabase : undefined;
-  return withRecords(unbound(identity), { controls, lettersWait, urlDatabase: database ?? kept });
+  const records = { controls, lettersWait, ownerAddress, ownerServer, urlDatabase: database ?? kept };
+  return withRecords(unbound(identity), records);
 }
 
 /** Checkpoints are ordered by the epoch and revision of the commit that wrote them. */

@@ -1,9 +1,10 @@
 import type { DatabaseIdentity } from '@strandline/core';
 import { tableNameOf, TablePattern } from '@strandline/source-kit';
-import { DATABASE_PLACE, type MysqlClient } from '@strandline/sql';
+import { DATABASE_PLACE, MYSQL_START_TIME, type MysqlClient } from '@strandline/sql';
 import { listMatching } from '../catalog/definitions.js';
 import { readFacts, readLogin } from '../catalog/server.js';
 import type { MysqlConfig } from '../config/config.js';
+import { isTransient } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import { sharesHistory, isHidden } from './whose-offset.js';
 
@@ -39,6 +40,16 @@ export async function identifyDatabase(
       });
     },
   };
+}
+
+/** `SourceDatabase.runningServer`. A copy in a container can have its original's host name, port and ids, but starts at another time. */
+export async function readRunningServer(sql: MysqlClient): Promise<string> {
+  const [row] = await queryRows(sql, `select (${MYSQL_START_TIME}) as started`).catch((error: unknown) => {
+    if (isTransient(error)) throw error;
+    // A server that is only compatible with MySQL may refuse the query.
+    return [];
+  });
+  return `${sql.session.server} ${row?.['started'] ?? ''}`.trim();
 }
 
 async function isGone(sql: MysqlClient, outbox: TablePattern): Promise<boolean> {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { DatabaseIdentity, SourceIdentity } from '@strandline/core';
-import { DATABASE_PLACE } from '@strandline/sql';
+import { DATABASE_PLACE, SERVER_START } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
 import { inspectServer, readServer } from '../catalog/server.js';
@@ -27,6 +27,11 @@ export async function identifyDatabase(connector: Connector, sql: pg.Client): Pr
     relate: ({ identity: { database, system } }) =>
       Promise.resolve(database !== name ? 'other' : system === server ? 'same' : 'former'),
   };
+}
+
+/** `SourceDatabase.runningServer`. A physical copy differs from its original in little but the microsecond of its start. */
+export async function readRunningServer(sql: pg.Client): Promise<string> {
+  return (await selectRow<{ started: string }>(sql, `select ${SERVER_START} as started`)).started;
 }
 
 /** A managed service may revoke the function. A replication session tells the same, but takes another login. */

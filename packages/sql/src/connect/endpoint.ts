@@ -54,6 +54,12 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
 
   abstract get address(): string;
 
+  /** The address in a form that is the same for any order and letter case of the hosts. The path of a socket keeps its case. */
+  get canonicalAddress(): string {
+    const hosts = this.address.split(',').map((host) => (host.startsWith('/') ? host : host.toLowerCase()));
+    return [...new Set(hosts)].sort().join(',');
+  }
+
   /** The process's one endpoint with these settings and credentials. Its users share its connections. */
   shared(): this {
     for (const reference of known) {
