@@ -218,6 +218,8 @@ export {
   SOURCE_DATABASE,
   SOURCE_DEFAULTS,
   SOURCE_OPERATION,
+  SOURCE_SERVER,
+  runningServerOf,
   operationOf,
   type OperationCheckpoints,
   type DatabaseIdentity,

@@ -15,6 +15,8 @@ export const SOURCE_DATABASE: unique symbol = Symbol.for('strandline.sourceDatab
 export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefaults');
 /** Likewise, an operation adds a signal that aborts when it ends. Its requests then share their sessions with one server. */
 export const SOURCE_OPERATION: unique symbol = Symbol.for('strandline.sourceOperation');
+/** The `server` that a source offers with its claim has this member: `SourceDatabase.runningServer`, on the connection that is open. */
+export const SOURCE_SERVER: unique symbol = Symbol.for('strandline.sourceServer');
 
 /** Each call first checks where the store's address leads, which takes a login. An operation may have done that already. */
 export interface OperationCheckpoints {
@@ -96,6 +98,10 @@ export function schemaOf(store: DeadLetterStore): string | null | undefined {
 
 export function defaultsOf(request: unknown): SourceDefaults | undefined {
   return (request as { readonly [SOURCE_DEFAULTS]?: SourceDefaults } | undefined)?.[SOURCE_DEFAULTS];
+}
+
+export function runningServerOf(server: unknown): Promise<string> | undefined {
+  return (server as { [SOURCE_SERVER]?(): Promise<string> } | undefined)?.[SOURCE_SERVER]?.();
 }
 
 export function operationOf(request: unknown): AbortSignal | undefined {

@@ -220,6 +220,7 @@ export { Happenings, type KeyHistoryEntry, type KeyHistoryKind } from './telemet
 export type { HungCall } from './telemetry/hung-calls.js';
 export { hashedKey, SILENT_LOG } from './telemetry/logger.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
+export { declareFailover } from './identity/failover.js';
 export { IdentityGuard } from './identity/guard.js';
 export type { Intent, TableChange } from './identity/facts.js';
 export { enforce, judge, type Readers } from './identity/judge.js';

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   operationOf,
   OwnershipLostError,
+  SOURCE_SERVER,
   StrandlineError,
   type DatabaseIdentity,
   type DiagnosisRequest,
@@ -336,6 +337,7 @@ export class MysqlSource implements Source {
           return open.claim(seed, {
             relate: (saved) => relate(server, saved),
             isUnproven: (saved) => isUnproven(server, saved),
+            ...{ [SOURCE_SERVER]: (): Promise<string> => readRunningServer(server.sql) },
           });
         },
       });

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   operationOf,
+  SOURCE_SERVER,
   StrandlineError,
   type DatabaseIdentity,
   type DiagnosisRequest,
@@ -12,7 +13,9 @@ import {
   type LogReaderRequest,
   type LogRecovery,
   type LogState,
+  type LogRelation,
   type Offset,
+  type OffsetSeed,
   type OpenRequest,
   type OutboxPruner,
   type OutboxReader,
@@ -335,13 +338,13 @@ export class PostgresSource implements Source {
               ...new HighestIds(from.identity).fields,
               ...(unfinished && snapshotIdentityOf(unfinished)),
             };
-      const claimed = await open.claim(
-        { identity, watermark: from.position },
-        {
-          relate: (earlier) => relateLog(session, request, earlier, open.signal),
-          isUnproven: (earlier) => isFailoverUnproven(session, request, earlier),
-        },
-      );
+      const server = {
+        relate: (earlier: OffsetSeed): Promise<LogRelation> =>
+          relateLog(session, request, earlier, open.signal),
+        isUnproven: (earlier: OffsetSeed): Promise<boolean> => isFailoverUnproven(session, request, earlier),
+        [SOURCE_SERVER]: (): Promise<string> => Promise.resolve(session.server.startedAt),
+      };
+      const claimed = await open.claim({ identity, watermark: from.position }, server);
       if (hasMoved(claimed, start)) throw new StartOverError('the offset was moved meanwhile');
       const valid = forked ? beforeFork(claimed, continuity.mark.to) : claimed;
       const offset = rewinds ? rewound(valid) : valid;

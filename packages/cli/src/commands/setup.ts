@@ -20,6 +20,7 @@ import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { findLogins, type Logins } from '../setup/login.js';
 import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
 import { Setup } from '../setup/setup.js';
+import { recordRefusedCopies } from '../setup/refused-copies.js';
 import { examineStarts, stopsStart } from '../setup/start-checks.js';
 import { reportText, scriptText } from '../setup/text.js';
 
@@ -156,6 +157,7 @@ async function run(
       findings: findings.filter((one) => one.result === 'fail' || stopsStart(one)),
     }))
     .filter(({ findings }) => findings.length > 0);
+  await recordRefusedCopies(pipelines, failures);
   const fits =
     applied.complete &&
     !failures.some(({ findings }) => findings.some((one) => one.result === 'fail' && isOfDatabase(one)));

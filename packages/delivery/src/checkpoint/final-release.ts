@@ -11,7 +11,7 @@ import { withDeadline } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { isLogPosition } from '../support/position.js';
-import { checkpointId, fieldsOf, recordsOf, unbound } from '../support/progress.js';
+import { checkpointId, fieldsOf, ownersOf, recordsOf, unbound } from '../support/progress.js';
 import { checkpointsOf, loadProgress } from './progress.js';
 
 /** Milliseconds by which the release may delay a stop. It normally waits for one flush of the log. */
@@ -104,7 +104,7 @@ class FinalRelease {
   async #release(stream: SourceStream, marker: HistoryMarker, stopped: Stopped): Promise<void> {
     const { offset, checkpoint, named } = stopped;
     const { epoch } = offset;
-    const { lettersWait, ownerAddress, ownerServer } = recordsOf(offset.identity);
+    const { lettersWait } = recordsOf(offset.identity);
     const revision = offset.revision + 1;
     const id = checkpointId(epoch, revision);
     const fieldsAt = await marker(this.#config, stream, offset);
@@ -117,7 +117,7 @@ class FinalRelease {
       await this.#save(epoch, checkpoint);
       throw new Error(UNSETTLED);
     }
-    const records = fieldsOf({ checkpoint: id, lettersWait, ownerAddress, ownerServer });
+    const records = fieldsOf({ checkpoint: id, lettersWait, ...ownersOf(offset.identity) });
     const identity = { ...stream.identity, ...fieldsAt(end), ...records };
     const next = { ...offset, identity, watermark: end, revision, savedAt: new Date().toISOString() };
     if ((await this.#config.offsets.commit(this.#config.name, next)) !== 'saved')

@@ -1,6 +1,7 @@
 import {
   databaseOf,
   OwnershipLostError,
+  runningServerOf,
   StrandlineError,
   type Offset,
   type OffsetSeed,
@@ -10,7 +11,7 @@ import {
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
 import { inLog, repairOf } from '../support/position.js';
-import { recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
+import { ownersOf, recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
 import { carryOver } from './moved-progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 import { databaseToRecord } from './url-database.js';
@@ -21,6 +22,9 @@ import { refuseWithoutTable } from './waiting-letters.js';
  * that of another database's pipeline with the same name.
  */
 const NO_REVISION = -1;
+
+/** Is given the offset that is about to be claimed, and throws to prevent that. */
+type Approve = (saved: Offset | null) => Promise<void>;
 
 /**
  * Loads and claims the offset for a source that opens. The source is given the position to resume at, from whichever
@@ -41,10 +45,15 @@ export class OffsetClaim {
   server: Parameters<OpenRequest['claim']>[1];
   readonly #config: PipelineConfig;
   readonly #isNewServer: boolean;
+  readonly #approve: Approve | undefined;
+  #ownerServer: string | undefined;
   #phase: 'new' | 'loaded' | 'claimed' | 'open' = 'new';
 
-  /** @param isNewServer the history has vouched for the log's positions, but does not have the events since the checkpoint */
-  constructor(config: PipelineConfig, isNewServer = false) {
+  /**
+   * @param isNewServer the history has vouched for the log's positions, but does not have the events since the checkpoint
+   */
+  constructor(config: PipelineConfig, isNewServer = false, approve?: Approve) {
+    this.#approve = approve;
     this.#isNewServer = isNewServer;
     this.#config = config;
   }
@@ -67,11 +76,13 @@ export class OffsetClaim {
     const hasRecords =
       config.partition === undefined && (config.history ?? checkpointsOf(config)) !== undefined;
     if (!hasRecords) {
+      await this.#askServer();
       const saved = await this.#claimPlain(seed);
       return this.#claimed({ saved, owner: null, offset: saved, behind: null, server: null });
     }
-    const server = (await checkpointsOf(config)?.server?.()) ?? null;
+    const [server = null] = await Promise.all([checkpointsOf(config)?.server?.(), this.#askServer()]);
     const current = { ...(await this.#requireHere(seed)), server };
+    await this.#approve?.(current.saved);
     const saved = await this.#fence(seed, current);
     if (saved === null) return this.claim(seed);
     return this.#claimed({ ...current, saved, offset: this.#resume(seed, current, saved) });
@@ -111,13 +122,14 @@ export class OffsetClaim {
       const { lettersWait } = recordsOf((config.deadLetters && known?.identity) ?? {});
       const identity = withRecords(withoutRecords(seed.identity), {
         ...this.#database(),
-        ...this.#owner(),
+        ...this.#owners(known),
         lettersWait,
       });
       return config.offsets.claim(storedAs(config), { ...seed, identity }, revision);
     };
     // A source may claim without loading.
     const { saved: loaded } = this.#phase === 'new' ? await this.#require() : this.progress;
+    await this.#approve?.(loaded);
     if (loaded === null) return claim(null, this.#phase === 'new' ? undefined : NO_REVISION);
     const fenced = await claim(loaded, config.partition === undefined ? loaded.revision : undefined);
     await refuseWithoutTable(config, fenced);
@@ -153,7 +165,8 @@ export class OffsetClaim {
     const resumed = found?.offset ?? saved;
     // `loadProgress` may have found that the saved ranges no longer hold.
     const completed = current.offset?.completed.length === 0 ? [] : resumed.completed;
-    return { ...resumed, completed, identity: withRecords(this.#identity(seed, resumed), this.#database()) };
+    const records = { ...this.#database(), ...this.#owners(saved) };
+    return { ...resumed, completed, identity: withRecords(this.#identity(seed, resumed), records) };
   }
 
   #claimed(progress: ClaimedProgress & { readonly offset: Offset }): Offset {
@@ -172,7 +185,11 @@ export class OffsetClaim {
   async #requireHere({ identity }: OffsetSeed): Promise<ClaimedProgress> {
     const progress = await this.#require();
     if (progress.former === undefined) return progress;
-    await carryOver(this.#config, progress.former, progress, identity);
+    await this.#approve?.(progress.saved);
+    // With the former address, the copy would look like an offset that another server saves.
+    const { carried: from } = progress.former;
+    const carried = from && { ...from, identity: withRecords(from.identity, this.#owners(progress.saved)) };
+    await carryOver(this.#config, { ...progress.former, carried }, progress, identity);
     return this.#require();
   }
 
@@ -183,13 +200,18 @@ export class OffsetClaim {
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
       ...(this.#isNewServer && { ahead: undefined }),
-      ...this.#owner(),
+      ...this.#owners(offset),
     });
   }
 
-  /** The session adds the server, so that asking for it does not delay a takeover. */
-  #owner(): Records {
-    return { ownerAddress: databaseOf(this.#config.source)?.address, ownerServer: undefined };
+  /** The session asks again if this fails, or if the source has not offered its server. */
+  async #askServer(): Promise<void> {
+    this.#ownerServer = await runningServerOf(this.server)?.catch(() => undefined);
+  }
+
+  #owners(offset: Offset | null): Records {
+    const ownerAddress = databaseOf(this.#config.source)?.address;
+    return { ...ownersOf(offset?.identity), ownerAddress, ownerServer: this.#ownerServer };
   }
 
   #database(): Records {

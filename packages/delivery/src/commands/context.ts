@@ -32,7 +32,7 @@ export interface IdentityCheck {
   /** For replacing the offset, which is also how a pipeline follows a source that has moved. */
   checkReplacement(force: boolean): Promise<void>;
   /** The part of `check` that also applies to commands which only read, or which compare the offset themselves. */
-  checkEnvironment(intent: Extract<Intent, 'read' | 'start' | 'repair'>): Promise<void>;
+  checkEnvironment(intent: Extract<Intent, 'read' | 'start' | 'repair' | 'take over'>): Promise<void>;
 }
 
 /** A session can be changed only through its controls and interventions. */

@@ -12,7 +12,8 @@ export function identityCheck(
     // An owner has passed these checks, and its source has checked the offset.
     if (context.runner.sessions().length > 0) return;
     // After a stop, the command itself reports that its stores are closed.
-    const known = context.signal.aborted ? { urlDatabase: (): undefined => undefined } : {};
+    const none = (): undefined => undefined;
+    const known = context.signal.aborted ? { urlDatabase: none, address: none } : {};
     await unlessStopped(context, () => guard.check(intent, known));
   };
   return {

@@ -10,7 +10,7 @@ import { storedAs } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import { emit } from '../telemetry/channels.js';
-import { ownerIdentity, type Records } from '../support/progress.js';
+import { ownerIdentity, recordsOf, type Records } from '../support/progress.js';
 import type { SessionContext } from './session-context.js';
 
 /** The most milliseconds between saves of the progress while a SQL store has not answered. It may be cut off. */
@@ -105,6 +105,7 @@ export class Committer {
     this.savedRevision = this.#revision;
     this.watermark = context.stream.offset.watermark;
     this.#sent = context.stream.offset;
+    this.ownerServer = recordsOf(context.stream.offset.identity).ownerServer;
     this.#hurryAt = Math.ceil(context.config.window.events / 2);
   }
 

@@ -1,6 +1,7 @@
 import type { Facts, Intent, Objection, Rule } from './facts.js';
 import { formerDatabase, orphanedHistory, otherStore } from './rules/first-start.js';
 import { foreignOffset, replacedOffset } from './rules/offset.js';
+import { physicalCopy } from './rules/physical-copy.js';
 import { unprovenReader } from './rules/pruning.js';
 import { sharedEnvironment } from './rules/shared-environment.js';
 import { awaitedReader, changedTable, copiedRows, otherTables } from './rules/starting-line.js';
@@ -8,12 +9,14 @@ import { awaitedReader, changedTable, copiedRows, otherTables } from './rules/st
 /** The checks of each intent, in their order. */
 const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
   read: [sharedEnvironment],
-  start: [sharedEnvironment],
-  repair: [sharedEnvironment],
-  stop: [sharedEnvironment, foreignOffset],
-  change: [sharedEnvironment, foreignOffset],
-  replace: [replacedOffset],
-  force: [replacedOffset],
+  start: [sharedEnvironment, physicalCopy],
+  repair: [sharedEnvironment, physicalCopy],
+  stop: [sharedEnvironment, physicalCopy, foreignOffset],
+  change: [sharedEnvironment, physicalCopy, foreignOffset],
+  replace: [physicalCopy, replacedOffset],
+  force: [physicalCopy, replacedOffset],
+  'take over': [physicalCopy],
+  claim: [physicalCopy],
   'first claim': [otherStore],
   'first start': [orphanedHistory, formerDatabase],
   'starting line': [otherTables, changedTable, copiedRows],

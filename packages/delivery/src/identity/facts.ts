@@ -17,6 +17,8 @@ import type { Stored } from '../checkpoint/url-database.js';
  * - `change` is any other command that changes something.
  * - `repair` may follow the outbox into a database of another name.
  * - `replace` sets or resets the offset, and `force` does so with `--force`.
+ * - `take over` precedes another attempt of a start, its repair, or a command that ignores the offset's identity.
+ * - `claim` is the moment at which a start has the source's lock, and raises the epoch.
  * - `first claim` precedes the first claim of the SQL store, and `first start` a start that has found no progress in either store.
  * - `starting line` is a start that is about to deliver the rows since a set-up.
  * - `prune` deletes rows that another pipeline may need.
@@ -29,6 +31,8 @@ export type Intent =
   | 'repair'
   | 'replace'
   | 'force'
+  | 'take over'
+  | 'claim'
   | 'first claim'
   | 'first start'
   | 'starting line'
@@ -41,6 +45,8 @@ export interface Objection extends Hazard {
   readonly code?: 'PIPELINE_STORE_BEHIND' | 'PIPELINE_CONFIG';
   /** The failure that has kept a fact unknown. A refusal for that reason is transient. */
   readonly cause?: unknown;
+  /** A refusal is recorded, and `wasRefused` from then on. */
+  readonly isLasting?: true;
   /** A warning is logged with these instead of the remedy. */
   readonly differences?: readonly string[];
 }
@@ -73,6 +79,23 @@ export interface Facts {
   readonly isSourceReached: boolean;
   /** The offset of the comparison changes while it is watched. */
   readonly isBeingSaved: boolean;
+
+  /** The hosts of the source's URL. Absent unless the source is `postgres()` or `mysql()`. */
+  readonly address: string | undefined;
+  /** The running server to which that address leads. */
+  readonly runningServer: string | StrandlineError;
+  /** Who saved the offset, or the one that a reset has replaced. Null if there is neither. */
+  readonly lastOwner: LastOwner | null | StrandlineError;
+  /** Who saves the offset while it is watched, which takes seconds. */
+  readonly nextOwner: Owner | null;
+  /** The caller may wait for that. */
+  readonly mayWatch: boolean;
+  /** The SQL store has a refusal for this address. */
+  readonly wasRefused: boolean;
+  /** The servers to which this process has seen its address lead, and whether it has seen the pipeline run there. */
+  readonly seenHere: { readonly servers: readonly string[]; readonly hasOwner: boolean };
+  /** Whether a process has the source's lock on this server, and whether the offset is for an unrelated log. */
+  readonly log: { readonly isOwned: boolean; readonly isUnrelated: boolean };
 
   /** The pipeline has a checkpoint among the application's tables, where `deadLetters` keeps it unless it is given a schema. */
   readonly hasOtherStore: boolean;
@@ -125,6 +148,22 @@ export type Comparison =
   /** Only the configured names were compared, and they match. */
   | { readonly kind: 'source down'; readonly cause: unknown }
   | { readonly kind: 'mismatch'; readonly mismatch: IdentityMismatch; readonly saved: Offset };
+
+/** As the offset records it. Releases before 0.7.0 record neither part. */
+export interface Owner {
+  readonly address?: string | undefined;
+  readonly server?: string | undefined;
+}
+
+export interface LastOwner extends Owner {
+  /** Those of the owner that a declared failover has fenced. */
+  readonly fencedAddress?: string | undefined;
+  readonly fencedServer?: string | undefined;
+  /** No operator has replaced its offset since. */
+  readonly isCommitted: boolean;
+  /** It has saved in the last minutes, by this process's clock. */
+  readonly isRecent: boolean;
+}
 
 export interface FormerDatabase {
   /** The stored name of its offset. */

@@ -1,24 +1,28 @@
+import type { Offset } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { ProgressConfig } from '../checkpoint/progress.js';
 import type { Intent, Objection } from './facts.js';
 import { enforce, judge, type Readers } from './judge.js';
 import { offsetReaders } from './read-offset.js';
+import { OwnerFacts } from './read-owners.js';
 import { storeReaders, type ReadContext } from './read-stores.js';
 
 /** Milliseconds. */
 const PATIENCE = 1_000;
 
-/** Reads the facts for a start or a command, and enforces the decision. It writes nothing. */
+/** Reads the facts for a start or a command, and enforces the decision. It writes only the record of a lasting refusal. */
 export class IdentityGuard {
   readonly #config: ProgressConfig;
   readonly #context: ReadContext;
   readonly #readers: Readers;
+  readonly #owners: OwnerFacts;
   #warned = '';
 
   constructor(config: ProgressConfig, context: ReadContext) {
     this.#config = config;
     this.#context = context;
     this.#readers = { ...storeReaders(config, context), ...offsetReaders(config, context) };
+    this.#owners = new OwnerFacts(config, context);
   }
 
   /**
@@ -27,7 +31,10 @@ export class IdentityGuard {
    * @param known facts that the caller has just read
    */
   async check(intent: Intent, known?: Readers): Promise<void> {
-    const checked = this.objections(intent, known).then((objections) => {
+    const readers = { ...this.#owners.readers({ isDiagnosis: false }), ...known };
+    const checked = this.objections(intent, readers).then(async (objections) => {
+      if (objections.some(({ refuses, isLasting }) => refuses && isLasting))
+        await this.#owners.recordRefusal();
       enforce(
         objections.filter((one) => this.#isNew(one)),
         this.#context.log,
@@ -39,8 +46,14 @@ export class IdentityGuard {
     await (mayRefuse ? checked : within(PATIENCE, checked));
   }
 
+  /** Checks the offset that is about to be claimed. */
+  approveClaim(saved: Offset | null): Promise<void> {
+    return this.check('claim', this.#owners.readers({ isDiagnosis: false, saved }));
+  }
+
+  /** Writes nothing. */
   objections(intent: Intent, known?: Readers): Promise<readonly Objection[]> {
-    return judge(intent, { ...this.#readers, ...known });
+    return judge(intent, { ...this.#readers, ...this.#owners.readers({ isDiagnosis: true }), ...known });
   }
 
   /** A warning with a remedy describes a lasting state, and is logged once. */

@@ -1,17 +1,12 @@
 import { StrandlineError, type Offset } from '@strandline/core';
-import { pause } from '@strandline/core/timing';
 import { loadProgress, type ProgressConfig } from '../checkpoint/progress.js';
 import { loadAnyOffset } from '../state/any-offset.js';
 import { readInstanceDetails } from '../status/instance-details.js';
 import { isRetryable } from '../support/errors.js';
+import { nextSave, RECENT } from './being-saved.js';
 import type { Comparison } from './facts.js';
 import type { Readers } from './judge.js';
 import { unavailable, type ReadContext } from './read-stores.js';
-
-/** Milliseconds within which an idle owner with a SQL store saves its offset. On Kafka the store's copy lags by 5 s. */
-const OWNER_SAVES_WITHIN = 8_000;
-/** An offset that was saved longer ago than this has no such owner, whatever the clocks' difference. */
-const RECENT = 300_000;
 
 /** The facts about the saved offset and the processes that use it. */
 export function offsetReaders(config: ProgressConfig, context: ReadContext): Readers {
@@ -62,13 +57,8 @@ async function savedOffset(config: ProgressConfig): Promise<Offset | null> {
   return saved ?? (config.environment === undefined ? null : (await loadProgress(config)).offset);
 }
 
-/** The processes of another source report to another SQL store, so only their offset shows that they run. */
 async function isBeingSaved(config: ProgressConfig, saved: Offset, signal: AbortSignal): Promise<boolean> {
   const { name, offsets, deadLetters } = config;
   if (deadLetters?.state === undefined || Date.now() - Date.parse(saved.savedAt) > RECENT) return false;
-  for (let waited = 0; waited < OWNER_SAVES_WITHIN && !signal.aborted; waited += 500) {
-    await pause(500, signal);
-    if ((await loadAnyOffset(offsets, name))?.savedAt !== saved.savedAt) return true;
-  }
-  return false;
+  return (await nextSave(() => loadAnyOffset(offsets, name), saved, signal)) !== null;
 }

@@ -10,9 +10,11 @@ import { ControlMemory } from '../checkpoint/control-memory.js';
 import { OffsetClaim } from '../checkpoint/offset-claim.js';
 import { inOperation } from '../checkpoint/operation.js';
 import { checkpointsOf } from '../checkpoint/progress.js';
+import type { Stored } from '../checkpoint/url-database.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
 import { unknownLetters } from '../checkpoint/waiting-letters.js';
 import { storedAs } from '../config/config.js';
+import { isGuarded } from '../config/defaults.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { Background } from '../session/background.js';
@@ -162,12 +164,17 @@ export class LogRunner implements Runner {
     const [recovery, { signal }] = [this.#recovery, lifecycle];
     // Recovery may write before the source opens. The start has made the first check.
     if (lifecycle.hasWorked) await guard?.check('read');
+    if (lifecycle.hasWorked && isGuarded(config)) await guard?.check('take over');
     const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
-    const claim = new OffsetClaim(config, isNewServer);
-    const stream = await this.#openStream(claim).catch((error: unknown) =>
-      error instanceof OwnershipLostError ? undefined : recovery.recover(error, claim.progress.saved),
-    );
+    const claim = new OffsetClaim(config, isNewServer, guard && ((saved) => guard.approveClaim(saved)));
+    const stream = await this.#openStream(claim).catch(async (error: unknown): Promise<undefined> => {
+      if (error instanceof OwnershipLostError) return;
+      // Another server's offset looks like a gap or a restore, and a repair would replace it.
+      const isPermanent = error instanceof StrandlineError && !error.transient;
+      if (isPermanent && claim.progress.saved !== null) await guard?.check('take over');
+      await recovery.recover(error, claim.progress.saved);
+    });
     if (stream === undefined) return null;
     const background = new Background();
     try {
@@ -198,7 +205,9 @@ export class LogRunner implements Runner {
     // The source loads once it has the lock. Another owner may have recorded its database while this process stood by.
     const loadChecked: OpenRequest['load'] = async () => {
       const offset = await claim.load();
-      if (!opened.signal.aborted) await guard?.check('start', { stored: () => claim.progress });
+      // The claim checks for a physical copy, because only then is it certain who has the lock.
+      const known = { stored: (): Stored => claim.progress, address: (): undefined => undefined };
+      if (!opened.signal.aborted) await guard?.check('start', known);
       return offset;
     };
     let following: Promise<void> | undefined;

@@ -1,5 +1,6 @@
 import { databaseOf, type Bookmark } from '@strandline/core';
 import { within } from '@strandline/core/timing';
+import { isGuarded } from '../config/defaults.js';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
@@ -25,12 +26,13 @@ export class OffsetKeeper {
   #checking: Promise<void> = Promise.resolve();
   readonly #closing = new AbortController();
   /** The stream's count of reconnects when the server was last asked. Null if it has to be asked. */
-  #askedAt: number | null = null;
+  #askedAt: number | null;
 
   constructor(context: SessionContext, committer: Committer) {
     this.#context = context;
     this.#committer = committer;
     this.#restored = context.counters.commits.restored;
+    this.#askedAt = committer.ownerServer === undefined ? null : 0;
   }
 
   /** In a partitioned pipeline, only the owner of the first partition does this. */
@@ -111,13 +113,15 @@ export class OffsetKeeper {
   }
 
   /**
-   * A config with another source may share the offset store but not the SQL store. It can then detect that this
+   * A config with another source, or with a copy of this one, may share the offset store but not the SQL store. It can then detect that this
    * pipeline is running only by its commits.
    */
   #needsKeepAlive(): boolean {
     const isIdle = this.#committer.savedRevision === this.#checkedRevision;
     this.#checkedRevision = this.#committer.savedRevision;
-    return isIdle && !this.#closed && this.#context.config.deadLetters?.state !== undefined;
+    const { config } = this.#context;
+    const mayBeCopied = isGuarded(config) && databaseOf(config.source) !== undefined;
+    return isIdle && !this.#closed && (config.deadLetters?.state !== undefined || mayBeCopied);
   }
 
   async #keepBookmarks(found: readonly Bookmark[]): Promise<void> {

@@ -33,8 +33,11 @@ export interface Records {
   readonly lettersWait?: boolean | undefined;
   /** The address of the last owner's SQL source. See `SourceDatabase.address`. Releases before 0.7.0 record none. */
   readonly ownerAddress?: string | undefined;
-  /** The running server behind that address. It is absent until the owner has asked, just after its claim. */
+  /** The running server behind that address. It can be absent until the owner's first commits. */
   readonly ownerServer?: string | undefined;
+  /** Those of the owner that the last declared failover has fenced. See `identity/failover.ts`. */
+  readonly fencedAddress?: string | undefined;
+  readonly fencedServer?: string | undefined;
 }
 
 export interface Ahead {
@@ -72,6 +75,8 @@ const FIELDS: readonly string[] = [
   'lettersWait',
   'ownerAddress',
   'ownerServer',
+  'fencedAddress',
+  'fencedServer',
   SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
@@ -92,7 +97,7 @@ export function asCommitted(offset: Offset): Offset {
 
 export function recordsOf(identity: SourceIdentity): Records {
   const { checkpoint, ahead, controls, history, urlDatabase, [RENUMBERED_FIELD]: renumbered } = identity;
-  const { lettersWait, ownerAddress, ownerServer } = identity;
+  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer } = identity;
   const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
   return {
     checkpoint,
@@ -104,6 +109,8 @@ export function recordsOf(identity: SourceIdentity): Records {
     lettersWait: lettersWait === undefined ? undefined : lettersWait === 'yes',
     ownerAddress,
     ownerServer,
+    fencedAddress,
+    fencedServer,
   };
 }
 
@@ -117,10 +124,14 @@ export function fieldsOf({
   lettersWait,
   ownerAddress,
   ownerServer,
+  fencedAddress,
+  fencedServer,
 }: Records): SourceIdentity {
   return {
     ...(ownerAddress !== undefined && { ownerAddress }),
     ...(ownerServer !== undefined && { ownerServer }),
+    ...(fencedAddress !== undefined && { fencedAddress }),
+    ...(fencedServer !== undefined && { fencedServer }),
     ...(lettersWait !== undefined && { lettersWait: lettersWait ? 'yes' : 'no' }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
@@ -131,10 +142,17 @@ export function fieldsOf({
   };
 }
 
-/** The identity that an owner saves: the log's present one with these records, and the database and address that its claim has recorded. */
+/** The records of where the owners are, which outlast every change of the positions. */
+export function ownersOf(identity: SourceIdentity = {}): Records {
+  const { ownerAddress, ownerServer, fencedAddress, fencedServer } = identity;
+  return { ownerAddress, ownerServer, fencedAddress, fencedServer };
+}
+
+/** The identity that an owner saves: the log's present one with these records, and the database and addresses that its claim has recorded. */
 export function ownerIdentity(stream: SourceStream, records: Records): SourceIdentity {
-  const { urlDatabase, ownerAddress } = stream.offset.identity;
-  return { ...stream.identity, ...fieldsOf({ ...records, urlDatabase, ownerAddress }) };
+  const { urlDatabase, ownerAddress, fencedAddress, fencedServer } = stream.offset.identity;
+  const claimed = { urlDatabase, ownerAddress, fencedAddress, fencedServer };
+  return { ...stream.identity, ...fieldsOf({ ...records, ...claimed }) };
 }
 
 /** Whether the offset is a replay's. */
@@ -164,9 +182,9 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
  */
 export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
   const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
-  const { lettersWait, ownerAddress, ownerServer } = recordsOf(saved?.identity ?? identity);
+  const { lettersWait } = recordsOf(saved?.identity ?? identity);
   const kept = checkpoint === undefined ? urlDatabase : undefined;
-  const records = { controls, lettersWait, ownerAddress, ownerServer, urlDatabase: database ?? kept };
+  const records = { controls, lettersWait, ...ownersOf(saved?.identity), urlDatabase: database ?? kept };
   return withRecords(unbound(identity), records);
 }
 

@@ -28,6 +28,15 @@ export const OWN: Facts = {
   isSourceReached: false,
   isBeingSaved: false,
 
+  address: 'db:3306',
+  runningServer: 'first',
+  lastOwner: { address: 'db:3306', server: 'first', isCommitted: true, isRecent: true },
+  nextOwner: null,
+  mayWatch: false,
+  wasRefused: false,
+  seenHere: { servers: [], hasOwner: false },
+  log: { isOwned: false, isUnrelated: false },
+
   hasOtherStore: false,
   hasHistory: false,
   formerDatabases: [],

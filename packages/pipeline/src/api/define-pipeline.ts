@@ -188,6 +188,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     return (
       options && {
         options,
+        refuseCopy: () => context.identity.checkEnvironment('take over'),
         inboxNeeds,
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
         formerOffset: () => findFormerOffset(config),

@@ -16,6 +16,8 @@ export interface PipelineInternals {
   inboxNeeds(): Promise<readonly InboxNeeds[]>;
   /** `destroy` for a pipeline that begins anew in its database. */
   reset(keepsInbox: boolean, together?: Reset['together']): Promise<readonly DestroyItem[]>;
+  /** Throws if the database is a physical copy of a running one, and records that as a start does. Since 0.7.0. */
+  refuseCopy?(): Promise<void>;
   /** The events in the log that a start would deliver; null if it would not begin there. Since 0.7.0. */
   unreadEvents?(signal: AbortSignal): Promise<number | null>;
   /** For `status`. Since 0.7.0. */

@@ -94,9 +94,9 @@ export async function diagnoseStores(
   return findingsOf(
     [
       {
-        /** On MySQL and MariaDB: appears if the config names the outbox or the SQL store of what may be another environment. */
+        /** Appears if the offset is being saved from another server, as for a physical copy. On MySQL and MariaDB also if the config names the outbox or the SQL store of what may be another environment. */
         check: 'pipeline-environment',
-        why: "A table or schema that includes a database's name is the same for every URL, so two environments would share one pipeline.",
+        why: "A physical copy finds production's offset, and a table or schema that includes a database's name is the same for every URL. Two environments would then share one pipeline.",
         judge: () => environment,
       },
       {

@@ -203,7 +203,7 @@ export class OffsetOperations implements OffsetClient {
   }
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
-    if (!force) await this.#context.identity.checkEnvironment('start');
+    await this.#context.identity.checkEnvironment(force ? 'take over' : 'start');
     await mustNotRun(this.#context);
     await this.#context.identity.checkReplacement(force);
   }
@@ -289,6 +289,11 @@ function viewOf(offset: Offset | null, state: LogState, earliest: Position | nul
 
 /** The states in which a process delivers no events and is not about to. */
 const INACTIVE: ReadonlySet<string> = new Set(['idle', 'stopped', 'failed']);
+
+/** Whether any process reports that it runs the pipeline or is about to. */
+export async function isActive({ name, offsets }: OperationsContext): Promise<boolean> {
+  return (await offsets.instances.list(name)).some(({ state }) => !INACTIVE.has(state));
+}
 
 /** Throws `PIPELINE_RUNNING` while the pipeline runs or stands by, here or in any process that reports itself. */
 export async function mustNotRun(

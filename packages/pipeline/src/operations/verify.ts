@@ -1,4 +1,6 @@
+import { pause } from '@strandline/core/timing';
 import {
+  declareFailover,
   inOperation,
   PipelineError,
   Tasks,
@@ -29,7 +31,11 @@ import {
   type VerifyReport,
 } from '@strandline/recovery';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
-import { mustNotRun } from './offsets.js';
+import { isActive, mustNotRun } from './offsets.js';
+
+/** Milliseconds. */
+const REPORTS_EXPIRE_WITHIN = 15_000;
+const POLL = 250;
 
 /** `verify` and `repair`. Both end when the pipeline stops. */
 export class VerifyOperations {
@@ -63,7 +69,34 @@ export class VerifyOperations {
     });
   }
 
-  repair(options: RepairOptions): Promise<RepairReport> {
+  repair({ failover = false, ...options }: RepairOptions): Promise<RepairReport> {
+    return failover ? this.#failOver(options) : this.#repair(options);
+  }
+
+  /** A supervisor may restart a refused process, which takes over as soon as the failover is declared, and makes the repair itself. */
+  async #failOver(options: RepairOptions): Promise<RepairReport> {
+    const { name: pipeline, source, log } = this.#context;
+    const request = { pipeline, signal: this.#signalOf(options.signal), log };
+    await declareFailover(this.#config, request);
+    // The reports of the former owner were replicated to this server, and have yet to expire.
+    for (let waited = 0; waited < REPORTS_EXPIRE_WITHIN && (await isActive(this.#context)); waited += POLL) {
+      if ((await source.inspect(request)).isOwned === true) {
+        const found = await this.verify(options);
+        return {
+          verdict: found.verdict,
+          doubts: found.doubts,
+          found,
+          rows: 0,
+          settled: 0,
+          state: 'completed',
+        };
+      }
+      await pause(POLL, request.signal);
+    }
+    return this.#repair(options);
+  }
+
+  #repair(options: RepairOptions): Promise<RepairReport> {
     return this.#with('repair', options.signal, async (context) => {
       // A repair accepts a source that has moved, even under other names, because the history identifies the offset's
       // pipeline.
@@ -117,20 +150,26 @@ export class VerifyOperations {
     return { ...planned, ...(await deliverRepair(this.#config, context, at, { ...options, sqlInstances })) };
   }
 
-  async #with<T>(
-    intent: 'read' | 'repair',
-    given: AbortSignal | undefined,
-    work: (context: VerifyContext) => Promise<T>,
-  ): Promise<T> {
-    const { state } = this.#context.lifecycle;
+  /** Throws `PIPELINE_STATE` after a stop. */
+  #signalOf(given: AbortSignal | undefined): AbortSignal {
+    const { signal: closing, lifecycle } = this.#context;
+    const { state } = lifecycle;
     if (state === 'stopping' || state === 'stopped' || state === 'failed')
       throw new PipelineError(
         'PIPELINE_STATE',
         `The pipeline ${this.#context.name} is ${state}, and its connections are closed.`,
         'Define it again to verify or repair it.',
       );
-    const { signal: closing, log, identity } = this.#context;
-    const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
+    return given === undefined ? closing : AbortSignal.any([closing, given]);
+  }
+
+  async #with<T>(
+    intent: 'read' | 'repair',
+    given: AbortSignal | undefined,
+    work: (context: VerifyContext) => Promise<T>,
+  ): Promise<T> {
+    const { log, identity } = this.#context;
+    const signal = this.#signalOf(given);
     const ended = new AbortController();
     const config = inOperation(this.#config, () => ended.signal);
     const result = identity.checkEnvironment(intent).then(async () => {

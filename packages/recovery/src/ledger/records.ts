@@ -8,6 +8,8 @@ import { COUNT, json, kind, orNull, TEXT, TIME, type Frozen, type NoteOf } from 
  *
  * Releases share these records during a rolling upgrade. So a new field must be optional, and a page size must not change if
  * positions are mapped to pages by it. Unknown fields and unknown records are left alone.
+ *
+ * `delivery` keeps one more note there, `refused:`. See its `identity/stored-refusal.ts`.
  */
 
 const [text, texts, number] = [z.string(), z.array(z.string()), z.number()];

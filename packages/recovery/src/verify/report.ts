@@ -76,6 +76,11 @@ export interface VerifyOptions {
 export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted'> {
   /** Called before anything is changed; throw to cancel. Without it, a repair with `risks` is refused. */
   readonly review?: ((report: VerifyReport) => unknown) | undefined;
+  /**
+   * Declares first that this database has replaced the one at another address from which the offset is being saved. That fences the
+   * owner there for good, and happens before `review`. Never pass it for a copy of production.
+   */
+  readonly failover?: boolean | undefined;
   /** Called when more rows are settled and saved. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }

@@ -15,6 +15,9 @@ unknown: the output names the columns used to order them. The same command, or t
 repair. It asks for confirmation before it abandons a log that still exists, and if it may deliver a row twice or after
 newer events of its key.
 
+--failover declares first that this database has replaced the one at another address from which the pipeline's offset is being
+saved. It stops the processes there, and keeps them from starting again. It asks for confirmation. Never run it on a copy.
+
 After a gap in the log of an outbox that deletes its rows, nobody can tell which events were lost. verify says so until
 you run it with --accept.
 
@@ -34,6 +37,14 @@ export function addVerify(program: Command, runner: CommandRunner): void {
   withYes(withJson(withPipeline(program.command('verify'))))
     .description('list outbox rows that were never delivered, and deliver them')
     .option('--repair', 'deliver the missing rows, and continue after a gap in the log')
+    .addOption(
+      new Option(
+        '--failover',
+        'declare that this database has replaced the one at another address, and repair',
+      )
+        .implies({ repair: true })
+        .conflicts('acceptReformatted'),
+    )
     .option('--accept', 'accept that events may have been lost, and stop reporting it')
     .addOption(
       new Option(

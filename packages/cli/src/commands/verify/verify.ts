@@ -16,6 +16,7 @@ const PROGRESS_INTERVAL = 2_000;
 
 export interface VerifyCommandOptions extends PipelineOptions {
   readonly repair?: true;
+  readonly failover?: true;
   readonly accept?: true;
   readonly acceptReformatted?: true;
   readonly yes?: true;
@@ -46,15 +47,24 @@ export async function verify(
 
 async function repair(
   pipeline: Pipeline,
-  { yes, accept }: VerifyCommandOptions,
+  { yes, accept, failover }: VerifyCommandOptions,
   streams: Streams,
   output: VerifyOutput,
   signal: AbortSignal,
 ): Promise<ExitCode> {
+  if (failover === true) {
+    mustBeConfirmable('Declaring a failover', yes, streams);
+    await confirm(
+      `This stops the pipeline ${pipeline.name} on any other server that uses its offset. If this database is a copy, that is production. Has this database replaced production's?`,
+      yes,
+      streams,
+    );
+  }
   let printedAt = performance.now();
   const result = await pipeline.repair({
     signal,
     accept,
+    failover,
     onMissing: output.rows,
     review: async (report) => {
       await output.found(report);

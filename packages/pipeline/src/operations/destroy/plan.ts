@@ -30,7 +30,7 @@ export async function planRemoval(
   // Stores that follow from the URL are this environment's own, even if their contents were copied from another.
   const isCertain = reset !== undefined && environment?.hasOwnStore === true;
   if (environment?.hasOwnStore === false) await context.identity.check();
-  else if (!isCertain) await context.identity.checkEnvironment('start');
+  else await context.identity.checkEnvironment(isCertain ? 'take over' : 'start');
   await mustNotRun(context);
   const registered = await offsets.list();
   const own = registered.filter((one) => nameOf(one) === name);

@@ -1,0 +1,82 @@
+import { StrandlineError } from '@strandline/core';
+import type { Facts, Intent, Objection, Owner } from '../facts.js';
+
+/*
+ * A physical copy of production has production's identity, checkpoint and status reports, and so has a promoted standby. Only the offset
+ * store is not copied. Each owner therefore records its address and its running server in the offset, and a process compares its own:
+ *
+ * | Address | Server  | Example                              | The process                                 |
+ * | ------- | ------- | ------------------------------------ | ------------------------------------------- |
+ * | same    | any     | a failover behind a proxy, a restart | takes over at once                          |
+ * | another | same    | a pooler, a tunnel, a DNS alias      | takes over at once                          |
+ * | another | another | a copy, a failover to a new address  | is refused if the offset is still being saved |
+ *
+ * The refusal lasts, because a copy in a restart loop would otherwise take the offset in the seconds in which production is deployed.
+ * It ends when the copy has an offset store of its own, or when an operator declares a failover (`failover.ts`).
+ */
+
+/** Keeps the processes and commands of a physical copy away from production's offset. */
+export function physicalCopy(intent: Intent, facts: Facts): Objection | null {
+  const { address, config } = facts;
+  if (address === undefined || config.isVolatile) return null;
+  if ((intent === 'stop' || intent === 'change') && 'cause' in facts.comparison) return null;
+  const owner = facts.lastOwner;
+  if (owner instanceof StrandlineError) return unknown(intent, facts, owner);
+  if (owner === null || owner.address === address) return null;
+  if (!config.isGuarded && (owner.address === undefined || !owner.isRecent)) return null;
+  const server = facts.runningServer;
+  if (server instanceof StrandlineError) return unknown(intent, facts, server);
+  if (owner.server === server) return null;
+
+  if (owner.fencedAddress === address || owner.fencedServer === server)
+    return objection(facts, `was assigned to ${serverOf(owner)} when a failover was declared`, 'declared');
+  if (config.isGuarded && facts.wasRefused)
+    return objection(facts, `belongs to ${serverOf(owner)}: an earlier attempt found it being saved`);
+  // The clock excuses only an offset of an older release, for which every upgrade would otherwise wait.
+  if (!owner.isCommitted || (owner.address === undefined && !owner.isRecent)) return null;
+  if (isHere(intent, facts, owner)) return null;
+  // The source and the other rules refuse the offset of an unrelated log.
+  if (intent !== 'claim' && facts.log.isUnrelated) return null;
+  if (!facts.mayWatch) return objection(facts, `was saved in the last minutes from ${serverOf(owner)}`);
+  const next = facts.nextOwner;
+  // Another process at this address may have taken over meanwhile.
+  if (next === null || next.address === address || isHere(intent, facts, next)) return null;
+  return objection(facts, `is being saved from ${serverOf(next)}`);
+}
+
+/** Whether an owner with another address, or none, has read the server behind this one. */
+function isHere(intent: Intent, facts: Facts, { address, server }: Owner): boolean {
+  // After a restart or a failover, an owner names the former server until it has reconnected.
+  if (server !== undefined) return facts.seenHere.servers.includes(server);
+  // An older release in a rolling deploy.
+  if (address === undefined && facts.seenHere.hasOwner) return true;
+  // At a claim the lock is this process's own.
+  return intent !== 'claim' && facts.log.isOwned;
+}
+
+/** A start asks again at its claim. Other commands work on the SQL store, and resetting is the remedy for an unreadable offset. */
+function unknown(intent: Intent, { config }: Facts, error: StrandlineError): null {
+  const mayGoOn = ['start', 'stop', 'change'].includes(intent) || error.code === 'OFFSETS_CORRUPT';
+  if (config.isGuarded && !mayGoOn) throw error;
+  return null;
+}
+
+function serverOf({ address }: Owner): string {
+  return address === undefined ? 'another server' : `another server (${address})`;
+}
+
+function objection({ config, address }: Facts, state: string, cause?: 'declared'): Objection {
+  const { pipeline, offsetStore, isGuarded, hasOwnStore } = config;
+  const former =
+    cause === 'declared' ? "If this is the former primary, give the process the new one's URL. " : '';
+  const store = hasOwnStore ? '' : ', and its own SQL store if deadLetters leads to the same one';
+  const failover = isGuarded
+    ? `Only if it has replaced that server, run \`strandline verify --repair --failover --pipeline ${pipeline}\`, which stops the pipeline there.`
+    : "This config can stop the pipeline there, which defaults: '0.7' prevents.";
+  return {
+    refuses: isGuarded,
+    isLasting: true,
+    problem: `The offset of the pipeline ${pipeline} in ${offsetStore} ${state}. This config connects to ${String(address)}.`,
+    remedy: `${former}If this database is a copy, give it its own keyPrefix or directory for the offsets${store}. ${failover}`,
+  };
+}

@@ -1,0 +1,41 @@
+import { createHash } from 'node:crypto';
+import { StrandlineError, type IdListStore } from '@strandline/core';
+import type { ProgressConfig } from '../checkpoint/progress.js';
+import { isGuarded } from '../config/defaults.js';
+
+/**
+ * The note in a copy's SQL store that a process at its address was refused. It is named after that address, so it does not apply to
+ * production if both use one SQL store, or if production is later restored from the copy.
+ */
+export class StoredRefusal {
+  readonly #lists: IdListStore | undefined;
+  readonly #pipeline: string;
+  readonly #name: string;
+
+  constructor(config: ProgressConfig, address: string) {
+    // Other configs may have no history, and asking for the lists would add their table to the pipeline's.
+    this.#lists = isGuarded(config) ? config.deadLetters?.idLists?.() : undefined;
+    this.#pipeline = config.name;
+    this.#name = `refused:${createHash('sha256').update(address).digest('hex').slice(0, 32)}`;
+  }
+
+  async exists(): Promise<boolean> {
+    try {
+      return (await this.#lists?.notes(this.#pipeline))?.has(this.#name) === true;
+    } catch (error) {
+      // The table does not exist yet.
+      if (error instanceof StrandlineError && error.code === 'LETTERS_SCHEMA') return false;
+      throw error;
+    }
+  }
+
+  async store(): Promise<void> {
+    if (await this.exists()) return;
+    await this.#lists?.prepare();
+    await this.#lists?.setNote(this.#pipeline, this.#name, new Date().toISOString());
+  }
+
+  async lift(): Promise<void> {
+    if (await this.exists()) await this.#lists?.remove(this.#pipeline, this.#name);
+  }
+}

@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest';
+import { StrandlineError } from '@strandline/core';
+import { decide } from '../../src/identity/decide.js';
+import type { Facts, Intent, LastOwner } from '../../src/identity/facts.js';
+import { judge } from '../../src/identity/judge.js';
+import { answersTo, CONFIG, OWN, type Story } from './stories.js';
+
+const DOWN = new StrandlineError('OFFSETS_UNAVAILABLE', 'The store is down.', 'Wait.', { transient: true });
+const CORRUPT = new StrandlineError('OFFSETS_CORRUPT', 'The offset is damaged.', 'Reset it.');
+const INTENTS: Intent[] = [
+  'read',
+  'stop',
+  'change',
+  'start',
+  'repair',
+  'replace',
+  'force',
+  'take over',
+  'claim',
+];
+
+const PRODUCTION: LastOwner = { address: 'db:3306', server: 'first', isCommitted: true, isRecent: true };
+const OLDER: LastOwner = { isCommitted: true, isRecent: true };
+
+/** A process at another address and server than production, which is saving its offset. */
+const copy = (change: Partial<Facts> = {}, owner: LastOwner = PRODUCTION): Partial<Facts> => ({
+  config: { ...CONFIG, isGuarded: true },
+  mayWatch: true,
+  address: 'copy:3306',
+  runningServer: 'second',
+  lastOwner: owner,
+  nextOwner: owner,
+  ...change,
+});
+const IDLE = { nextOwner: null };
+const UNGUARDED = { config: CONFIG, mayWatch: false };
+const LOCKED = { log: { isOwned: true, isUnrelated: false } };
+
+const GO = 'go go go go go go go go go';
+const REFUSED = 'go refuse refuse refuse refuse refuse refuse refuse refuse';
+const WARNED = 'go warn warn warn warn warn warn warn warn';
+
+// prettier-ignore
+test.each<Story>([
+  ['a copy beside production', copy(),                                                                             REFUSED],
+  ['the same with a wrong clock', copy({}, { ...PRODUCTION, isRecent: false }),                                    REFUSED],
+  ['the same while another process has its lock', copy(LOCKED),                                                    REFUSED],
+  ['a refused copy while production is down', copy({ ...IDLE, wasRefused: true }),                                 REFUSED],
+  ['the same after a reset in production', copy({ wasRefused: true }, { ...PRODUCTION, isCommitted: false }),      REFUSED],
+  ['a refused copy with its own keyPrefix', copy({ wasRefused: true, lastOwner: null }),                           GO],
+  ['a new address after the owner has died', copy(IDLE),                                                           GO],
+  ['the same, if a second process takes over first', copy({ nextOwner: { address: 'copy:3306' } }),                GO],
+  ['a failover behind the same address', copy({ address: 'db:3306', wasRefused: true }),                           GO],
+  ['a second address of the same server', copy({ runningServer: 'first', wasRefused: true }),                      GO],
+  ['the same after a restart of the server', copy({ seenHere: { servers: ['first'], hasOwner: false } }),          GO],
+  ['the address of a fenced owner', copy(IDLE, { ...PRODUCTION, fencedAddress: 'copy:3306' }),                     REFUSED],
+  ['another address of its server', copy(IDLE, { ...PRODUCTION, fencedServer: 'second' }),                         REFUSED],
+  ['a copy beside an older release', copy({}, OLDER),                                                              REFUSED],
+  ['a standby beside an older release', copy(LOCKED, OLDER),                                                       'go go go go go go go go refuse'],
+  ['its takeover', copy({ seenHere: { servers: [], hasOwner: true } }, OLDER),                                     GO],
+  ['an upgrade after a long stop', copy({}, { ...OLDER, isRecent: false }),                                        GO],
+  ['a copy with other defaults', copy(UNGUARDED),                                                                  WARNED],
+  ['the same long after the last save', copy(UNGUARDED, { ...PRODUCTION, isRecent: false }),                       GO],
+  ['the same while the offset store is down', copy({ ...UNGUARDED, lastOwner: DOWN }),                             GO],
+  ['the offset store is down', copy({ lastOwner: DOWN }),                                                          'go go go go fail fail fail fail fail'],
+  ['the server does not say which it is', copy({ runningServer: DOWN }),                                           'go go go go fail fail fail fail fail'],
+  ['the offset is damaged', copy({ lastOwner: CORRUPT }),                                                          GO],
+  ['a source without an address', copy({ address: undefined }),                                                    GO],
+])('%s', (_story, facts, expected) => {
+  expect(answersTo(INTENTS, facts)).toEqual(expected.split(' '));
+});
+
+test.each([
+  ['behind the same address', copy({ address: 'db:3306' }), 'runningServer'],
+  ['with other defaults', copy(UNGUARDED), 'nextOwner'],
+])('a takeover %s does not wait', async (_story, story, slow) => {
+  const read: string[] = [];
+  const readers = Object.entries({ ...OWN, ...story }).map(
+    ([name, fact]) => [name, () => (read.push(name), fact)] as const,
+  );
+  await judge('claim', Object.fromEntries(readers));
+  expect(read).toContain('lastOwner');
+  expect(read).not.toContain(slow);
+});
+
+test('the refusal names both addresses, keyPrefix and one command', () => {
+  const [objection] = decide('start', { ...OWN, ...copy() });
+  expect(objection?.problem).toMatch(/db:3306.*copy:3306/);
+  expect(objection?.remedy).toContain('keyPrefix');
+  expect(objection?.remedy.match(/`[^`]+`/g)).toEqual([
+    '`strandline verify --repair --failover --pipeline orders`',
+  ]);
+});

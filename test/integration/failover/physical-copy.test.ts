@@ -1,0 +1,203 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { startMariadb, startMysql, startRedis, startReplica } from '@strandline/servers';
+import { Cluster, runSql, TcpProxy, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { CommandFolder, CONFIG, type StrandlineCommand } from '../shared/strandline-command.js';
+
+const OUTBOX = { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' };
+
+interface Servers {
+  readonly url: string;
+  /** Makes a writable copy. Postgres is restarted for that. */
+  copy(): Promise<string>;
+}
+
+function disposed<T extends AsyncDisposable>(resource: T): T {
+  onTestFinished(async () => resource[Symbol.asyncDispose]());
+  return resource;
+}
+
+async function serversOf(kind: DatabaseKind): Promise<Servers> {
+  if (kind !== 'postgres') {
+    const primary = disposed(await (kind === 'mysql' ? startMysql : startMariadb)({ exclusive: true }));
+    const replica = disposed(await startReplica(primary));
+    const copy = async () => {
+      await replica.catchUp();
+      await replica.promote();
+      return replica.url;
+    };
+    return { url: primary.url, copy };
+  }
+  const cluster = new Cluster();
+  onTestFinished(() => {
+    cluster[Symbol.dispose]();
+  });
+  const primary = disposed(await cluster.start('primary'));
+  const copy = async () => {
+    await primary.stop();
+    cluster.copyAsStandby('primary', 'copy');
+    await primary.start();
+    const { url } = disposed(await cluster.start('copy'));
+    await runSql(url, 'select pg_promote()');
+    return url;
+  };
+  return { url: primary.url, copy };
+}
+
+/** The short config with the restricted role, for the database `shop` behind an administrator's URL. */
+function deployment(serverUrl: string, redisUrl: string, defaults = '0.7') {
+  const folder = disposed(new CommandFolder());
+  const admin = Object.assign(new URL(serverUrl), { pathname: 'shop' }).href;
+  const role = Object.assign(new URL(admin), { username: 'strandline', password: 'secret' }).href;
+  const env = { STRANDLINE_DATABASE_URL: role };
+  const source = serverUrl.startsWith('postgres') ? 'postgres' : 'mysql';
+  const configure = (keyPrefix: string) => {
+    writeFileSync(
+      folder.file(CONFIG),
+      `import { appendFileSync } from 'node:fs';
+      import { definePipeline, env, ${source}, redisOffsets } from 'strandline';
+      export default definePipeline({ name: 'orders', defaults: '${defaults}', onGap: 'repair',
+        source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
+        offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${keyPrefix}' }),
+        handle: ({ payload }) => appendFileSync('handled.txt', payload.n + ' ') });`,
+    );
+  };
+  configure('shared');
+  const file = folder.file('handled.txt');
+  const handled = () => (existsSync(file) ? readFileSync(file, 'utf8').trim().split(' ').map(Number) : []);
+  const write = (n: number) =>
+    runSql(admin, `insert into outbox (aggregate_id, payload) values ('a', '{"n": ${String(n)}}')`);
+  const run = async () => {
+    const command = folder.start(['run'], { env });
+    const isSettled = () => command.child.exitCode !== null || command.stderr.includes('ready: ');
+    await waitUntil('it is ready or has ended', isSettled, { deadlineMs: 60_000 });
+    return command;
+  };
+  return {
+    ...{ admin, configure, handled, run, write },
+    ask: (...args: string[]) => folder.ask(args, env),
+    async delivers(n: number) {
+      await write(n);
+      await waitUntil(`event ${String(n)} is handled`, () => handled().includes(n), { deadlineMs: 60_000 });
+    },
+    async refusal() {
+      const command = await run();
+      expect(command.child.exitCode, command.stderr).toBe(1);
+      expect(command.stderr).toMatch(/PIPELINE_IDENTITY[^]*keyPrefix/);
+      return command.message;
+    },
+  };
+}
+
+async function stop(command: StrandlineCommand): Promise<void> {
+  command.child.kill('SIGTERM');
+  expect(await command.exitCode(), command.stderr).toBe(0);
+}
+
+describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kind) => {
+  /** Production has handled event 1 and runs behind a proxy. A second server has a copy of its database. */
+  async function copied() {
+    const [servers, redis] = [await serversOf(kind), disposed(await startRedis({ exclusive: true }))];
+    const proxy = disposed(await TcpProxy.start(servers.url));
+    await runSql(servers.url, 'create database shop');
+    const live = deployment(proxy.url, redis.url);
+    const id = kind === 'postgres' ? 'bigserial' : 'bigint auto_increment';
+    await runSql(
+      live.admin,
+      `create table outbox (id ${id} primary key, aggregate_id varchar(50) not null, payload json not null)`,
+    );
+    const setUp = await live.ask('setup', '--url', live.admin);
+    expect(setUp.code, setUp.stdout + setUp.stderr).toBe(0);
+    const first = await live.run();
+    await live.delivers(1);
+    await stop(first);
+    const copyUrl = await servers.copy();
+    const at = (url: string, defaults?: string) => deployment(url, redis.url, defaults);
+    return { live, owner: await live.run(), proxy, at, copyUrl, directUrl: servers.url };
+  }
+
+  test('a copy is refused, also while production is deployed, and runs with its own keyPrefix', async () => {
+    const { live, owner, at, copyUrl } = await copied();
+    const staging = at(copyUrl);
+    expect((await live.ask('pause')).code).toBe(0);
+    const doctor = await staging.ask('doctor');
+    expect([doctor.code, doctor.stdout]).toEqual([1, expect.stringContaining('keyPrefix')]);
+    expect((await staging.ask('setup', '--url', staging.admin)).code).toBe(1);
+    expect((await live.ask('resume')).code).toBe(0);
+    await live.delivers(2);
+    expect(owner.stderr).not.toContain('lost ownership');
+
+    await stop(owner);
+    const exported = async () => (await live.ask('offsets', 'export')).stdout.replace(/.*exportedAt.*/, '');
+    const before = await exported();
+    await staging.refusal();
+    for (const command of [
+      'offsets reset --force --yes',
+      'offsets set now --yes',
+      'verify --repair --yes',
+      `setup --reset --yes --url ${staging.admin}`,
+      'destroy --yes',
+      'pause',
+    ]) {
+      const { code, stderr } = await staging.ask(...command.split(' '));
+      expect([code, stderr], command).toEqual([1, expect.stringContaining('keyPrefix')]);
+    }
+    expect(await exported()).toBe(before);
+
+    await live.run();
+    staging.configure('staging');
+    await staging.run();
+    await staging.delivers(11);
+    await live.delivers(3);
+    expect([live.handled(), staging.handled()]).toEqual([[1, 2, 3], [11]]);
+  });
+
+  test('the printed command declares a failover, and the former owner stays fenced', async () => {
+    const { live, owner, at, copyUrl } = await copied();
+    const promoted = at(copyUrl);
+    await promoted.write(2);
+    const command = (/`strandline ([^`]+)`/.exec(await promoted.refusal())?.[1] ?? '').split(' ');
+    expect((await promoted.ask(...command)).stderr).toContain('CLI_CONFIRMATION');
+    expect(owner.child.exitCode).toBeNull();
+
+    const declared = await promoted.ask(...command, '--yes');
+    expect(declared.code, declared.stdout + declared.stderr).toBe(0);
+    expect(await owner.exitCode()).toBe(1);
+    expect(await live.refusal()).toContain('failover');
+    const successor = await promoted.run();
+    await promoted.delivers(3);
+    await stop(successor);
+    await live.refusal();
+    expect([live.handled(), promoted.handled()]).toEqual([[1], [2, 3]]);
+  });
+
+  test('a standby at a second address of the server takes over, and so does a new address after the owner has died', async () => {
+    const { owner, at, copyUrl, directUrl } = await copied();
+    const direct = at(directUrl);
+    const standby = await direct.run();
+    await stop(owner);
+    await standby.says('"msg":"running"');
+    await standby.kill();
+    const promoted = at(copyUrl);
+    await promoted.run();
+    await promoted.delivers(2);
+  });
+
+  test('a failover behind the same address fences an owner that still saves', async () => {
+    const { live, owner, proxy, copyUrl } = await copied();
+    proxy.redirect(copyUrl);
+    const successor = await live.run();
+    await live.delivers(2);
+    await owner.says('lost ownership');
+    expect(successor.child.exitCode).toBeNull();
+    expect(successor.stderr).not.toContain('keyPrefix');
+  });
+
+  test("a copy with defaults: '0.6' is warned, and takes the offset", async () => {
+    const { at, copyUrl } = await copied();
+    const staging = at(copyUrl, '0.6');
+    const command = await staging.run();
+    await staging.delivers(11);
+    expect(command.stderr).toContain('keyPrefix');
+  });
+});
