@@ -269,7 +269,7 @@ export class DeadLetterRows {
     dropIdentity(entry, letter);
   }
 
-  backUp(): () => void {
+  backUp(into: DeadLetterRows = this): () => void {
     const copies = [...this.pipelines].map(([name, entry]): [string, StoredPipeline] => {
       const letters = new Map([...entry.letters].map(([identity, letter]) => [identity, { ...letter }]));
       return [name, { ...entry, letters, keys: new Map(entry.keys) }];
@@ -277,14 +277,14 @@ export class DeadLetterRows {
     const lastId = this.#lastId;
     return () => {
       for (const [name, entry] of copies) {
-        const present = this.pipelines.get(name);
+        const present = into.pipelines.get(name);
         const isSame =
           present?.writes === entry.writes && present.epoch === entry.epoch && present.restore !== 'writes';
         entry.restore = isSame ? 'no write' : 'writes';
       }
-      this.pipelines.clear();
-      for (const [name, entry] of copies) this.pipelines.set(name, entry);
-      this.#lastId = lastId;
+      into.pipelines.clear();
+      for (const [name, entry] of copies) into.pipelines.set(name, entry);
+      into.#lastId = lastId;
     };
   }
 

@@ -39,11 +39,11 @@ export class MemoryDeadLetters {
 
   /** Returns a function that restores the present contents, once. As in SQL, an owner's checkpoints and marks of
    * handled dead letters are then fenced until it claims again, and so are all its writes if it has lost one. */
-  backUp(): () => void {
-    const restore = this.#table.backUp();
+  backUp(into: MemoryDeadLetters = this): () => void {
+    const restore = this.#table.backUp(into.#table);
     return () => {
       restore();
-      this.#restores += 1;
+      into.#restores += 1;
     };
   }
 

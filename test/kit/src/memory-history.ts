@@ -15,11 +15,11 @@ export class MemoryHistory {
   }
 
   /** Returns a function that restores the present contents, once, on another server. */
-  backUp(): () => void {
+  backUp(into: MemoryHistory = this): () => void {
     const copy = new Map([...this.#tables].map(([pipeline, table]) => [pipeline, table.copy()]));
     return () => {
       for (const table of copy.values()) table.isRestored = true;
-      this.#tables = copy;
+      into.#tables = copy;
     };
   }
 

@@ -31,13 +31,13 @@ export class MemorySqlStore {
     this.history = new MemoryHistory(now);
   }
 
-  /** Returns a function that restores the present contents, once, on another server. */
-  backUp(): () => void {
-    const restores = [this.letters.backUp(), this.history.backUp()];
+  /** Returns a function that restores the present contents, once, on another server: in place of this store, or `into` a copy. */
+  backUp(into: MemorySqlStore = this): () => void {
+    const restores = [this.letters.backUp(into.letters), this.history.backUp(into.history)];
     const tables = structuredClone(this.#tables);
     return () => {
       for (const restore of restores) restore();
-      this.#tables = tables;
+      into.#tables = tables;
     };
   }
 

@@ -1225,6 +1225,39 @@ const moves: readonly Mutation[] = [
   },
 ];
 
+const copies: readonly Mutation[] = [
+  {
+    name: 'a copy takes an offset that is being saved',
+    file: 'delivery/identity/rules/physical-copy.js',
+    line: 'next === null',
+    becomes: 'true',
+  },
+  {
+    name: 'a refused copy takes the offset while production is deployed',
+    file: 'delivery/identity/rules/physical-copy.js',
+    line: 'config.isGuarded && facts.wasRefused',
+    becomes: 'false',
+  },
+  {
+    name: 'a refusal outlasts the offset store that it was for',
+    file: 'delivery/identity/read-owners.js',
+    line: 'lift().then(() => null)',
+    becomes: 'null',
+  },
+  {
+    name: 'the former owner takes the offset back after a declared failover',
+    file: 'delivery/identity/rules/physical-copy.js',
+    line: 'owner.fencedAddress === address || owner.fencedServer === server',
+    becomes: 'false',
+  },
+  {
+    name: 'a failover behind one address waits for the former owner',
+    file: 'delivery/checkpoint/offset-claim.js',
+    line: 'databaseOf(this.#config.source)?.address',
+    becomes: 'undefined',
+  },
+];
+
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
   delivery,
   bursts,
@@ -1235,4 +1268,5 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   projections,
   environments,
   moves,
+  copies,
 };

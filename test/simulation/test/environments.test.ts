@@ -30,3 +30,13 @@ test(
     expect((await simulate('setups', '--found')).broken).toEqual([]);
   },
 );
+
+test(
+  `a physical copy leaves production's offset alone, unless it replaces production (${String(SHORT_RUN.copies)} schedules from seed ${String(testSeed)})`,
+  { timeout: 240_000 },
+  async () => {
+    const figures = await simulate('copies', '--seed', String(testSeed), '--runs', String(SHORT_RUN.copies));
+    expect(violations('copies', figures)).toEqual([]);
+    expect(figures.seen['refusals']).toBeGreaterThan(0);
+  },
+);

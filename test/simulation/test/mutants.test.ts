@@ -20,6 +20,7 @@ describe.each([
   { name: 'projections', runs: 60 },
   { name: 'environments', runs: 60 },
   { name: 'moves', runs: 30 },
+  { name: 'copies', runs: 60 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(

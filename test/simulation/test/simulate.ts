@@ -18,6 +18,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   projections: 60,
   environments: 100,
   moves: 30,
+  copies: 8,
 };
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {

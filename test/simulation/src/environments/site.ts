@@ -25,6 +25,12 @@ export const CONFIGURED: Pick<SourceDatabase, 'kind' | 'settings'> = {
   }),
 };
 
+interface SiteOptions {
+  readonly defaults?: '0.7';
+  readonly source?: RecoverySource;
+  readonly database?: Partial<SourceDatabase>;
+}
+
 const RELIABLE = { code: 'LETTERS_UNAVAILABLE', failing: (): number => 0 };
 
 /** One database with its log and SQL store. It has the servers of a recovery world, but neither its schedule nor its oracle. */
@@ -50,14 +56,16 @@ export class Site extends World {
     this.#name = sameName ? 'shop' : `shop_${String(number)}`;
   }
 
-  define(process: Process, offsets: OffsetStore): Pipeline {
+  define(process: Process, offsets: OffsetStore, options: SiteOptions = {}): Pipeline {
     const store = this.store.store({ state: true });
     const deadLetters = process.remote(RELIABLE, () => store);
-    const database = { ...this.#sourceDatabase(process), store: () => deadLetters };
+    const database = { ...this.#sourceDatabase(process), ...options.database, store: () => deadLetters };
     return definePipeline({
       name: PIPELINE,
-      ...(this.hasDefaults ? { defaults: '0.6' } : { deadLetters, history: {} }),
-      source: Object.assign(new RecoverySource(this, process), { [SOURCE_DATABASE]: database }),
+      ...(this.hasDefaults ? { defaults: options.defaults ?? '0.6' } : { deadLetters, history: {} }),
+      source: Object.assign(options.source ?? new RecoverySource(this, process), {
+        [SOURCE_DATABASE]: database,
+      }),
       offsets,
       onGap: 'repair',
       log: this.loggerOf(process),
