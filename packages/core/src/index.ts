@@ -223,6 +223,8 @@ export {
   operationOf,
   type OperationCheckpoints,
   type DatabaseIdentity,
+  type NotesOnce,
+  type ServerTrace,
   type SourceDatabase,
   type SourceDefaults,
   type SourceSettings,

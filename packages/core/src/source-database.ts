@@ -85,6 +85,27 @@ export interface DatabaseIdentity {
    * - `other`: that of any other database.
    */
   relate(saved: OffsetSeed): Promise<'same' | 'former' | 'other'>;
+  /** Servers from one machine image all call a position `same`. This says what else the server knows of it. */
+  traceOf?(saved: OffsetSeed): Promise<ServerTrace>;
+}
+
+export interface ServerTrace {
+  /** Whether the position was read from this server since its last start, or from another one that ran at the same time. */
+  readonly server: 'this' | 'other' | 'unknown';
+  /** The start of the server that it was read from, if the identity has it. */
+  readonly serverStart?: string | undefined;
+  /**
+   * - `slot at position`: the database has the position's slot, which is confirmed up to exactly there.
+   * - `slot`: it has a slot of that name.
+   * - `binlog`: the binlog does not end before the position.
+   */
+  readonly log: 'slot at position' | 'slot' | 'binlog' | 'none';
+}
+
+/** What the built-in SQL store's lists offer beyond the port. */
+export interface NotesOnce {
+  /** Like `setNote`, but keeps an existing note. */
+  addNote?(pipeline: string, list: string, note: string): Promise<void>;
 }
 
 export function databaseOf(source: unknown): SourceDatabase | undefined {

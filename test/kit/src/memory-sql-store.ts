@@ -3,6 +3,7 @@ import type {
   DeadLetterStore,
   IdListStore,
   InstanceReport,
+  NotesOnce,
   StateStore,
 } from '@strandline/core';
 import { done } from './done.js';
@@ -51,7 +52,7 @@ export class MemorySqlStore {
     };
   }
 
-  #idLists(): IdListStore {
+  #idLists(): IdListStore & NotesOnce {
     const listsOf = (pipeline: string) => entryOf(this.#tables.lists, pipeline, new Map());
     const listOf = (pipeline: string, list: string) => entryOf(listsOf(pipeline), list, { pages: new Map() });
     return {
@@ -66,6 +67,7 @@ export class MemorySqlStore {
         done(() => {
           listOf(pipeline, list).note = note;
         }),
+      addNote: (pipeline, list, note) => done(() => void (listOf(pipeline, list).note ??= note)),
       setPage: (pipeline, list, page, ids) =>
         done(() => void listOf(pipeline, list).pages.set(page, [...ids])),
       page: (pipeline, list, page) => done(() => listsOf(pipeline).get(list)?.pages.get(page) ?? null),

@@ -3,6 +3,7 @@ import {
   type Bookmark,
   type Offset,
   type OffsetChange,
+  type OffsetStore,
   type PartitionedSource,
   type RateLimiter,
   type RegisteredPipeline,
@@ -66,6 +67,16 @@ interface Environment {
   readonly hasOwnStore: boolean;
   /** The pipeline's offsets for databases that this one may have replaced. */
   readonly formerOffsets: () => Promise<readonly FormerOffset[]>;
+  /** The offset store with the names of all environments. */
+  readonly sharedOffsets: OffsetStore;
+  /** Stores the offset's name, as the first write to the offset store would. A slot that is older than the name would be a sign of a lost SQL store. */
+  readonly settleName: () => Promise<void>;
+  /** The name with its present scope, which `offsets` accepts even after the SQL store has forgotten that. */
+  readonly pinnedName: (name: string) => Promise<string>;
+  /** To be called when the pipeline's rows in the SQL store have been deleted. */
+  readonly forgetName: () => void;
+  /** Null unless the offset has this database's identity, but another server seems to have saved it. */
+  readonly savedElsewhere: () => Promise<SavedElsewhere | null>;
   /** Null unless the pipeline's checkpoint was saved with an offset under another name, as before a move. */
   readonly formerPlace: (pipeline: string, checkpoint: StoredCheckpoint) => Promise<FormerPlace | null>;
 }
@@ -79,6 +90,13 @@ export interface FormerPlace {
   bookmarks(): Promise<readonly Bookmark[]>;
   /** All offsets of that database, by their names without the scope. */
   list(): Promise<readonly RegisteredPipeline[]>;
+}
+
+export interface SavedElsewhere {
+  /** The offset's stored name. */
+  readonly name: string;
+  /** Without its rows in the SQL store, this database would get another name. */
+  readonly canLeave: boolean;
 }
 
 export interface FormerOffset extends RegisteredPipeline {

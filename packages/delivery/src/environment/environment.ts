@@ -9,12 +9,18 @@ import {
   type Source,
   type SourceDefaults,
 } from '@strandline/core';
-import type { FormerOffset, PipelineConfig } from '../config/config.js';
+import type { PipelineConfig, SavedElsewhere } from '../config/config.js';
 import { overlay } from '../support/overlay.js';
 import { withRequestFields } from '../support/request-fields.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import { formerPlace } from './former-place.js';
+import { readEvidence, type Witness } from './evidence.js';
+import { findFormerOffsets } from './former-offsets.js';
+import { listOffsets, type Listing } from './listing.js';
 import { OffsetNames } from './offset-names.js';
+import { isFromElsewhere } from './same-image.js';
+import { ScopeRecord } from './scope-record.js';
+import { hasRandomPart, joinName, SEPARATOR } from './scope.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
 
 interface Parts extends Pick<PipelineConfig, 'offsets' | 'environment'> {
@@ -38,41 +44,38 @@ export function inEnvironment(
   const database = databaseOf(source);
   if (database === undefined || deadLetters === undefined) return parts;
   const closed = new AbortController();
+  const request = { pipeline, signal: closed.signal, log: SILENT_LOG };
   let identity: Promise<DatabaseIdentity> | undefined;
   const identify = (): Promise<DatabaseIdentity> =>
-    (identity ??= database
-      .identify({ pipeline, signal: closed.signal, log: SILENT_LOG })
-      .catch((error: unknown) => {
-        identity = undefined;
-        throw error;
-      }));
+    (identity ??= database.identify(request).catch((error: unknown) => {
+      identity = undefined;
+      throw error;
+    }));
   const checkpoints: OperationCheckpoints | undefined = deadLetters.checkpoints;
-  const names = new OffsetNames(pipeline, { offsets: parts.offsets, checkpoints, identify });
-  const offsets = overlay(scopedOffsets(parts.offsets, names), {
+  const runningServer = async (): Promise<string | undefined> => database.runningServer?.(request);
+  const witness: Witness = { address: database.address, identify, runningServer };
+  const record = new ScopeRecord(deadLetters.idLists?.());
+  const names = new OffsetNames(
+    pipeline,
+    { offsets: parts.offsets, checkpoints, record, witness },
+    isGuarded,
+  );
+  const list = (): Promise<Listing> => listOffsets(pipeline, parts.offsets, names, witness);
+  const offsets = overlay(scopedOffsets(parts.offsets, names, pipeline, database.address), {
+    list: async () => (await list()).here,
     close(): Promise<void> {
       closed.abort();
       return parts.offsets.close();
     },
   });
-  const formerOffsets = async (): Promise<FormerOffset[]> => {
-    const here = await identify();
-    const found: FormerOffset[] = [];
-    for (const one of (await names.list()).elsewhere) {
-      const relation = await here.relate(one.offset);
-      if (relation === 'other') continue;
-      const owners = relation === 'same' ? [] : ((await deadLetters.checkpoints?.list()) ?? []);
-      const neighbours = [];
-      for (const { pipeline: name, checkpoint } of owners) {
-        if (checkpoint === null || (await here.relate(checkpoint)) !== 'same') continue;
-        const there = await offsets.load(name + one.pipeline.slice(pipeline.length));
-        neighbours.push({
-          pipeline: name,
-          runsInBoth: there !== null && (await here.relate(there)) === 'former',
-        });
-      }
-      found.push({ ...one, neighbours });
-    }
-    return found;
+  const savedElsewhere = async (): Promise<SavedElsewhere | null> => {
+    const [saved, scope] = [await offsets.load(pipeline), await names.scope(pipeline)];
+    const evidence = saved && (await readEvidence(witness, saved));
+    if (evidence === null || !isFromElsewhere(evidence)) return null;
+    return {
+      name: joinName(pipeline, scope),
+      canLeave: (isGuarded && record.isAtomic) || hasRandomPart(scope),
+    };
   };
   const defaults: SourceDefaults = {
     pipeline,
@@ -91,7 +94,15 @@ export function inEnvironment(
     environment: {
       isStoreImplied,
       hasOwnStore: isStoreImplied || followsUrl(deadLetters, database),
-      formerOffsets,
+      sharedOffsets: parts.offsets,
+      formerOffsets: async () => findFormerOffsets(pipeline, await list(), deadLetters.checkpoints, witness),
+      settleName: () => names.settle(),
+      pinnedName: async (name) =>
+        name.includes(SEPARATOR) ? name : name + SEPARATOR + (await names.scope(name)),
+      forgetName: () => {
+        names.forget();
+      },
+      savedElsewhere,
       formerPlace: (name, checkpoint) => formerPlace(parts.offsets, names, name, checkpoint),
     },
     source: withRequestFields(source, () => ({ [SOURCE_DEFAULTS]: defaults })),

@@ -1,105 +1,213 @@
-import { createHash } from 'node:crypto';
-import type {
-  OperationCheckpoints,
-  DatabaseIdentity,
-  OffsetStore,
-  RegisteredPipeline,
-  StoredCheckpoint,
+import {
+  StrandlineError,
+  type OffsetSeed,
+  type OffsetStore,
+  type OperationCheckpoints,
+  type RegisteredPipeline,
+  type StoredCheckpoint,
 } from '@strandline/core';
-import { SCOPE_FIELD } from '../support/progress.js';
+import { isOfReplay, SCOPE_FIELD } from '../support/progress.js';
+import { readEvidence, type Evidence, type Witness } from './evidence.js';
+import { recognized } from './same-image.js';
+import type { ScopeRecord } from './scope-record.js';
+import {
+  derivedPartOf,
+  derivedScope,
+  hasRandomPart,
+  joinName,
+  PLAIN,
+  randomPart,
+  SEPARATOR,
+  splitName,
+} from './scope.js';
 
 /*
- * Several environments may share an offset store, so under `defaults` a stored name has a scope: `orders/shop_dev.3f9a1c0e` is the
- * pipeline `orders` in the database `shop_dev` of one server. The first of these rules that applies gives the scope:
+ * Several environments may share an offset store, so under `defaults` a stored name has a scope (see `scope.ts`). The first of these
+ * rules that applies gives the scope:
  *
- * 1. The checkpoint was saved for this database, and records a scope. That keeps it through a MySQL failover.
- * 2. The offset under the plain name was saved for this database. Or there is none, and this database's checkpoint records no scope. The
- *    pipeline is then older than its `defaults`, and keeps the plain name, which processes without the option use too.
- * 3. The scope is derived from the names of the database and its server.
+ * 1. The checkpoint was saved for this database, and records a scope. That keeps it through a MySQL failover. If it records none, the
+ *    pipeline is older than its `defaults`, and keeps the plain name, which processes without the option use too.
+ * 2. The SQL store has a `ScopeRecord` for this database.
+ * 3. The offset store has an offset of this database: the SQL store is new or lost. Under '0.7' the identity is not enough for that
+ *    (see `same-image.ts`), and neither is it for a name with a random part.
+ * 4. The scope is derived from the names of the database and its server. Under '0.7' it also gets a random part.
  *
- * A copy of production has production's checkpoint, but is another database. It gets a scope by rule 3, which has no offset. That
+ * A scope by rule 3 or 4 is provisional: each use asks the SQL store again, and the first write stores it as the record. If two processes
+ * start together, the one that stores it second takes the other's. The sets of defaults differ only before that, so a pipeline can switch.
+ *
+ * A dump of production has production's checkpoint, but is another database. It gets a scope by rule 4, which has no offset. That
  * is no first start: the checkpoint stands in for a lost offset, and the source refuses it as another database's.
  */
-
-/** No pipeline or replay has it in its name. */
-const SEPARATOR = '/';
-const PLAIN = '';
 
 interface Stores {
   /** As they were configured. */
   readonly offsets: OffsetStore;
   readonly checkpoints: OperationCheckpoints | undefined;
-  readonly identify: () => Promise<DatabaseIdentity>;
+  readonly record: ScopeRecord;
+  readonly witness: Witness;
 }
 
-/** The names under which one environment keeps its pipelines and replays in the offset store. It writes nothing. */
+type Listing = readonly RegisteredPipeline[];
+
+/** The names under which one environment keeps its pipelines and replays in the offset store. Only `settle` writes. */
 export class OffsetNames {
   readonly #pipeline: string;
   readonly #stores: Stores;
-  readonly #scopes = new Map<string, Promise<string>>();
-  /** Other names, of which no store knew. Such a pipeline may yet begin, and without `defaults`. */
-  readonly #unknown = new Set<string>();
+  readonly #isGuarded: boolean;
+  /** By name, the scopes that the SQL store has given. */
+  readonly #settled = new Map<string, string>();
+  /** By name, the result of rule 3. Null if it has found nothing. */
+  readonly #found = new Map<string, string | null>();
+  readonly #resolving = new Map<string, Promise<string | null>>();
+  #random = randomPart();
 
-  constructor(pipeline: string, stores: Stores) {
+  constructor(pipeline: string, stores: Stores, isGuarded: boolean) {
     this.#pipeline = pipeline;
     this.#stores = stores;
+    this.#isGuarded = isGuarded;
   }
 
-  /** @param name a pipeline or replay, or a name from `list` */
+  /** @param name a pipeline or replay, or a name from a listing, which keeps the scope that it has */
   async stored(name: string): Promise<string> {
-    const [bare = name, scope] = name.split(SEPARATOR);
-    // `orders#replay` belongs to `orders`.
-    return joined(bare, scope ?? (await this.scope(bare.replace(/#.*/, ''))));
+    const { bare, scope } = splitName(name);
+    return joinName(bare, name.includes(SEPARATOR) ? scope : await this.scope(bare));
   }
 
-  /** Empty for a plain name. */
-  scope(name: string): Promise<string> {
-    const scope =
-      this.#scopes.get(name) ??
-      this.#resolve(name).catch((error: unknown) => {
-        this.#scopes.delete(name);
-        throw error;
-      });
-    this.#scopes.set(name, scope);
-    return scope;
+  /** Like `stored`, before a write. */
+  async forWriting(name: string): Promise<string> {
+    if (!name.includes(SEPARATOR)) await this.settle();
+    return this.stored(name);
   }
 
   /**
-   * Divides the store's offsets. `elsewhere` has this pipeline's in other environments. `here` also keeps the pipelines that only
-   * other databases have, with their scopes: on MySQL they may read this outbox, and pruning judges that by their identities.
+   * Empty for a plain name. A replay has the scope of this pipeline, and so has a pipeline of which no store knows.
+   *
+   * @param listing lets rule 3 find another pipeline's name with a random part
    */
-  async list(): Promise<Record<'here' | 'elsewhere', RegisteredPipeline[]>> {
-    for (const name of this.#unknown) this.#scopes.delete(name);
-    this.#unknown.clear();
-    const own = new Map<string, RegisteredPipeline>();
-    const foreign: (RegisteredPipeline & { readonly bare: string })[] = [];
-    for (const { pipeline, offset } of await this.#stores.offsets.list()) {
-      const [bare = pipeline, scope = PLAIN] = pipeline.split(SEPARATOR);
-      if (scope === (await this.scope(bare))) own.set(bare, { pipeline: bare, offset });
-      else foreign.push({ bare, pipeline: bare + SEPARATOR + scope, offset });
-    }
-    const others = foreign.filter(({ bare }) => bare !== this.#pipeline && !own.has(bare));
-    return {
-      here: [...own.values(), ...others.map(({ pipeline, offset }) => ({ pipeline, offset }))],
-      elsewhere: foreign.filter(({ bare }) => bare === this.#pipeline),
-    };
+  async scope(given: string, listing?: Listing): Promise<string> {
+    // `orders#replay` belongs to `orders`.
+    const name = given.replace(/#.*/, '');
+    const scope = this.#settled.get(name) ?? (await this.#provisional(name, listing));
+    if (scope !== null) return scope;
+    if (name !== this.#pipeline) return this.scope(this.#pipeline);
+    return (await this.#derived()) + (this.#isGuarded && this.#stores.record.isAtomic ? this.#random : '');
   }
 
-  async #resolve(name: string): Promise<string> {
-    const { offsets, checkpoints, identify } = this.#stores;
-    const database = await identify();
+  /** Whether the SQL store has given the scope of this name. */
+  isSettled(name: string): boolean {
+    return this.#settled.has(name);
+  }
+
+  /** Stores this pipeline's scope, if it is provisional. */
+  async settle(): Promise<void> {
+    const name = this.#pipeline;
+    const scope = await this.scope(name);
+    if (this.#settled.has(name)) return;
+    const isNew = hasRandomPart(scope) && (this.#found.get(name) ?? null) === null;
+    try {
+      this.#settled.set(name, await this.#stores.record.add(name, await this.#derived(), scope));
+    } catch (error) {
+      // `offsets set` works without the store's tables. Any scope but a new random one can be found again.
+      if (isNew || isTransient(error)) throw error;
+    }
+  }
+
+  /**
+   * For a name whose offset is missing, or relies on no checkpoint. Another process may have reset the pipeline, which gives it a new
+   * scope. Or one of 0.6.0, which reads no record, has made the first start.
+   */
+  async recheck(name: string): Promise<void> {
+    // An owner must be able to write a lost offset again while the SQL store is down.
+    if ((await this.#askStore(name).catch(() => undefined)) !== null) return;
+    this.#settled.delete(name);
+    this.#found.delete(name);
+  }
+
+  /** Other pipelines may have begun since, also without `defaults`, or may have been reset. */
+  forgetOthers(): void {
+    for (const known of [this.#settled, this.#found])
+      for (const name of known.keys()) if (name !== this.#pipeline) known.delete(name);
+  }
+
+  /** For when the pipeline's rows in the SQL store have been deleted. */
+  forget(): void {
+    this.#settled.clear();
+    this.#found.clear();
+    this.#random = randomPart();
+  }
+
+  async #provisional(name: string, listing: Listing | undefined): Promise<string | null> {
+    const found = this.#found.get(name);
+    if (found !== undefined) return name === this.#pipeline ? ((await this.#askStore(name)) ?? found) : found;
+    const resolving =
+      this.#resolving.get(name) ?? this.#resolve(name, listing).finally(() => this.#resolving.delete(name));
+    this.#resolving.set(name, resolving);
+    return resolving;
+  }
+
+  async #resolve(name: string, listing: Listing | undefined): Promise<string | null> {
+    const settled = await this.#askStore(name);
+    if (settled !== null) return settled;
+    const found = await this.#search(name, listing);
+    // The slot that the search has seen may be that of a process which has just stored its scope.
+    const since = found === null ? null : await this.#askStore(name);
+    this.#found.set(name, found);
+    return since ?? found;
+  }
+
+  /** Rules 1 and 2. */
+  async #askStore(name: string): Promise<string | null> {
+    const { checkpoints, record, witness } = this.#stores;
+    const database = await witness.identify();
     const checkpoint = (await checkpoints?.load(name, 'any server'))?.checkpoint ?? null;
     const isOwn = checkpoint !== null && (await database.relate(checkpoint)) === 'same';
-    if (isOwn && scopeIn(checkpoint) !== PLAIN) return scopeIn(checkpoint);
-    // A reset leaves only the offset that it has replaced.
-    const plain = (await offsets.load(name)) ?? (await offsets.replaced(name))?.offset ?? null;
-    if (plain === null ? isOwn : (await database.relate(plain)) === 'same') return PLAIN;
-    if (name !== this.#pipeline && plain === null) {
-      this.#unknown.add(name);
-      return this.scope(this.#pipeline);
+    let scope = isOwn ? scopeIn(checkpoint) : null;
+    const plain = scope === PLAIN ? await this.#plain(name) : null;
+    if (plain !== null && (await database.relate(plain)) !== 'same') scope = null;
+    scope ??= await record.read(name, derivedScope(database));
+    if (scope !== null) this.#settled.set(name, scope);
+    return scope;
+  }
+
+  /** Rule 3. */
+  async #search(name: string, listing: Listing | undefined): Promise<string | null> {
+    const { offsets, witness } = this.#stores;
+    const [isOwn, derived, plain] = [name === this.#pipeline, await this.#derived(), await this.#plain(name)];
+    const saved = new Map<string, OffsetSeed | null>();
+    if (plain !== null && (await (await witness.identify()).relate(plain)) === 'same') {
+      // A pipeline with a random part has never had a plain name, so that replay is another environment's.
+      if (!isOwn && isOfReplay(plain.identity))
+        return hasRandomPart(await this.scope(this.#pipeline)) ? null : PLAIN;
+      if (!isOwn || !this.#isGuarded) return PLAIN;
+      saved.set(PLAIN, plain);
     }
-    const hash = createHash('sha256').update(`${database.server} ${database.name}`).digest('hex');
-    return `${database.name.replaceAll(/[^\w-]/g, '_')}.${hash.slice(0, 8)}`;
+    saved.set(derived, await offsets.load(joinName(name, derived)));
+    // A listing is slow in a large Redis, and a user may be denied it.
+    const listed = listing ?? (isOwn ? await offsets.list().catch(unlessTransient) : null) ?? [];
+    for (const { pipeline, offset } of listed) {
+      const { bare, scope } = splitName(pipeline);
+      if (bare === name && derivedPartOf(scope) === derived) saved.set(scope, offset);
+    }
+    const found: { scope: string; evidence: Evidence }[] = [];
+    for (const [scope, offset] of saved) {
+      const evidence =
+        offset && (isOwn || !isOfReplay(offset.identity)) && (await readEvidence(witness, offset));
+      if (evidence) found.push({ scope, evidence });
+    }
+    const best = recognized(found)?.scope ?? null;
+    if (best !== null || isOwn || plain === null) return best;
+    // The plain name is another database's, and it may be the one that this pipeline's scope would give.
+    return hasRandomPart(await this.scope(this.#pipeline)) ? null : derived;
+  }
+
+  /** A reset leaves only the offset that it has replaced. */
+  async #plain(name: string): Promise<OffsetSeed | null> {
+    const { offsets } = this.#stores;
+    return (await offsets.load(name)) ?? (await offsets.replaced(name))?.offset ?? null;
+  }
+
+  async #derived(): Promise<string> {
+    return derivedScope(await this.#stores.witness.identify());
   }
 }
 
@@ -107,6 +215,11 @@ function scopeIn({ identity }: StoredCheckpoint): string {
   return identity[SCOPE_FIELD] ?? PLAIN;
 }
 
-function joined(name: string, scope: string): string {
-  return scope === PLAIN ? name : name + SEPARATOR + scope;
+function isTransient(error: unknown): boolean {
+  return !(error instanceof StrandlineError) || error.transient;
+}
+
+function unlessTransient(error: unknown): null {
+  if (isTransient(error)) throw error;
+  return null;
 }

@@ -3,6 +3,7 @@ import { formerDatabase, orphanedHistory, otherStore } from './rules/first-start
 import { foreignOffset, replacedOffset } from './rules/offset.js';
 import { physicalCopy } from './rules/physical-copy.js';
 import { unprovenReader } from './rules/pruning.js';
+import { offsetInUse, offsetOfAnotherServer, sharedName } from './rules/removal.js';
 import { sharedEnvironment } from './rules/shared-environment.js';
 import { awaitedReader, changedTable, copiedRows, otherTables } from './rules/starting-line.js';
 
@@ -17,10 +18,12 @@ const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
   force: [physicalCopy, replacedOffset],
   'take over': [physicalCopy],
   claim: [physicalCopy],
-  'first claim': [otherStore],
+  'first claim': [otherStore, sharedName],
   'first start': [orphanedHistory, formerDatabase],
   'starting line': [otherTables, changedTable, copiedRows],
   prune: [awaitedReader, unprovenReader],
+  erase: [offsetOfAnotherServer, sharedName],
+  remove: [offsetInUse],
 };
 
 /**

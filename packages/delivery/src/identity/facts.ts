@@ -8,6 +8,7 @@ import type {
   UrlDatabaseFacts,
 } from '@strandline/core';
 import type { Stored } from '../checkpoint/url-database.js';
+import type { SavedElsewhere } from '../config/config.js';
 
 /**
  * What the caller is about to do.
@@ -22,6 +23,8 @@ import type { Stored } from '../checkpoint/url-database.js';
  * - `first claim` precedes the first claim of the SQL store, and `first start` a start that has found no progress in either store.
  * - `starting line` is a start that is about to deliver the rows since a set-up.
  * - `prune` deletes rows that another pipeline may need.
+ * - `erase` is the step of `destroy` or `setup --reset` that erases the offset. After a refusal they keep it, and do the rest.
+ * - `remove` erases offsets by their stored names, without a database.
  */
 export type Intent =
   | 'read'
@@ -36,13 +39,15 @@ export type Intent =
   | 'first claim'
   | 'first start'
   | 'starting line'
-  | 'prune';
+  | 'prune'
+  | 'erase'
+  | 'remove';
 
 export interface Objection extends Hazard {
   /** Otherwise it is a warning. */
   readonly refuses: boolean;
   /** That of a refusal's error; `PIPELINE_IDENTITY` by default. */
-  readonly code?: 'PIPELINE_STORE_BEHIND' | 'PIPELINE_CONFIG';
+  readonly code?: 'PIPELINE_STORE_BEHIND' | 'PIPELINE_CONFIG' | 'PIPELINE_RUNNING';
   /** The failure that has kept a fact unknown. A refusal for that reason is transient. */
   readonly cause?: unknown;
   /** A refusal is recorded, and `wasRefused` from then on. */
@@ -124,6 +129,11 @@ export interface Facts {
   readonly reader: { readonly relation: Relation; readonly hasOffset: boolean } | null;
   /** The pruned outbox, and whether that pipeline must have an offset for it. */
   readonly pruning: { readonly outbox: string; readonly isNamed: boolean };
+
+  /** Null unless the offset has this database's identity, but another server seems to have saved it. */
+  readonly savedElsewhere: SavedElsewhere | null;
+  /** One of the stored names to remove whose offset an owner is saving. */
+  readonly nameInUse: string | null;
 }
 
 export interface ConfigFacts {

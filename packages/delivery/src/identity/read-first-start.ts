@@ -24,6 +24,7 @@ export function firstStartReaders(
         await store?.close();
       }
     },
+    savedElsewhere: () => environment?.savedElsewhere() ?? null,
     hasHistory: async () => ((await history?.store.state(name))?.spans.length ?? 0) > 0,
     async formerDatabases() {
       const found: FormerDatabase[] = [];

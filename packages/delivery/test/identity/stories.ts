@@ -49,6 +49,9 @@ export const OWN: Facts = {
 
   reader: { relation: 'reads', hasOffset: true },
   pruning: { outbox: 'shop.outbox', isNamed: false },
+
+  savedElsewhere: null,
+  nameInUse: null,
 };
 
 export type Story = [story: string, facts: Partial<Facts>, answers: string];

@@ -1,12 +1,14 @@
-import type { DatabaseIdentity } from '@strandline/core';
+import type { DatabaseIdentity, OffsetSeed, ServerTrace } from '@strandline/core';
 import { tableNameOf, TablePattern } from '@strandline/source-kit';
 import { DATABASE_PLACE, MYSQL_START_TIME, type MysqlClient } from '@strandline/sql';
 import { listMatching } from '../catalog/definitions.js';
+import { LogFiles } from '../catalog/log-files.js';
 import { readFacts, readLogin } from '../catalog/server.js';
 import type { MysqlConfig } from '../config/config.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import { sharesHistory, isHidden } from './whose-offset.js';
+import { compareFiles, parseLogPosition } from '../position/position.js';
 
 type InSession = <T>(operation: (sql: MysqlClient) => Promise<T>) => Promise<T>;
 
@@ -39,7 +41,18 @@ export async function identifyDatabase(
         return isThisServer && (await isGone(sql, new TablePattern(table, ''))) ? 'former' : 'other';
       });
     },
+    traceOf: (saved) => inSession((sql) => readTrace(sql, facts.server, saved)),
   };
+}
+
+/** The server keeps nothing for a reader. But its own binlog cannot end before a position that was read from it. */
+async function readTrace(sql: MysqlClient, server: string, { watermark }: OffsetSeed): Promise<ServerTrace> {
+  const position = parseLogPosition(watermark);
+  if (position?.server !== server) return { server: 'unknown', log: 'binlog' };
+  const files = await LogFiles.read(sql, server);
+  const file = files.names.at(-1) ?? '';
+  const isBeyond = compareFiles(position.at, { file, offset: files.sizeOf(file) ?? 0 }) > 0;
+  return { server: 'unknown', log: isBeyond ? 'none' : 'binlog' };
 }
 
 /** `SourceDatabase.runningServer`. A copy in a container can have its original's host name, port and ids, but starts at another time. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { DatabaseIdentity, SourceIdentity } from '@strandline/core';
+import type { DatabaseIdentity, OffsetSeed, ServerTrace, SourceIdentity } from '@strandline/core';
 import { DATABASE_PLACE, SERVER_START } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
@@ -8,7 +8,8 @@ import { readSlots } from '../catalog/slot.js';
 import { serverNameOf } from '../config/config.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
-import type { Connector } from '../connection/connection.js';
+import { withSession, type Connector } from '../connection/connection.js';
+import { formatLsn } from '../position/lsn.js';
 
 const NAME_LIMIT = 63;
 
@@ -26,7 +27,20 @@ export async function identifyDatabase(connector: Connector, sql: pg.Client): Pr
     // A renamed database takes its SQL store along, so it needs no recognition here.
     relate: ({ identity: { database, system } }) =>
       Promise.resolve(database !== name ? 'other' : system === server ? 'same' : 'former'),
+    traceOf: (saved) => withSession(connector, (session) => readTrace(connector, session, saved)),
   };
+}
+
+async function readTrace(connector: Connector, sql: pg.Client, saved: OffsetSeed): Promise<ServerTrace> {
+  const { slot: name, serverStart, readAt = '', timeline } = saved.identity;
+  const [started, slots] = [await readRunningServer(sql), await readSlots(sql)];
+  const slot = slots.find((one) => one.name === name && one.isInThisDatabase);
+  const isAtPosition = slot !== undefined && saved.watermark.startsWith(`${formatLsn(slot.confirmed)}:`);
+  const log = isAtPosition ? 'slot at position' : slot === undefined ? 'none' : 'slot';
+  if (serverStart === started) return { server: 'this', serverStart, log };
+  // Both times are ISO 8601 in UTC. A promoted standby has also run beside its primary, but has a new timeline.
+  const ranBeside = readAt > started && timeline === String((await inspectServer(connector, sql)).timeline);
+  return { server: ranBeside ? 'other' : 'unknown', serverStart, log };
 }
 
 /** `SourceDatabase.runningServer`. A physical copy differs from its original in little but the microsecond of its start. */

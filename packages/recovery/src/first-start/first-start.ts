@@ -108,6 +108,7 @@ export class FirstStart {
     if (hasOffset) return;
     this.#isFirst ||= owner === null;
     await checkBeginning(config, opening, { owner, ledger, lists, database }).catch(unlessBegun);
+    await config.environment?.settleName();
     if (this.#isPlanned)
       await planRowsSinceSetup(config, opening, () =>
         checkLineAgain(config, opening, { ledger, lists, database }),

@@ -1,10 +1,19 @@
 import {
   readPart,
+  type Logger,
   type PipelineResource,
   type RegisteredPipeline,
   type SourceResources,
 } from '@strandline/core';
-import { checkpointsOf, isOfReplay, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
+import {
+  checkpointsOf,
+  configFacts,
+  enforce,
+  isOfReplay,
+  judge,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
@@ -70,14 +79,29 @@ export async function planRemoval(
     resources.push(...records.map((one) => (clearsShared ? { ...one, shared: undefined } : one)));
   }
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
+  // The SQL store has the scope of these names, and its rows are removed before them.
+  const pinned = (some: readonly string[]): Promise<string[]> =>
+    Promise.all(some.map(async (one) => (await environment?.pinnedName(one)) ?? one));
+  const kept = await whyKept(config, log);
   for (const { name: replay, stored, shared } of replays) {
-    const resource = await offsetResource(offsets, `replay ${replay}`, stored);
-    if (resource !== null) resources.push({ ...resource, shared });
+    const resource = await offsetResource(offsets, `replay ${replay}`, await pinned(stored));
+    if (resource !== null) resources.push({ ...resource, shared: shared ?? kept });
   }
-  const state = await offsetResource(offsets, `pipeline ${name}`, names);
-  if (state !== null) resources.push(state);
+  const state = await offsetResource(offsets, `pipeline ${name}`, await pinned(names));
+  if (state !== null) resources.push({ ...state, shared: kept });
   // Several handlers can have one inbox.
   return [...new Map(resources.map((resource) => [resource.name, resource])).values()];
+}
+
+/** Undefined if the offset may be erased. */
+async function whyKept(config: PipelineConfig, log: Logger): Promise<string | undefined> {
+  const objections = await judge('erase', {
+    config: () => configFacts(config),
+    savedElsewhere: () => config.environment?.savedElsewhere() ?? null,
+  });
+  const refusal = objections.find(({ refuses }) => refuses);
+  if (refusal === undefined) enforce(objections, log);
+  return refusal && `${refusal.problem} ${refusal.remedy}`;
 }
 
 interface SavedReplay {

@@ -1,6 +1,6 @@
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
-import type { IdListStore } from '@strandline/core';
+import type { IdListStore, NotesOnce } from '@strandline/core';
 import type { FeatureGroup, GroupAccess } from '../database/group-access.js';
 import { createTables, tableName, type Namespace } from '../database/table-group.js';
 import { hashOf } from '../database/text.js';
@@ -32,7 +32,7 @@ function ddlOf(namespace: Namespace): string {
 }
 
 /** One row for each page, as compressed JSON. */
-export class SqlIdLists implements IdListStore {
+export class SqlIdLists implements IdListStore, NotesOnce {
   readonly #access: GroupAccess;
   readonly #table: string;
 
@@ -55,6 +55,12 @@ export class SqlIdLists implements IdListStore {
 
   setNote(pipeline: string, list: string, note: string): Promise<void> {
     return this.#set(pipeline, list, NOTE, Buffer.from(note));
+  }
+
+  async addNote(pipeline: string, list: string, note: string): Promise<void> {
+    const columns = ['pipeline_hash', 'page', 'list_name', 'data'];
+    const sql = this.#access.namespace.dialect.insertNew(this.#table, columns, 1);
+    await this.#access.run((session) => session.run(sql, [hashOf(pipeline), NOTE, list, Buffer.from(note)]));
   }
 
   async setPage(pipeline: string, list: string, page: number, ids: readonly string[]): Promise<void> {

@@ -1,0 +1,36 @@
+import type { Facts, Intent, Objection } from '../facts.js';
+
+/**
+ * A physical copy has the name of its original's offset in its SQL store. A reset deletes those rows, so the copy gets a name of its own
+ * without erasing that offset. After a failover to another address this leaves an unused offset, which is the smaller harm.
+ */
+export function offsetOfAnotherServer(_intent: Intent, { savedElsewhere }: Facts): Objection | null {
+  if (savedElsewhere?.canLeave !== true) return null;
+  return {
+    refuses: true,
+    problem: 'another server has saved it, and may still use it.',
+    remedy: `Only if that server is gone, run \`strandline offsets remove ${savedElsewhere.name}\``,
+  };
+}
+
+/** Without the random part of '0.7', servers from one machine image have one name for their offsets. */
+export function sharedName(_intent: Intent, facts: Facts): Objection | null {
+  if (facts.config.isGuarded || facts.savedElsewhere?.canLeave !== false) return null;
+  return {
+    refuses: false,
+    problem: `The offset ${facts.savedElsewhere.name} may be that of another server from the same machine image or disk.`,
+    remedy:
+      "If this is another environment, give it defaults: '0.7' or its own keyPrefix, and do not reset it before.",
+  };
+}
+
+export function offsetInUse(_intent: Intent, { nameInUse }: Facts): Objection | null {
+  if (nameInUse === null) return null;
+  return {
+    refuses: true,
+    code: 'PIPELINE_RUNNING',
+    problem: `The offset ${nameInUse} is still being saved.`,
+    remedy:
+      'Check the name with `strandline offsets list`. If it is the right one, stop all processes of that environment first.',
+  };
+}
