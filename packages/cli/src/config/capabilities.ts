@@ -3,12 +3,14 @@ import { CliError } from '../errors.js';
 
 const UPDATE = 'Update the strandline package that the config imports.';
 
-const unsupported = (feature: string) => (name: string) =>
-  new CliError(
-    'CLI_PIPELINE',
-    `Pipeline ${name} was defined with an older release, which does not support ${feature}.`,
-    UPDATE,
-  );
+export const unsupported =
+  (feature: string): ((name: string) => CliError) =>
+  (name: string) =>
+    new CliError(
+      'CLI_PIPELINE',
+      `Pipeline ${name} was defined with an older release, which does not support ${feature}.`,
+      UPDATE,
+    );
 
 const uninspectable = (name: string): CliError =>
   new CliError(

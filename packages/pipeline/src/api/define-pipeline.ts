@@ -46,6 +46,8 @@ import { findFormerOffset } from '../operations/former-offset.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
 import { PRUNED_REBUILDS, rebuildsNeedRows } from '../operations/pruned-rebuilds.js';
+import { offsetOfDroppedDatabase } from '../operations/stored-offsets/dropped-database.js';
+import { StoredOffsets } from '../operations/stored-offsets/stored-offsets.js';
 import { VerifyOperations } from '../operations/verify.js';
 import { EventStates } from '../operations/wait/event-states.js';
 import { Waiters, type WaitOptions, type WaitResult } from '../operations/wait/waiters.js';
@@ -185,11 +187,16 @@ class PipelineFacade extends LivePipeline implements Pipeline {
       await config.code.load({ pipeline: config.name, signal: context.signal, log: context.log });
       return (await Promise.all(config.code.parts.flatMap((parts) => inboxNeedsOf(parts) ?? []))).flat();
     };
+    const { signal, log } = context;
+    const storedOffsets = new StoredOffsets(config.environment?.sharedOffsets ?? config.offsets, context);
     return (
       options && {
         options,
         refuseCopy: () => context.identity.checkEnvironment('take over'),
         inboxNeeds,
+        storedOffsets,
+        offsetOfDroppedDatabase: () =>
+          offsetOfDroppedDatabase(config.source, storedOffsets, { pipeline: config.name, signal, log }),
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
         formerOffset: () => findFormerOffset(config),
         checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),

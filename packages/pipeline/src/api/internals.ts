@@ -3,12 +3,13 @@ import type { AnyPipelineOptions, LoadingPipelineOptions } from '@strandline/del
 import type { DestroyItem } from '../operations/destroy/destroy.js';
 import type { Reset } from '../operations/destroy/plan.js';
 import type { FormerOffsetView } from '../operations/former-offset.js';
+import type { StoredOffsets } from '../operations/stored-offsets/stored-offsets.js';
 import type { Pipeline } from './pipeline.js';
 
 /** Registered, because a config and a command may load different copies of this package. */
 export const INTERNALS: unique symbol = Symbol.for('strandline.internals');
 
-/** What `setup` and `testPipeline` need of a pipeline. It is not public. */
+/** What `setup`, `offsets` and `testPipeline` need of a pipeline. It is not public. */
 export interface PipelineInternals {
   /** As the user gave them. */
   readonly options: AnyPipelineOptions | LoadingPipelineOptions;
@@ -26,6 +27,10 @@ export interface PipelineInternals {
   checkFirstStart?(signal: AbortSignal): Promise<boolean>;
   /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. Since 0.7.0. */
   rehearseStart?(signal: AbortSignal): Promise<void>;
+  /** The offsets of every environment in the pipeline's store. Since 0.7.0. */
+  readonly storedOffsets?: Pick<StoredOffsets, 'list' | 'remove'>;
+  /** The stored name of the offset, if the server answers that the database is gone; otherwise null. Since 0.7.0. */
+  offsetOfDroppedDatabase?(): Promise<string | null>;
 }
 
 /** Undefined for a pipeline of an older release. */

@@ -4,6 +4,7 @@ import {
   type LogState,
   type Offset,
   type OffsetChange,
+  type OffsetStore,
   type Position,
   type ReplacedOffset,
 } from '@strandline/core';
@@ -303,6 +304,15 @@ export async function mustNotRun(
   const { name, offsets } = context;
   const { state } = context.lifecycle;
   if (!INACTIVE.has(state)) throw running(name, `is ${state} in this process`);
+  await mustNotBeReported(offsets, name, harmless);
+}
+
+/** Throws `PIPELINE_RUNNING` while a process that runs or stands by has a report under the name. */
+export async function mustNotBeReported(
+  offsets: Pick<OffsetStore, 'instances'>,
+  name: string,
+  harmless: readonly string[] = [],
+): Promise<void> {
   const active = (await offsets.instances.list(name)).filter(
     (report) => !INACTIVE.has(report.state) && !harmless.includes(report.state),
   );

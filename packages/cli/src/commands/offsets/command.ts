@@ -9,19 +9,25 @@ import { written } from '../../output/streams.js';
 import { change, type ChangeOptions } from './change.js';
 import { show } from './show.js';
 import { skip, type SkipCommandOptions } from './skip.js';
+import { list, remove, removeIfDropped } from './stored.js';
 
 const HELP = `
 Commands that change the offset show what will be redelivered or skipped, and ask for confirmation. They are refused while
 any process runs the pipeline or stands by. The previous offset is kept for undo.
 
 After reset, the pipeline starts as its source options specify for a first start. Server-side state is kept: if the
-replication slot still exists, the pipeline continues from it.
+replication slot still exists, the pipeline continues from it. If the server answers that the database no longer exists,
+reset does what remove does.
+
+remove cannot be undone. It watches the offset for 8 seconds, and is refused if a process saves it.
 ${LOG_TARGET_HELP}
 Exit codes:
   0    success
   1    failed, refused or not confirmed
   2    invalid arguments or config
 `;
+
+const WITHOUT_DATABASE = { allPipelines: true, checksEnvironment: true } as const;
 
 export function addOffsets(program: Command, runner: CommandRunner): void {
   const group = program
@@ -36,6 +42,12 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
   withJson(withPipeline(group.command('show')))
     .description('show the offset, the range of the log, and the offset that undo would restore')
     .action((options: PipelineOptions) => run(options, (context) => show(context, options)));
+
+  withJson(withPipeline(group.command('list')))
+    .description('list the offsets of all pipelines and environments in the offset store')
+    .action((options: PipelineOptions) =>
+      runner.run(options, WITHOUT_DATABASE, ({ streams }, pipelines) => list(pipelines, options, streams)),
+    );
 
   withForce(withYes(withJson(withPipeline(group.command('set')))))
     .description('move the offset: only events after this point will be delivered')
@@ -60,8 +72,23 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
   withForce(withYes(withJson(withPipeline(group.command('reset')))))
     .description('delete the offset, so that the pipeline starts as if it had never run')
     .action((options: ChangeOptions) =>
-      confirmed('Resetting the offset', options, (context) =>
-        change(context, options, (review) => context.client.reset(review, options)),
+      confirmed('Resetting the offset', options, (context, [pipeline]) =>
+        change(context, options, (review) => context.client.reset(review, options)).catch(
+          (error: unknown) => {
+            // An answer of no, or a failure to print the result, is final.
+            if (error instanceof CliError) throw error;
+            return removeIfDropped(pipeline, error, options, context.streams);
+          },
+        ),
+      ),
+    );
+
+  withYes(withJson(withPipeline(group.command('remove'))))
+    .description('erase a stored offset with its bookmarks and replays, without connecting to its database')
+    .argument('<name>', 'a whole name from offsets list')
+    .action((name: string, options: ChangeOptions) =>
+      runner.run(options, { ...WITHOUT_DATABASE, confirms: 'Removing an offset' }, ({ streams }, pipelines) =>
+        remove(pipelines, name, options, streams),
       ),
     );
 
