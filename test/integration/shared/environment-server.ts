@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
 import { runSql, type DatabaseKind, type Row } from '@strandline/test-kit';
 
@@ -13,14 +14,20 @@ export interface EnvironmentServer extends AsyncDisposable {
   slots(name: string): Promise<unknown[]>;
 }
 
-/** A private server with stock settings, on which the manual's names are free. The application's user is `app`. */
-export async function environmentServer(kind: DatabaseKind): Promise<EnvironmentServer> {
-  const server = await STARTS[kind]({ exclusive: true });
+/**
+ * A private server with stock settings, on which the manual's names are free. The application's user is `app`.
+ *
+ * @param persistTo a folder that keeps the data of a Postgres server, and may have that of an earlier one
+ */
+export async function environmentServer(kind: DatabaseKind, persistTo?: string): Promise<EnvironmentServer> {
+  const isNew = persistTo === undefined || readdirSync(persistTo).length === 0;
+  const server = await STARTS[kind]({ exclusive: true, ...(persistTo !== undefined && { persistTo }) });
   const isPostgres = kind === 'postgres';
-  await runSql(
-    server.url,
-    isPostgres ? "create role app login password 'secret'" : "create user app identified by 'secret'",
-  );
+  if (isNew)
+    await runSql(
+      server.url,
+      isPostgres ? "create role app login password 'secret'" : "create user app identified by 'secret'",
+    );
   /** As the administrator, unless a user is given. */
   const url = (database: string, username?: string) =>
     Object.assign(new URL(server.url), { pathname: database }, username && { username, password: 'secret' })

@@ -1147,21 +1147,21 @@ const projections: readonly Mutation[] = [
 const environments: readonly Mutation[] = [
   {
     name: 'databases of one name share an offset',
-    file: 'delivery/environment/offset-names.js',
+    file: 'delivery/environment/scope.js',
     line: 'hash.slice(0, 8)',
     becomes: "''",
   },
   {
     name: 'any database adopts an offset from before defaults',
     file: 'delivery/environment/offset-names.js',
-    line: "(await database.relate(plain)) === 'same'",
+    line: "(await (await witness.identify()).relate(plain)) === 'same'",
     becomes: 'true',
   },
   {
     name: 'no database adopts an offset from before defaults',
     file: 'delivery/environment/offset-names.js',
-    line: "(await database.relate(plain)) === 'same'",
-    becomes: 'false',
+    line: 'identity[SCOPE_FIELD] ?? PLAIN',
+    becomes: "identity[SCOPE_FIELD] ?? 'new'",
   },
   {
     name: 'a first start skips the rows since the set-up',
@@ -1256,6 +1256,40 @@ const copies: readonly Mutation[] = [
     line: 'databaseOf(this.#config.source)?.address',
     becomes: 'undefined',
   },
+  },
+];
+
+const images: readonly Mutation[] = [
+  {
+    name: 'a new name has no random part',
+    file: 'delivery/environment/scope.js',
+    line: "randomBytes(4).toString('hex')",
+    becomes: "'0'",
+  },
+  {
+    name: 'a process keeps its own name when another has stored one first',
+    file: 'delivery/environment/scope-record.js',
+    line: '(await this.#note(pipeline, derived)) ?? this.add(pipeline, derived, scope)',
+    becomes: 'scope',
+  },
+  {
+    name: 'a provisional name is kept',
+    file: 'delivery/environment/offset-names.js',
+    line: '(await this.#askStore(name)) ?? found',
+    becomes: 'found',
+  },
+  {
+    name: 'the identity alone makes an offset our own',
+    file: 'delivery/environment/offset-names.js',
+    line: 'recognized(found)?.scope',
+    becomes: 'found[0]?.scope',
+  },
+  {
+    name: 'an offset is not found without the SQL store',
+    file: 'delivery/environment/offset-names.js',
+    line: 'recognized(found)?.scope',
+    becomes: 'null',
+  },
 ];
 
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
@@ -1269,4 +1303,5 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   environments,
   moves,
   copies,
+  images,
 };

@@ -1,6 +1,7 @@
 /** Each is loaded when it is played, so that the first four run in a tree without the packages `recovery` and `pipeline`. */
 export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
+  images: async () => (await import('./environments/images.js')).images,
   environments: async () => (await import('./environments/environments.js')).environments,
   moves: async () => (await import('./environments/moves.js')).moves,
   setups: async () => (await import('./environments/setups.js')).setups,

@@ -14,6 +14,16 @@ test(
   },
 );
 
+test(
+  `servers from one image keep their offsets apart, and notice a lost SQL store (${String(SHORT_RUN.images)} schedules)`,
+  { timeout: 240_000 },
+  async () => {
+    const figures = await simulate('images', '--seed', String(testSeed), '--runs', String(SHORT_RUN.images));
+    expect(violations('images', figures)).toEqual([]);
+    expect(figures.seen['refusals']).toBe(2 * SHORT_RUN.images);
+  },
+);
+
 test('the regression schedules pass', async () => {
   const { runs, broken } = await simulate('environments', '--found');
   expect(broken).toEqual([]);

@@ -21,6 +21,7 @@ describe.each([
   { name: 'environments', runs: 60 },
   { name: 'moves', runs: 30 },
   { name: 'copies', runs: 60 },
+  { name: 'images', runs: 60 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(

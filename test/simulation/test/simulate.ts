@@ -19,6 +19,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   environments: 100,
   moves: 30,
   copies: 8,
+  images: 40,
 };
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {
