@@ -231,4 +231,4 @@ export {
 } from './source-database.js';
 export { isRouteRefusal, routeCheckOf, setRouteCheck, type RouteCheck } from './route-check.js';
 export { markAsSharing, MAX_SHARED, sharingOf, type SharedCall, type Sharing } from './sharing.js';
-export { stamped, type StampedOutbox, type TableStamp } from './stamped-outbox.js';
+export type { StampedOutbox, TableStamp } from './stamped-outbox.js';

@@ -1,5 +1,3 @@
-import type { OutboxReader } from './outbox-reader.js';
-
 /* What the outbox readers of `postgres()` and `mysql()` offer beyond the port, for a set-up and a first start. It is not public. */
 
 /** One outbox table as it is now. */
@@ -26,13 +24,4 @@ export interface StampedOutbox {
   dates(ids: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** An `insertion` scan that reads all tables in one snapshot. */
   snapshot(): AsyncIterable<readonly string[]>;
-}
-
-/** A user's wrapper of a source may have only the methods of the port. Its tables and rows then have no stamps and dates. */
-export function stamped(outbox: OutboxReader & Partial<StampedOutbox>): StampedOutbox {
-  return {
-    stamps: async () => (await outbox.stamps?.()) ?? [],
-    dates: async (ids) => (await outbox.dates?.(ids)) ?? new Map(),
-    snapshot: () => outbox.snapshot?.() ?? outbox.scan('insertion'),
-  };
 }

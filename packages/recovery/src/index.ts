@@ -59,4 +59,4 @@ export type {
 export { checkFirstStart } from './first-start/checks.js';
 export { countUnread } from './repair/unread-ids.js';
 export { recordSetup, type RecordedSetup } from './first-start/setup-record.js';
-export { stopAwaiting } from './first-start/starting-line.js';
+export { stopAwaiting } from './ledger/starting-line.js';

@@ -22,7 +22,7 @@ import {
 } from '@strandline/delivery';
 import { FirstStart } from './first-start/first-start.js';
 import { warnOfInactivePipelines } from './first-start/inactive-pipelines.js';
-import { removeSetup } from './first-start/starting-line.js';
+import { removeSetup } from './ledger/starting-line.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';

@@ -17,7 +17,7 @@ Neon follow the vendors' documentation, and are tested only on local imitations.
 `;
 
 const HEADINGS = {
-  Pipeline: /^(pipeline|threads|init)-/,
+  Pipeline: /^(pipeline|threads|init|setup)-/,
   Postgres: /^postgres-/,
   'MySQL and MariaDB': /^mysql-/,
   Kafka: /^kafka-/,

@@ -1180,7 +1180,7 @@ const setups: readonly Mutation[] = [
   },
   {
     name: 'a repeated set-up moves the line',
-    file: 'recovery/first-start/starting-line.js',
+    file: 'recovery/ledger/starting-line.js',
     line: 'note?.wasEmpty === true ? note : ledger.get(LINE)',
     becomes: 'ledger.get(LINE)',
   },

@@ -21,7 +21,7 @@ import type { Ledger } from '../ledger/ledger.js';
 import { SET_UP, type StartingLine } from '../ledger/records.js';
 import { beganEmpty } from '../repair/baseline.js';
 import { checkRowsSinceSetup } from './rows-since-setup.js';
-import { lineIn, readIfPresent, unseenTables, type Database } from './starting-line.js';
+import { lineIn, readIfPresent, unseenTables, type Database } from '../ledger/starting-line.js';
 import { changeSince, rowDatedBefore } from './table-changes.js';
 
 /* Reads the facts of a first start under `defaults`. A start, `doctor` and `setup` all get their verdict here. */

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import {
   isUndeliverable,
   keyChecksumOf,
-  stamped,
   UNDELIVERABLE_CHECKSUM,
   type OutboxReader,
   type Source,
@@ -11,6 +10,7 @@ import {
 import { checksumOf, identify } from '@strandline/delivery';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import type { SampledRow } from '../ledger/records.js';
+import { stamped } from './stamped.js';
 
 /*
  * A line lists ids, so a new row that takes a listed id would be skipped. Reading every row would make a set-up slow, so it keeps the

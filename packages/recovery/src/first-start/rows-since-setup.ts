@@ -18,7 +18,7 @@ import { readIds } from '../repair/unread-ids.js';
 import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from '../verify/context.js';
-import { amendLine, lineIn } from './starting-line.js';
+import { amendLine, lineIn } from '../ledger/starting-line.js';
 
 /** Ids for each read of rows. */
 const PAGE = 500;

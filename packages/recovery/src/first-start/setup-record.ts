@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import {
-  stamped,
   StrandlineError,
   type DeadLetterStore,
   type IdListStore,
@@ -21,7 +20,8 @@ import {
   removeSetup,
   unseenTables,
   type Database,
-} from './starting-line.js';
+} from '../ledger/starting-line.js';
+import { stamped } from './stamped.js';
 
 /** Ids in each page of the list. */
 const PAGE = 10_000;

@@ -1,7 +1,8 @@
-import { stamped, type OutboxReader, type Source } from '@strandline/core';
+import type { OutboxReader, Source } from '@strandline/core';
 import type { TableChange } from '@strandline/delivery';
 import type { StartingLine } from '../ledger/records.js';
 import { compareSample, mappingOf } from './row-sample.js';
+import { stamped } from './stamped.js';
 
 /* What has happened to the outbox since a set-up. `decide` judges these facts. */
 

@@ -12,7 +12,7 @@ import {
   type StoredOwner,
 } from '@strandline/core';
 import { isOfReplay, progressOf } from '@strandline/delivery';
-import { awaitedPipelines, type AwaitedPipeline } from '../first-start/starting-line.js';
+import { awaitedPipelines, type AwaitedPipeline } from '../ledger/starting-line.js';
 import { HistoryNotes } from '../history/notes.js';
 
 export interface KnownPipeline {

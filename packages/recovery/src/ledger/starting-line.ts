@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { StrandlineError, type IdListStore, type OffsetSeed, type SourceDatabase } from '@strandline/core';
-import { Ledger, PagedList } from '../ledger/ledger.js';
-import { AWAITED, BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from '../ledger/records.js';
+import { Ledger, PagedList } from './ledger.js';
+import { AWAITED, BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from './records.js';
 
 /*
  * A set-up draws a starting line: the first start delivers every row of the outbox that the line does not list, and then the log. It
