@@ -1256,7 +1256,6 @@ const copies: readonly Mutation[] = [
     line: 'databaseOf(this.#config.source)?.address',
     becomes: 'undefined',
   },
-  },
 ];
 
 const images: readonly Mutation[] = [

@@ -26,7 +26,7 @@ export const CONFIGURED: Pick<SourceDatabase, 'kind' | 'settings'> = {
 };
 
 interface SiteOptions {
-  readonly defaults?: '0.7';
+  readonly defaults?: '0.6' | '0.7';
   readonly source?: RecoverySource;
   readonly database?: Partial<SourceDatabase>;
 }
