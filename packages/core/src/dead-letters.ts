@@ -276,8 +276,12 @@ export interface DeadLetterStore {
    * `migrate` and `diagnose` cover its tables.
    */
   history?(use: 'required' | 'if-present'): HistoryStore;
-  /** Lists of ids for `verify`, closed with this store. Once it is called, `migrate` and `diagnose` cover their table. */
-  idLists?(): IdListStore;
+  /**
+   * Lists of ids for `verify`, closed with this store. Once it is called, `migrate` and `diagnose` cover their table.
+   *
+   * @param use `if-present` only reads the lists of other pipelines, so `migrate` need not create their table
+   */
+  idLists?(use?: 'if-present'): IdListStore;
   /**
    * Replaces the log position of dead letters, given by their ids, when the pipeline moves to another log. That log may reuse
    * ids and transaction ids, so no event counts as a repetition of these dead letters afterwards.

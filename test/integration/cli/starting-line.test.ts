@@ -3,7 +3,15 @@ import { startRedis } from '@strandline/servers';
 import { runSql, TestLog, waitUntil } from '@strandline/test-kit';
 import { createConnection } from 'mysql2/promise';
 import pg from 'pg';
-import { definePipeline, mysql, postgres, redisOffsets, setup, type OutboxEvent } from 'strandline';
+import {
+  deadLetters,
+  definePipeline,
+  mysql,
+  postgres,
+  redisOffsets,
+  setup,
+  type OutboxEvent,
+} from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
@@ -71,7 +79,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     const ask = (...args: string[]) =>
       folder.ask(args, { STRANDLINE_DATABASE_URL: url, DATABASE_URL: at.url(name) });
     return {
-      ...{ sql, log, define, configure, ask },
+      ...{ sql, log, define, configure, ask, url },
       pay: (...amounts: number[]) => at.pay(name, ...amounts),
       /** Writes events that are dated long ago. */
       seed: (...amounts: number[]) =>
@@ -490,5 +498,21 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       async () => (await shop.sql('select id from outbox')).length === 0,
     );
     expect(got).toEqual(end === 'starts' ? ['2', 'mail 2'] : ['2']);
+  });
+
+  test('a pruner without a history waits for it too', async () => {
+    const shop = await environment('plain');
+    const schema = isPostgres ? 'strandline' : 'strandline_plain';
+    const prune = { keep: 0, every: 100 };
+    await shop.setUp({ name: 'pruner', defaults: '0.6', prune });
+    await shop.setUp({ name: 'mail' });
+    const store = deadLetters({ [sourceName]: { url: shop.url }, schema });
+    const pruner = shop.define({ name: 'pruner', defaults: undefined, deadLetters: store, prune });
+    await pruner.start();
+    await shop.pay(1);
+    await waitUntil('mail holds it back', () =>
+      (pruner.status().prune?.heldBack ?? []).some(({ who }) => who === 'pipeline mail'),
+    );
+    expect(await shop.sql('select id from outbox')).toHaveLength(1);
   });
 });

@@ -62,6 +62,7 @@ export class Pruning {
       history: this.#history,
       keyMappings: deadLetters?.keyMappings?.(),
       lists: options.history && deadLetters?.idLists?.(),
+      setups: deadLetters?.idLists?.(options.history ? undefined : 'if-present'),
     };
     this.#registry = new PipelineRegistry(stores, this.#names);
   }

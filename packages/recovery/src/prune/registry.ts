@@ -35,6 +35,8 @@ export interface RegistryStores {
   readonly keyMappings?: KeyMappingStore | undefined;
   /** Only if the pruning pipeline records a history. */
   readonly lists?: IdListStore | undefined;
+  /** The same lists for any pruner. Without a history their table may be missing, and then no pipeline is set up. */
+  readonly setups?: IdListStore | undefined;
 }
 
 /**
@@ -69,7 +71,7 @@ export class PipelineRegistry {
 
   /** The pipelines that are set up. Ask before the others: a first start saves its offset, and then removes its line. */
   async awaited(): Promise<readonly AwaitedPipeline[]> {
-    return this.#stores.lists === undefined ? [] : awaitedPipelines(this.#stores.lists);
+    return this.#stores.setups === undefined ? [] : awaitedPipelines(this.#stores.setups);
   }
 
   /** The servers that a pipeline has read from, as far as they are known. */

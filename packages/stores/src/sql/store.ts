@@ -177,8 +177,9 @@ export class SqlDeadLetters implements DeadLetterStore {
     return (this.#history ??= new SqlHistory(database.open(HISTORY_GROUP), database.open(HISTORY_GROUP)));
   }
 
-  idLists(): IdListStore {
-    return new SqlIdLists(this.#database.use(ID_LIST_GROUP));
+  idLists(use?: 'if-present'): IdListStore {
+    const database = this.#database;
+    return new SqlIdLists(use === undefined ? database.use(ID_LIST_GROUP) : database.open(ID_LIST_GROUP));
   }
 
   /** The order of a key's dead letters does not depend on their log positions. */
