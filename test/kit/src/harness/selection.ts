@@ -147,6 +147,19 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/orms/project-life',
     tests: ['a project with Prisma on postgres', 'a project with Prisma on mysql'],
   },
+  'the starting line': {
+    file: 'integration/cli/starting-line',
+    tests: ['on postgres a set-up beside existing rows lets the first start deliver'],
+  },
+  'a dropped preview': { file: 'integration/cli/offset-names', tests: ['on mysql a dropped preview'] },
+  'a physical copy': {
+    file: 'integration/failover/physical-copy',
+    tests: ['on postgres the printed command declares a failover'],
+  },
+  'a moved database': {
+    file: 'integration/versions/moved-database',
+    tests: ['on Postgres two dumps in a row'],
+  },
   groups: {
     file: 'integration/delivery/groups',
     tests: ["postgres: with the config of init and groups one tenant's outage"],
