@@ -94,9 +94,12 @@ it('an id is looked up in its own table, whatever colons it has', async () => {
     scan: () => expect.unreachable(),
     orderValues: () => expect.unreachable(),
     sizes: () => expect.unreachable(),
+    stamps: () => expect.unreachable(),
+    dates: () => expect.unreachable(),
   });
   const session = new CombinedSession({
     table: '',
+    inSnapshot: () => expect.unreachable(),
     tables: () =>
       Promise.resolve(
         new Map([

@@ -106,7 +106,7 @@ describe('events that are written in a replay', () => {
   ])("%s: fails under defaults: '0.7', and writes nothing", async (_, options) => {
     const shop = await Shop.after({ ...options, ...guarded() });
     const run = vi.spyOn(EXECUTOR, 'run');
-    onTestFinished(() => void run.mockRestore());
+    onTestFinished(() => void vi.restoreAllMocks());
     await expect(shop.replay()).rejects.toThrow('Put the call under if (!ctx.replay)');
     expect(run).not.toHaveBeenCalled();
     expect(shop.pipeline.details().mistakes ?? []).toEqual([]);

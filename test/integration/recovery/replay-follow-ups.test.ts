@@ -112,7 +112,7 @@ test("under defaults: '0.7' a rebuild stops at a follow-up event, and finishes o
   const write: Write = async ({ replay }) => {
     if (!(isGuarded && replay)) await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
   };
-  const pipeline = await pipelines.start(database.handler(counting(write)) as never, {
+  const pipeline = await pipelines.start(database.handler(counting(write)), {
     defaults: '0.7',
     deadLetters: deadLetters({ postgres: { url: database.url } }),
     onReplayStart: () => undefined,

@@ -70,7 +70,7 @@ export function storeReaders(config: ProgressConfig, { signal, log }: ReadContex
 
 /** Gives the failure of a server as the fact. */
 export function unavailable(error: unknown): StrandlineError {
-  if (error instanceof StrandlineError) return error;
+  if (error instanceof StrandlineError) return error as StrandlineError;
   throw error;
 }
 

@@ -22,7 +22,11 @@ const ownedBy = (
   ofOffset: object = { urlDatabase, checkpoint: '1.1' },
 ): Facts['stored'] => ({
   saved: offset({ ...ofOffset }),
-  owner: { epoch: 1, checkpoint: { id: '1.1', follows: null, watermark: '1', identity: { urlDatabase } } },
+  owner: {
+    pipeline: 'orders',
+    epoch: 1,
+    checkpoint: { id: '1.1', follows: null, watermark: '1', identity: { urlDatabase } },
+  },
 });
 
 const mismatch = (mayHaveMoved: boolean): Partial<Facts> => ({

@@ -193,7 +193,7 @@ export class SetupWorld {
           },
           (error: unknown) => {
             if (error instanceof StrandlineError && error.code !== 'INVARIANT') resolve(false);
-            else reject(error);
+            else reject(error instanceof Error ? error : new Error(String(error)));
           },
         );
       });
