@@ -99,7 +99,7 @@ export const limits: readonly Found[] = [
   {
     name: 'a call to the store fails during a deletion by pruning',
     scenario: scenario(
-      8,
+      1,
       { log: 'binlog', payloads: true, failingCalls: 0.02 },
       {
         commits: rounds.map((at) => commit(at, 'a')),

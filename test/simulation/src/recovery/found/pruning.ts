@@ -112,7 +112,7 @@ export const pruning: readonly Found[] = [
       { log: 'binlog', sharedStore: true, expires: true },
       {
         commits: [commit(477, 'c')],
-        faults: [{ at: 2593, kind: 'prepared failover', down: 0, lag: 150 }],
+        faults: [{ at: 2601, kind: 'prepared failover', down: 0, lag: 150 }],
         commands: [
           { at: 464, kind: 'verify' },
           { at: 1791, kind: 'verify' },
