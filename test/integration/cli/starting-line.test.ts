@@ -256,6 +256,24 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       await shop.delivers([1, 2, 3, 4], snapshot);
     });
 
+    test('stops it if the counter was set back to the middle of many rows', async () => {
+      const shop = await environment('setback');
+      const values = Array.from({ length: 900 }, () => "('a', '{}')").join();
+      await shop.sql(`insert into outbox (aggregate_id, payload) values ${values}`);
+      await shop.setUp();
+      await shop.sql('delete from outbox where id <= 100 or id > 400');
+      await shop.pay(1);
+      expect((await shop.ask('setup')).code).toBe(0);
+      await shop.sql(
+        'delete from outbox where id > 400',
+        isPostgres
+          ? "select setval(pg_get_serial_sequence('outbox', 'id'), 400)"
+          : 'alter table outbox auto_increment = 401',
+      );
+      await shop.pay(2);
+      expect(await shop.refusal()).toContain('Another row has taken the id 401');
+    });
+
     test('stops it if the table was replaced, and a confirmation keeps the line', async () => {
       const shop = await drawn('replaced');
       await shop.recreate();
@@ -507,7 +525,13 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await shop.setUp({ name: 'pruner', defaults: '0.6', prune });
     await shop.setUp({ name: 'mail' });
     const store = deadLetters({ [sourceName]: { url: shop.url }, schema });
-    const pruner = shop.define({ name: 'pruner', defaults: undefined, deadLetters: store, prune });
+    const pruner = shop.define({
+      name: 'pruner',
+      defaults: undefined,
+      deadLetters: store,
+      prune,
+      source: { start: 'now' },
+    });
     await pruner.start();
     await shop.pay(1);
     await waitUntil('mail holds it back', () =>

@@ -19,7 +19,7 @@ import {
 import { listsOf } from '../history/notes.js';
 import type { Ledger } from '../ledger/ledger.js';
 import { SET_UP, type StartingLine } from '../ledger/records.js';
-import { beganEmpty } from '../repair/baseline.js';
+import { beganEmpty, idsOf } from '../repair/baseline.js';
 import { checkRowsSinceSetup } from './rows-since-setup.js';
 import { lineIn, readIfPresent, unseenTables, type Database } from '../ledger/starting-line.js';
 import { changeSince, rowDatedBefore } from './table-changes.js';
@@ -120,15 +120,15 @@ function readersOf(config: PipelineConfig, opening: Opening, { ledger, lists, da
   return {
     ...firstStartReaders(config, (pipeline) => beganEmpty(lists, pipeline)),
     isConfirmedNew: () => note !== null && unseenTables(note, database).length === 0,
-    ...(line && lineReaders(config, opening, line, database)),
+    ...(line && lineReaders(config, opening, line, { database, lists })),
   };
 }
 
 function lineReaders(
-  { source }: PipelineConfig,
+  { name, source }: PipelineConfig,
   opening: Opening,
   line: StartingLine,
-  database: Database,
+  { database, lists }: Omit<Stores, 'ledger'>,
 ): Readers {
   const open = async (): Promise<OutboxReader> => {
     const outbox = await source.outbox(opening);
@@ -147,7 +147,7 @@ function lineReaders(
       if (found === undefined) return null;
       const outbox = await open();
       try {
-        return await changeSince(line, outbox, source);
+        return await changeSince(line, outbox, source, (list) => idsOf(lists, name, list));
       } finally {
         await outbox.close();
       }

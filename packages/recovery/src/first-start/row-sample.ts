@@ -105,3 +105,30 @@ export async function compareSample(
     }
   return found;
 }
+
+/**
+ * A listed id that a new row has taken although no sampled row shows it. Suppose that the line lists 1 to 9,000, the rows above 5,000 are
+ * deleted, and the counter is set back. The newest row, 5,001, then has a listed id, and is dated after all sampled rows.
+ *
+ * @param at the time of the set-up
+ */
+export async function reusedBelowSample(
+  outbox: OutboxReader,
+  sample: readonly SampledRow[],
+  { at, stamps }: { readonly at: number; readonly stamps: readonly Pick<TableStamp, 'idPrefix'>[] },
+  listed: AsyncIterable<readonly string[]>,
+): Promise<string | null> {
+  const edges = new Edges(stamps);
+  for await (const _page of edges.of(stamped(outbox).snapshot()));
+  const newest = Math.max(at, ...sample.map(({ date }) => date ?? 0));
+  // Other ids do not come from a counter, and their sample need not have the newest rows.
+  const counted = edges.ids.filter((id) => /(^|:)\d+$/.test(id));
+  const dates = [...(await stamped(outbox).dates(counted))];
+  const late = new Set(dates.flatMap(([id, date]) => (date > newest ? id : [])));
+  if (late.size === 0) return null;
+  for await (const ids of listed) {
+    const reused = ids.find((id) => late.has(id));
+    if (reused !== undefined) return reused;
+  }
+  return null;
+}

@@ -1,7 +1,7 @@
 import type { OutboxReader, Source } from '@strandline/core';
 import type { TableChange } from '@strandline/delivery';
 import type { StartingLine } from '../ledger/records.js';
-import { compareSample, mappingOf } from './row-sample.js';
+import { compareSample, mappingOf, reusedBelowSample } from './row-sample.js';
 import { stamped } from './stamped.js';
 
 /* What has happened to the outbox since a set-up. `decide` judges these facts. */
@@ -14,6 +14,7 @@ export async function changeSince(
   { found, existing }: StartingLine,
   outbox: OutboxReader,
   source: Pick<Source, 'keyMapping'>,
+  idsIn: (list: string) => AsyncIterable<readonly string[]>,
 ): Promise<TableChange | null> {
   if (found === undefined) return null;
   const before = new Map(found.stamps.map((stamp) => [stamp.table, stamp]));
@@ -32,6 +33,14 @@ export async function changeSince(
     existing?.mapping === mappingOf(source),
   );
   if (reused[0] !== undefined) return { kind: 'reused id', id: reused[0] };
+  if (
+    existing !== undefined &&
+    existing.rows > existing.sample.length &&
+    kept.length < existing.sample.length
+  ) {
+    const id = await reusedBelowSample(outbox, existing.sample, found, idsIn(existing.list));
+    if (id !== null) return { kind: 'reused id', id };
+  }
   // A table that was only rebuilt, as by `VACUUM FULL` or `ALTER TABLE`, still has its rows.
   const replaced = tables.find(
     ({ now, then }) =>
