@@ -3,6 +3,8 @@ import {
   declareFailover,
   inOperation,
   PipelineError,
+  problemOf,
+  SILENT_LOG,
   Tasks,
   type OperationsContext,
   type PipelineConfig,
@@ -11,6 +13,7 @@ import {
   acceptReformatted,
   asGap,
   CHANGED_IDS,
+  checkFirstStart,
   Comparison,
   distinct,
   HistoryNotes,
@@ -176,6 +179,8 @@ export class VerifyOperations {
       const context = await openContext(config, signal, log);
       try {
         return await work(context);
+      } catch (error) {
+        throw await withFirstStart(error, config, signal);
       } finally {
         await context.outbox.close();
       }
@@ -209,4 +214,14 @@ async function remainingDoubts(
   for (const { name, endsAt } of gaps)
     await notes.setGap(name, { isAccepted: true, ...(endsAt !== undefined && { endsAt }) });
   return [];
+}
+
+/** A database that has moved without its SQL store has no offset, and setting one would lead nowhere. A first start knows the way out. */
+async function withFirstStart(error: unknown, config: PipelineConfig, signal: AbortSignal): Promise<unknown> {
+  if (!(error instanceof PipelineError) || error.code !== 'VERIFY_UNAVAILABLE') return error;
+  const refusal = await checkFirstStart(config, SILENT_LOG, { signal }).catch((cause: unknown) => cause);
+  if (!(refusal instanceof PipelineError) || refusal.transient) return error;
+  return new PipelineError(error.code, `${problemOf(error)} ${problemOf(refusal)}`, refusal.remedy, {
+    cause: refusal,
+  });
 }
