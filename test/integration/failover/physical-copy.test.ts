@@ -131,6 +131,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     const exported = async () => (await live.ask('offsets', 'export')).stdout.replace(/.*exportedAt.*/, '');
     const before = await exported();
     await staging.refusal();
+    await waitUntil("status says that the position is production's", async () =>
+      /another server's[^]*keyPrefix/.test((await staging.ask('status', '--json')).stdout),
+    );
     for (const command of [
       'offsets reset --force --yes',
       'offsets set now --yes',

@@ -2,8 +2,9 @@ import {
   NO_CONTROLS,
   type Bookmark,
   type Controls,
-  type InstanceReport,
   type DeadLetterCounts,
+  type Hazard,
+  type InstanceReport,
   type LogState,
   type Offset,
   type OffsetStore,
@@ -32,6 +33,8 @@ export interface PipelineSnapshot {
   readonly offset: QueryResult<Offset | null>;
   /** Null or absent unless the database is known to have moved, or to be a copy. */
   readonly former?: FormerOffsetView | null;
+  /** Null or absent unless another server has saved the offset. */
+  readonly otherServer?: Hazard | null;
   readonly instances: QueryResult<readonly InstanceReport[]>;
   readonly bookmarks: QueryResult<readonly Bookmark[]>;
   readonly controls: QueryResult<Controls>;
@@ -47,17 +50,19 @@ export interface PipelineSnapshot {
 /** Queries the offset store, the source and the dead-letter table concurrently. Read-only. */
 export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot> {
   const { name, offsets, source, deadLetters } = pipeline;
-  const [offset, instances, bookmarks, controls, log, letters, parked, waiting, former] = await Promise.all([
-    query(() => offsets.load(name), OFFSETS_TIMEOUT),
-    query(() => offsets.instances.list(name), OFFSETS_TIMEOUT),
-    query(() => offsets.bookmarks.list(name), OFFSETS_TIMEOUT),
-    query(() => controlsOf(offsets, name), OFFSETS_TIMEOUT),
-    query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
-    deadLetters === null ? null : query(() => deadLetters.counts()),
-    query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),
-    query(async () => deadLetters?.waitingKeys?.()),
-    query(async () => internalsOf(pipeline)?.formerOffset?.()),
-  ]);
+  const [offset, instances, bookmarks, controls, log, letters, parked, waiting, former, otherServer] =
+    await Promise.all([
+      query(() => offsets.load(name), OFFSETS_TIMEOUT),
+      query(() => offsets.instances.list(name), OFFSETS_TIMEOUT),
+      query(() => offsets.bookmarks.list(name), OFFSETS_TIMEOUT),
+      query(() => controlsOf(offsets, name), OFFSETS_TIMEOUT),
+      query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
+      deadLetters === null ? null : query(() => deadLetters.counts()),
+      query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),
+      query(async () => deadLetters?.waitingKeys?.()),
+      query(async () => internalsOf(pipeline)?.formerOffset?.()),
+      query(async () => internalsOf(pipeline)?.otherServer?.(), OFFSETS_TIMEOUT),
+    ]);
   const parkedKeys = valueOf(parked) ?? null;
   const stored = valueOf(waiting) ?? null;
   return {
@@ -65,6 +70,7 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
     at: Date.now(),
     offset,
     former: valueOf(former) ?? null,
+    otherServer: valueOf(otherServer) ?? null,
     instances,
     bookmarks,
     controls,

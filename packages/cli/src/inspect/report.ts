@@ -118,7 +118,7 @@ export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
   const problemDetails = problemsOf({
     ...process,
     details,
-    stores: storeFactsOf(rest, log?.isOwned === true),
+    stores: { ...storeFactsOf(rest, log?.isOwned === true), otherServer: snapshot.otherServer },
   }).map((one) => ({ ...one, action: withFlags(one.action, flags) }));
   const problems = problemDetails
     .filter(({ severity }) => severity !== 'info')

@@ -1,3 +1,4 @@
+import type { Hazard } from '@strandline/core';
 import { byReplay, entryKey } from '../state/replay-holds.js';
 import { keyArgument } from '../support/shell-word.js';
 import { groupProblems } from './group-problems.js';
@@ -40,6 +41,8 @@ export interface StoreFacts {
   readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
   /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
   readonly former?: { readonly pipeline: string; readonly name: string; readonly hasCheckpoint: boolean };
+  /** The offset was saved from another server, of which this one may be a physical copy. */
+  readonly otherServer?: Hazard | null | undefined;
   readonly failures: readonly { readonly process: string; readonly error: string | null }[];
   readonly hasUnreadableOwner: boolean;
   /** Such as `partitions 2-3`. */
@@ -140,7 +143,7 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
 }
 
 function* storeProblems(stores: StoreFacts): Generator<Found> {
-  const { errors, failures, noOwner, former, hasUnreadableOwner, unownedPartitions } = stores;
+  const { errors, failures, noOwner, former, otherServer, hasUnreadableOwner, unownedPartitions } = stores;
   for (const { place, error } of errors) {
     const [name, follows] = PLACES[place];
     yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows });
@@ -154,6 +157,14 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
       "a process holds the pipeline's slot or lock, but does not report as its owner",
     );
   else if (noOwner !== null && former !== undefined) yield awaitsConfirmation(former);
+  else if (noOwner !== null && otherServer)
+    yield problem(
+      'NO_OWNER',
+      `no process is running the pipeline here, and the saved position is another server's. ${otherServer.problem}`,
+      {
+        action: otherServer.remedy.replace(/\.$/, ''),
+      },
+    );
   else if (noOwner !== null) {
     const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
     yield problem('NO_OWNER', NO_OWNER[noOwner], noOwner === 'standbys only' ? { action } : {});

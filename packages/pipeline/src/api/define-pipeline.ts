@@ -42,7 +42,7 @@ import { BookmarkOperations, type BookmarkClient } from '../operations/bookmarks
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnoseSource, diagnoseStores, rehearseStart } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
-import { findFormerOffset } from '../operations/former-offset.js';
+import { findFormerOffset, findOtherServer } from '../operations/former-offset.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
 import { PRUNED_REBUILDS, rebuildsNeedRows } from '../operations/pruned-rebuilds.js';
@@ -199,6 +199,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
           offsetOfDroppedDatabase(config.source, storedOffsets, { pipeline: config.name, signal, log }),
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
         formerOffset: () => findFormerOffset(config),
+        otherServer: () => findOtherServer(config, context.signal),
         checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),
         rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),

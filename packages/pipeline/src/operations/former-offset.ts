@@ -1,5 +1,5 @@
-import { StrandlineError, type Offset } from '@strandline/core';
-import { loadProgress, SILENT_LOG, type PipelineConfig } from '@strandline/delivery';
+import { StrandlineError, type Hazard, type Offset } from '@strandline/core';
+import { IdentityGuard, loadProgress, SILENT_LOG, type PipelineConfig } from '@strandline/delivery';
 import { checkFirstStart } from '@strandline/recovery';
 
 /** The pipeline's progress in a database that this one has replaced, or was copied from. */
@@ -22,6 +22,21 @@ export async function findFormerOffset(config: PipelineConfig): Promise<FormerOf
   if (owner !== null || saved !== null || !(await isRefused(config))) return null;
   const [replaced] = await environment.formerOffsets();
   return replaced ? { name: replaced.pipeline.replace(/\/$/, ''), hasCheckpoint: false, offset: null } : null;
+}
+
+/** Set if this may be a physical copy, whose status would show production's offset as its own. It does not wait for the next save. */
+export async function findOtherServer(config: PipelineConfig, signal: AbortSignal): Promise<Hazard | null> {
+  const [objection = null] = await new IdentityGuard(config, { signal, log: SILENT_LOG }).objections(
+    'take over',
+    {
+      nextOwner: () => null,
+      async mayWatch(read) {
+        const owner = await read('lastOwner');
+        return owner instanceof StrandlineError || owner?.isRecent !== true;
+      },
+    },
+  );
+  return objection;
 }
 
 async function isRefused(config: PipelineConfig): Promise<boolean> {
