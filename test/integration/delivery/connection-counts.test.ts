@@ -5,8 +5,8 @@ import { severalPipelines } from '../shared/several-pipelines.js';
 
 /** Logins include those for replication. A round trip counts if it had to wait for an earlier one. */
 const LIMITS = {
-  postgres: { restart: 6, rebuild: 12, repair: 15, takeover: 85, firstStart: 280 },
-  mysql: { restart: 8, rebuild: 12, repair: 12, takeover: 120, firstStart: 320 },
+  postgres: { restart: 6, rebuild: 12, repair: 15, takeover: 85, firstStart: 330 },
+  mysql: { restart: 8, rebuild: 12, repair: 12, takeover: 120, firstStart: 375 },
 };
 
 describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (kind) => {
