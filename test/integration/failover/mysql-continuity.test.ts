@@ -613,7 +613,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
       app.server = replica;
       await app.start();
       const error = await app.failure('MYSQL_OFFSET_FOREIGN');
-      expect(error.remedy).toMatch(/^Correct the connection/);
+      expect(error.remedy).toMatch(/^If this is the wrong database, correct the connection/);
       app.server = primary;
       await app.deliver(3);
       app.server = app.primary = replica;
