@@ -48,6 +48,8 @@ async function runAsOlderRelease(shop: Services, service: Service): Promise<void
   service.edit(HISTORY, '');
   await (await service.start()).stop();
   await shop.db.run(`update ${ownersOf(shop)} set watermark = '0' where pipeline_name = '${service.name}'`);
+  // Its set-up did not ask pruners to wait.
+  await shop.db.run(`delete from ${shop.store}.strandline_id_lists where list_name like 'awaited:%'`);
 }
 
 describe.each(sourceKinds)('pruning with a shared SQL store on %s', (kind) => {
