@@ -14,7 +14,7 @@ const DATABASE =
  * everything. A package without folders needs no row.
  */
 const LAYERS: Readonly<Record<string, string>> = {
-  'packages/core/src': 'mistakes *',
+  'packages/core/src': 'mistakes * remedy',
   'packages/admin/src': '* api guard audit health live page errors.ts',
 
   'packages/cli/src': 'main.ts commands admin setup init inspect command-kit config process output errors.ts',

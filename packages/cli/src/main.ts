@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { amendInvocation, setInvocation } from '@strandline/core/remedy';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
+import { programOf } from './command-kit/invocation.js';
 import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
@@ -59,12 +61,15 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
   const [first] = args;
   const runner =
     first === '--version' || first === '-V' ? undefined : await addCommands(program, streams, first);
+  setInvocation({ program: programOf(), hasSeveral: false });
   try {
     await program.parseAsync(args, { from: 'user' });
     return runner?.exitCode ?? exitCodes.stopped;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     return error.exitCode === 0 ? print(answer, streams) : exitCodes.usage;
+  } finally {
+    if (given !== undefined) setInvocation(undefined);
   }
 }
 
@@ -120,7 +125,9 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
   return warnOfIgnoredValues(program, streams)
     .hook('preAction', async (_, action) => {
       const { readDotenv } = await import('./config/dotenv.js');
-      readDotenv(action.optsWithGlobals<{ dotenv?: string }>().dotenv, streams);
+      const { config, dotenv } = action.optsWithGlobals<{ config?: string; dotenv?: string }>();
+      amendInvocation({ config, dotenv });
+      readDotenv(dotenv, streams);
     })
     .addHelpText('after', exitCodesHelp);
 }

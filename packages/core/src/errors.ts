@@ -1,5 +1,6 @@
 import { recognizeAcrossCopies } from './across-copies.js';
 import type { Position } from './position.js';
+import { remedyOf, type RemedyCommand, type RemedyLike } from './remedy/remedy.js';
 
 /** An error's context. It never contains a payload or a credential. */
 export interface ErrorDetails {
@@ -10,6 +11,8 @@ export interface ErrorDetails {
   readonly transient?: boolean | undefined;
   /** Whether a statement has waited in vain on a server that accepted the login, as for a lock. Default false. */
   readonly blocked?: boolean | undefined;
+  /** The code with which a start stops for the same cause, if it is not this error's. */
+  readonly causeCode?: string | undefined;
 }
 
 /**
@@ -25,6 +28,10 @@ export class StrandlineError<Code extends string = string> extends Error {
   readonly code: Code;
   /** What the operator should do. */
   readonly remedy: string;
+  /** Present if the remedy names commands. */
+  declare readonly commands?: readonly RemedyCommand[];
+  /** Present if a start stops with another code for the same cause, as it does for a lost slot. */
+  declare readonly causeCode?: string;
   readonly position: Position | undefined;
   readonly key: string | undefined;
   /**
@@ -35,7 +42,8 @@ export class StrandlineError<Code extends string = string> extends Error {
   /** Present if a statement has waited in vain, as for a backup's lock. Even a start retries such an error. */
   declare readonly blocked?: true;
 
-  constructor(code: Code, problem: string, remedy: string, details: ErrorDetails = {}) {
+  constructor(code: Code, problem: string, steps: RemedyLike, details: ErrorDetails = {}) {
+    const { remedy, commands } = remedyOf(steps);
     super(`${problem} ${remedy}`, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.remedy = remedy;
@@ -43,6 +51,8 @@ export class StrandlineError<Code extends string = string> extends Error {
     this.key = details.key;
     this.transient = details.transient ?? false;
     if (details.blocked === true) this.blocked = true;
+    if (commands !== undefined) this.commands = commands;
+    if (details.causeCode !== undefined && details.causeCode !== code) this.causeCode = details.causeCode;
   }
 }
 

@@ -1,4 +1,5 @@
 import type { StrandlineError } from './errors.js';
+import { remedyOf, type Remedy, type RemedyCommand, type RemedyLike } from './remedy/remedy.js';
 
 /** The result of one `strandline doctor` check. */
 export interface Finding {
@@ -15,10 +16,14 @@ export interface Finding {
   readonly why: string;
   /** The command or setting that fixes it; null for `pass`. */
   readonly remedy: string | null;
+  /** Present if the remedy names commands. */
+  readonly commands?: readonly RemedyCommand[];
+  /** Present if a start stops for this cause: the code of its error. */
+  readonly causeCode?: string;
 }
 
 /** What a check says of the facts. */
-export type Verdict = Pick<Finding, 'result' | 'found' | 'remedy'>;
+export type Verdict = Pick<Finding, 'result' | 'found' | 'remedy' | 'commands' | 'causeCode'>;
 
 /** One check: a judgement of facts that were gathered before. */
 export interface Check<Facts> {
@@ -32,19 +37,17 @@ export interface Check<Facts> {
 /** An answer, or why there is none: nothing is judged by what could not be asked. */
 export type Asked<T> =
   | { readonly answer: T }
-  | {
-      /** Such as `permission denied for table outbox`. */
+  | (Remedy & {
+      /** Such as `permission denied for table outbox`. The remedy is the missing grant, or what else would make it answer. */
       readonly unasked: string;
-      /** The grant that is missing, or what else would make it answer. */
-      readonly remedy: string;
-    };
+    });
 
 class UnaskedError extends Error {
   override readonly name = 'UnaskedError';
 
   constructor(
     readonly unasked: string,
-    readonly remedy: string,
+    readonly remedy: Remedy,
   ) {
     super(unasked);
   }
@@ -53,7 +56,7 @@ class UnaskedError extends Error {
 /** For a `judge`: the answer. Without one the check becomes a warning that says why it could not be made. */
 export function answerOf<T>(asked: Asked<T>): T {
   if ('answer' in asked) return asked.answer;
-  throw new UnaskedError(asked.unasked, asked.remedy);
+  throw new UnaskedError(asked.unasked, asked);
 }
 
 /** Makes every check; those that have nothing to judge are left out. */
@@ -77,15 +80,16 @@ export function pass(found: string): Verdict {
   return { result: 'pass', found, remedy: null };
 }
 
-export function warn(found: string, remedy: string): Verdict {
-  return { result: 'warn', found, remedy };
+export function warn(found: string, remedy: RemedyLike): Verdict {
+  return { result: 'warn', found, ...remedyOf(remedy) };
 }
 
-export function fail(found: string, remedy: string): Verdict {
-  return { result: 'fail', found, remedy };
+export function fail(found: string, remedy: RemedyLike): Verdict {
+  return { result: 'fail', found, ...remedyOf(remedy) };
 }
 
 /** Fails with the code, the cause and the remedy of an error that would stop the pipeline. */
-export function failWith({ code, message, remedy }: StrandlineError): Verdict {
-  return fail(`${code}: ${message.slice(0, message.length - remedy.length).trim()}`, remedy);
+export function failWith(error: StrandlineError): Verdict {
+  const { code, message, remedy, causeCode = code } = error;
+  return { ...fail(`${code}: ${message.slice(0, message.length - remedy.length).trim()}`, error), causeCode };
 }

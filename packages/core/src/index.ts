@@ -65,6 +65,21 @@ export {
   type Finding,
   type Verdict,
 } from './finding.js';
+export {
+  advise,
+  givingUp,
+  joined,
+  makePasteable,
+  pasteable,
+  question,
+  remedyOf,
+  shellWord,
+  strandline,
+  warning,
+  type Remedy,
+  type RemedyCommand,
+  type RemedyLike,
+} from './remedy/index.js';
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
 export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './causes.js';

@@ -14,6 +14,7 @@ import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
 import type { ReadOptions } from './undeliverable.js';
 import type { UrlDatabase } from './url-database.js';
+import type { Remedy } from './remedy/remedy.js';
 
 /** The argument of `Source.open`. */
 export interface OpenRequest {
@@ -45,9 +46,8 @@ export interface RetentionStatus {
 }
 
 /** `problem` is a clause, and `remedy` a sentence or a statement to run. */
-export interface Hazard {
+export interface Hazard extends Remedy {
   readonly problem: string;
-  readonly remedy: string;
 }
 
 /** A source's state, for status and logs. */

@@ -233,5 +233,6 @@ export { isGuarded, PROTECTIONS } from './config/defaults.js';
 export { payloadViewOf } from './commands/keys.js';
 export { letterRecord, type LetterRecord } from './commands/letter-record.js';
 export { detailsOf, sortInstances, type Instance, type Instances } from './status/instances.js';
-export { keyArgument, shellWord } from './support/shell-word.js';
+export { shellWord } from '@strandline/core';
+export { keyArgument } from './support/shell-word.js';
 export { errorPattern } from './telemetry/error-pattern.js';

@@ -27,6 +27,7 @@ export {
   recordOf,
   restoreEvent as createEvent,
   StrandlineError,
+  type RemedyCommand,
   type ErrorDetails,
   type EventRecord,
   type Finding,

@@ -17,6 +17,7 @@ export {
   OwnershipLostError,
   PermanentError,
   StrandlineError,
+  type RemedyCommand,
   type Bookmark,
   type Controls,
   type DeadLetter,

@@ -36,11 +36,11 @@ const HEADINGS = {
 };
 
 /**
- * A package's union of codes, an error class with fixed codes, or a refusal of the admin API. `ER_` codes imitate the
+ * A package's union of codes, an error class with fixed codes, a refusal of the admin API, or a warning. `ER_` codes imitate the
  * MySQL driver, and are reported under one of ours.
  */
 const DECLARATION =
-  /\btype \w*ErrorCode =(?:\/\*[^]*?\*\/|[^;])*;|\breadonly code(?: =|:) '(?!ER_)[\w' |]+|StrandlineError(?:<|\(\s*(?:\/\*.*\*\/\s*)?)'[^>,]+|'ADMIN_\w+'/g;
+  /\btype \w*ErrorCode =(?:\/\*[^]*?\*\/|[^;])*;|\breadonly code(?: =|:) '(?!ER_)[\w' |]+|StrandlineError(?:<|\(\s*(?:\/\*.*\*\/\s*)?)'[^>,]+|'ADMIN_\w+'|\bwarning\(\s*(?:\/\*[^]*?\*\/\s*)?'\w+'/g;
 const CODE = /(?<=')[A-Z][A-Z_\d]+(?=')/g;
 
 export function errorsPage(sources: readonly string[]): string {

@@ -61,8 +61,9 @@ export class CommandRunner {
     action: Action<NonNullable<Pipeline[K]>>,
   ): Promise<void> {
     const { streams } = this;
-    const report: Report = (error, where) => {
-      streams.stderr.write(describeError(error, { where, verbose: options.verbose === true }));
+    const report: Report = (error, where, pipeline) => {
+      const { verbose = false, json } = options;
+      streams.stderr.write(describeError(error, { where, verbose, pipeline, json }));
     };
 
     this.exitCode = exitCodes.usage;
@@ -95,14 +96,22 @@ export class CommandRunner {
       })
         .map(([flag, value]) => (value === undefined ? '' : ` --${flag} ${shellWord(value)}`))
         .join('');
+    // The pipelines that an error may concern.
+    let concerned: Selection = pipelines;
     try {
-      if (spec.checksEnvironment !== true) for (const pipeline of pipelines) await checkEnvironment(pipeline);
+      if (spec.checksEnvironment !== true)
+        for (const pipeline of pipelines) {
+          concerned = [pipeline];
+          await checkEnvironment(pipeline);
+        }
+      concerned = pipelines;
       this.exitCode =
         (await action({ pipeline: pipelines[0].name, client, streams, flagsFor }, pipelines)) ??
         exitCodes.stopped;
     } catch (error) {
       this.exitCode = exitCodes.fault;
-      report(error, `pipeline ${pipelines.map(({ name }) => name).join(', ')}`);
+      const names = concerned.map(({ name }) => name);
+      report(error, `pipeline ${names.join(', ')}`, names.length === 1 ? names[0] : undefined);
     } finally {
       // Closes the connections that the action opened. A failure to close does not change the result.
       await Promise.all(pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));

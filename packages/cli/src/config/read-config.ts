@@ -1,9 +1,10 @@
+import { amendInvocation } from '@strandline/core/remedy';
 import type { Pipeline } from '@strandline/pipeline';
 import { CliError } from '../errors.js';
 import { findConfig, type Warn } from './find-config.js';
 
 /** Prints an error, with the pipeline or file that it concerns. */
-export type Report = (error: unknown, where?: string) => void;
+export type Report = (error: unknown, where?: string, pipeline?: string) => void;
 
 export interface ReadConfig {
   readonly file: string;
@@ -25,7 +26,9 @@ export async function readConfig(
     file = findConfig(given, process.cwd(), warn);
     // Imported lazily, because `health` and `init` read no config.
     const { loadConfig } = await import('./load-config.js');
-    return { file, pipelines: await loadConfig(file, warn) };
+    const pipelines = await loadConfig(file, warn);
+    amendInvocation({ hasSeveral: pipelines.length > 1 });
+    return { file, pipelines };
   } catch (error) {
     // The errors of this package name the file themselves.
     report(error, error instanceof CliError ? undefined : file);

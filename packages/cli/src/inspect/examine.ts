@@ -1,4 +1,4 @@
-import type { Finding } from '@strandline/core';
+import { pasteable, type Finding } from '@strandline/core';
 import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
 import { collectState } from './collect.js';
@@ -91,7 +91,7 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
   const found = await Promise.all(
     checks.map(async ([place, check]) => findingsOf(place, await query(check, QUERY_TIMEOUT))),
   );
-  return { pipeline: name, findings: found.flat() };
+  return { pipeline: name, findings: found.flat().map((finding) => pasteable(finding, name)) };
 }
 
 /** The lag in seconds. Without an owner, the age of the saved offset serves as the estimate. */
@@ -102,7 +102,7 @@ function lagOf({ lag, offset, owner, unasked }: StatusReport): number | null {
 
 function findingsOf(place: Component, result: QueryResult<readonly Finding[]>): readonly ComponentFinding[] {
   if ('value' in result) return result.value.map((finding) => ({ place, ...finding }));
-  const { code, message } = result.error;
+  const { code, message, ...more } = result.error;
   return [
     {
       place,
@@ -111,6 +111,7 @@ function findingsOf(place: Component, result: QueryResult<readonly Finding[]>): 
       found: `cannot query ${LABELS[place]}${code === null ? '' : `: ${code}`}`,
       why: 'The pipeline depends on it, and its checks could not run.',
       remedy: message,
+      ...more,
     },
   ];
 }

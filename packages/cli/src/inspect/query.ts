@@ -1,3 +1,4 @@
+import { type RemedyCommand } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import { firstLineOf, isStrandlineError } from '../output/print-error.js';
 
@@ -7,7 +8,10 @@ export const QUERY_TIMEOUT = 5_000;
 export interface QueryError {
   /** The code of a Strandline error, or null for any other error. */
   readonly code: string | null;
+  /** With the remedy. */
   readonly message: string;
+  readonly commands?: readonly RemedyCommand[];
+  readonly causeCode?: string;
 }
 
 export interface FailedQuery extends QueryError {
@@ -35,5 +39,6 @@ export function valueOf<T>(result: QueryResult<T>): T | null {
 
 function queryErrorOf(error: unknown): QueryError {
   if (!isStrandlineError(error)) return { code: null, message: firstLineOf(error) };
-  return { code: error.code, message: error.message };
+  const { code, message, commands, causeCode } = error;
+  return { code, message, ...(commands && { commands }), ...(causeCode !== undefined && { causeCode }) };
 }

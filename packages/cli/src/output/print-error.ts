@@ -1,3 +1,4 @@
+import { makePasteable, type RemedyCommand } from '@strandline/core/remedy';
 import { withoutCredentials } from '@strandline/core';
 
 /** Limits the output for a cyclic chain of causes. */
@@ -8,27 +9,47 @@ interface PrintOptions {
   readonly where?: string | undefined;
   /** Print the stack and the causes, too. */
   readonly verbose: boolean;
+  /** The pipeline that the remedy's commands are for. */
+  readonly pipeline?: string | undefined;
+  /** Also print a Strandline error as a line of JSON. */
+  readonly json?: boolean | undefined;
 }
 
 /**
  * Formats an error. A Strandline error shows its code, problem and remedy on separate lines. Any other error is
  * unexpected, so it includes its stack trace.
  */
-export function describeError(error: unknown, { where, verbose }: PrintOptions): string {
+export function describeError(error: unknown, { where, verbose, pipeline, json }: PrintOptions): string {
+  makePasteable(error, pipeline);
   const at = where === undefined ? '' : ` (${where})`;
   const lines = isStrandlineError(error)
-    ? [`strandline: ${error.code}${at}`, ...ownLines(error)]
+    ? [
+        `strandline: ${error.code}${error.causeCode === undefined ? '' : `, caused by ${error.causeCode}`}${at}`,
+        ...ownLines(error),
+      ]
     : [`strandline: unexpected error${at}`, firstLineOf(error)];
   // A broken invariant is a bug in Strandline. Print the stack, so that reporting it needs no reproduction.
   const needsStack = verbose || !isStrandlineError(error) || error.code === 'INVARIANT';
   if (needsStack && error instanceof Error) lines.push(...stackOf(error));
-  return `${lines.join('\n  ')}\n`;
+  return `${lines.join('\n  ')}\n${json === true && isStrandlineError(error) ? jsonLine(error, pipeline) : ''}`;
+}
+
+function jsonLine(error: StrandlineErrorShape, pipeline: string | undefined): string {
+  const { code, causeCode = code, remedy, commands = [] } = error;
+  const fields = { code, causeCode, pipeline: pipeline ?? null, problem: problemOf(error), remedy, commands };
+  return `${JSON.stringify({ error: fields })}\n`;
+}
+
+function problemOf({ message, remedy }: StrandlineErrorShape): string {
+  return message.endsWith(remedy) ? message.slice(0, -remedy.length).trimEnd() : message;
 }
 
 /** Errors are recognized by shape, because a config may import another copy of strandline with its own classes. */
 interface StrandlineErrorShape extends Error {
   readonly code: string;
   readonly remedy: string;
+  readonly commands?: readonly RemedyCommand[];
+  readonly causeCode?: string;
   readonly position?: string;
   readonly key?: string;
 }
@@ -39,13 +60,13 @@ export function isStrandlineError(error: unknown): error is StrandlineErrorShape
   return typeof code === 'string' && typeof remedy === 'string';
 }
 
-function ownLines({ message, remedy, position, key }: StrandlineErrorShape): string[] {
-  const problem = message.endsWith(remedy) ? message.slice(0, -remedy.length).trimEnd() : message;
+function ownLines(error: StrandlineErrorShape): string[] {
+  const { remedy, position, key } = error;
   const location = [
     ...(position === undefined ? [] : [`position ${position}`]),
     ...(key === undefined ? [] : [`key ${key}`]),
   ];
-  const texts = [problem, ...(location.length === 0 ? [] : [`At ${location.join(', ')}.`]), remedy];
+  const texts = [problemOf(error), ...(location.length === 0 ? [] : [`At ${location.join(', ')}.`]), remedy];
   return texts.flatMap((text) => text.split('\n'));
 }
 

@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import { makePasteable, type Logger } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { PipelineError } from '../support/errors.js';
 import { withResolvers } from '../support/promises.js';
@@ -80,12 +80,13 @@ export class Lifecycle {
   }
 
   async #run(run: () => Promise<void>): Promise<void> {
-    const { log, close } = this.#options;
+    const { name, log, close } = this.#options;
     try {
       await run();
       this.#setState('stopped');
       log.info({}, 'stopped');
     } catch (error) {
+      makePasteable(error, name);
       this.failure = error;
       this.#setState('failed');
       log.error({ err: errorFields(error) }, 'the pipeline was stopped by an error');

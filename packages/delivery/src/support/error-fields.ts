@@ -1,10 +1,18 @@
-import { MAX_CAUSES, readThrown, StrandlineError, withoutCredentials } from '@strandline/core';
+import {
+  MAX_CAUSES,
+  readThrown,
+  StrandlineError,
+  withoutCredentials,
+  type RemedyCommand,
+} from '@strandline/core';
 
 export interface ErrorFields {
   readonly type: string;
   readonly message: string;
   readonly code?: string;
   /** The key that a `StrandlineError` concerns. */
+  readonly causeCode?: string;
+  readonly commands?: readonly RemedyCommand[];
   readonly key?: string;
   readonly stack?: string;
   readonly cause?: ErrorFields;
@@ -13,7 +21,7 @@ export interface ErrorFields {
 }
 
 /**
- * Returns only the name, message, code, stack and causes. A logger's own serializer prints every field of an error, and
+ * Returns only the name, message, code, stack and causes, and the commands of our own errors. A logger's own serializer prints every field of an error, and
  * client libraries keep requests, parameters and credentials in those.
  */
 export function errorFields(error: unknown, seen = new Set<unknown>()): ErrorFields {
@@ -36,9 +44,17 @@ export function errorFields(error: unknown, seen = new Set<unknown>()): ErrorFie
     type: name,
     message: clean(message),
     ...(code === null ? {} : { code }),
-    ...(error instanceof StrandlineError && error.key !== undefined ? { key: error.key } : {}),
+    ...(error instanceof StrandlineError ? ownFields(error) : {}),
     ...(stack === null ? {} : { stack: clean(stack) }),
     ...(caused === undefined ? {} : { cause: caused }),
     ...(members.length === 0 ? {} : { errors: members }),
+  };
+}
+
+function ownFields({ causeCode, commands, key }: StrandlineError): Partial<ErrorFields> {
+  return {
+    ...(causeCode === undefined ? {} : { causeCode }),
+    ...(commands === undefined ? {} : { commands }),
+    ...(key === undefined ? {} : { key }),
   };
 }

@@ -4,6 +4,7 @@ import pino from 'pino';
 import type { LogKeys } from '../config/options.js';
 import { shortKey } from '../support/short-key.js';
 import { GroupingLog, LineGroups } from './grouping-log.js';
+import { RemedyLog } from './remedy-log.js';
 import { stderrQueue } from './stderr.js';
 
 /** With 16 hexadecimal digits, the chance of any collision among a million keys is one in 37 million. */
@@ -25,7 +26,7 @@ type KeyMask = (key: string) => string;
 /** The pipeline's logger. It applies `logKeys` to the lines of the pipeline, its source and `ctx.log`. */
 export function pipelineLogger(log: Logger, keys: LogKeys, pipeline: string): GroupingLog {
   return new GroupingLog(
-    new MaskingLog(log.child({ pipeline }), maskOf(keys, pipeline), []),
+    new RemedyLog(new MaskingLog(log.child({ pipeline }), maskOf(keys, pipeline), []), pipeline),
     new LineGroups(),
   );
 }

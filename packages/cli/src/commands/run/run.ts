@@ -33,8 +33,8 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   // The config creates the pipelines' loggers, so only the environment can reach them.
   process.env['LOG_LEVEL'] = level;
   const verbose = isVerbose(level);
-  const report: Report = (error, where) => {
-    stderrQueue().write(describeError(error, { where, verbose }));
+  const report: Report = (error, where, pipeline) => {
+    stderrQueue().write(describeError(error, { where, verbose, pipeline }));
   };
   exitOnCrash();
 
@@ -65,7 +65,7 @@ export async function run(options: RunOptions): Promise<ExitCode> {
       log,
       found.pipelines.map(({ name }) => name),
     );
-    for (const { pipeline, error } of failures) report(error, `pipeline ${pipeline}`);
+    for (const { pipeline, error } of failures) report(error, `pipeline ${pipeline}`, pipeline);
     return failures.length === 0 ? exitCodes.stopped : exitCodes.fault;
   } catch (error) {
     report(error);

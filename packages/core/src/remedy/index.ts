@@ -1,0 +1,21 @@
+export { shellWord, type Program } from './command-text.js';
+export {
+  amendInvocation,
+  currentInvocation,
+  makePasteable,
+  pasteable,
+  setInvocation,
+  type Invocation,
+} from './invocation.js';
+export {
+  advise,
+  givingUp,
+  joined,
+  question,
+  remedyOf,
+  strandline,
+  warning,
+  type Remedy,
+  type RemedyCommand,
+  type RemedyLike,
+} from './remedy.js';
