@@ -67,12 +67,16 @@ export {
 } from './finding.js';
 export {
   advise,
+  COPY,
   givingUp,
   joined,
   makePasteable,
+  MOVED_HERE,
+  movedOrCopied,
   pasteable,
   question,
   remedyOf,
+  resetting,
   shellWord,
   strandline,
   warning,

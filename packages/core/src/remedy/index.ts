@@ -19,3 +19,4 @@ export {
   type RemedyCommand,
   type RemedyLike,
 } from './remedy.js';
+export { COPY, MOVED_HERE, movedOrCopied, resetting } from './moved-or-copied.js';

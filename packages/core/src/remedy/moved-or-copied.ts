@@ -1,0 +1,27 @@
+import { advise, givingUp, question, strandline, type Remedy, type RemedyLike } from './remedy.js';
+
+/** The answers that several questions share, so that each has one wording. */
+export const MOVED_HERE = "the pipeline's database was moved, renamed or restored here";
+export const COPY = 'this is a copy, or was recreated for development or tests';
+
+/**
+ * A restore of production looks like a developer's new database, so the operator must say which it is.
+ *
+ * @param ifMoved the steps that keep every event. They begin in lower case.
+ * @param undelivered what a reset would give up, if it was counted
+ */
+export function movedOrCopied(pipeline: string, ifMoved: RemedyLike, undelivered?: number): Remedy {
+  return question(
+    "Has the pipeline's database moved here, or is this a copy?",
+    [MOVED_HERE, ifMoved],
+    [COPY, resetting(pipeline, undelivered)],
+  );
+}
+
+/** It always names the pipeline, because the config's other pipelines may be able to continue. */
+export function resetting(pipeline: string, undelivered?: number): Remedy {
+  return givingUp(
+    advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, with an administrator's URL in DATABASE_URL.`,
+    undelivered ?? 'the undelivered events and dead letters that the pipeline has in this database',
+  );
+}
