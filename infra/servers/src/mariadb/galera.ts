@@ -48,7 +48,7 @@ export async function startGalera(settings: readonly MysqlOptions['settings'][])
         'wsrep-sst-receive-address': full,
       };
       nodes.push(
-        await startServerOfKind(kind, { origin: 'local', settings: { ...cluster, ...own } }, password),
+        await startServerOfKind(kind, { origin: 'local', settings: { ...cluster, ...own }, password }),
       );
       founder ||= group;
     }

@@ -29,7 +29,7 @@ export async function startMysqlGroup(): Promise<MysqlGroup> {
     run(member, `START GROUP_REPLICATION USER = '${superuser}', PASSWORD = '${password}'`);
   const add = async (port: number): Promise<MysqlServer> => {
     const settings = memberSettings(name, port, ports);
-    const member = await startServerOfKind(mysqlKind, { origin: 'local', port, settings }, password);
+    const member = await startServerOfKind(mysqlKind, { origin: 'local', port, settings, password });
     started.push(member);
     if (started.length === 1) await run(member, 'SET GLOBAL group_replication_bootstrap_group = ON');
     await join(member);

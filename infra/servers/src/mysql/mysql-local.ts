@@ -25,7 +25,7 @@ export async function launchLocalMysql(
   try {
     const data = path.join(directory, 'data');
     const identity = await unprivilegedIdentity(data, binaries.version());
-    await copyTemplate(kind, binaries, { data, identity });
+    await (options.restore?.(data) ?? copyTemplate(kind, binaries, { data, identity }));
     const temporary = await makePrivateDirectory(identity, path.join(directory, 'tmp'));
     const initFile = path.join(directory, 'init.sql');
     await writePrivateFile(identity, initFile, loginStatements(password));

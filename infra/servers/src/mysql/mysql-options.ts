@@ -9,6 +9,10 @@ export interface MysqlOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** Port on 127.0.0.1; a free one by default. */
   readonly port?: number;
+  /** The superuser's; a generated one by default. */
+  readonly password?: string;
+  /** Fills the data directory, which otherwise is a new server's. Give the data's `password` too. Local binaries only. */
+  readonly restore?: (dataDirectory: string) => Promise<void>;
   /** True for a server that the test may stop, pause and kill: never the one that the environment names. */
   readonly exclusive?: boolean;
   /** Only this way to get a server; the first that applies by default. */

@@ -50,12 +50,8 @@ export interface MysqlServer extends AsyncDisposable {
   resume(): Promise<void>;
 }
 
-/** @param password of the superuser: of a replica the source's, so that a client finds the same after a failover. */
-export async function startServerOfKind(
-  kind: MysqlKind,
-  options: MysqlOptions,
-  password = randomBytes(12).toString('hex'),
-): Promise<MysqlServer> {
+export async function startServerOfKind(kind: MysqlKind, options: MysqlOptions): Promise<MysqlServer> {
+  const password = options.password ?? randomBytes(12).toString('hex');
   const given = connectionStringIn(kind.urlVariable, options);
   if (given === undefined)
     return startServer(() => launch(kind, options, password), options.port !== undefined);

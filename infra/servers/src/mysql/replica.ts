@@ -32,7 +32,8 @@ export async function startReplica(of: MysqlServer, options: MysqlOptions = {}):
   const same = version === undefined ? {} : { version };
   // A container cannot reach a local source, which listens on loopback.
   const beside = of.origin === 'local' ? { origin: of.origin } : {};
-  const server = await startServerOfKind(kind, { ...same, ...beside, ...options, exclusive: true }, password);
+  // With the source's password, a client finds the same login after a failover.
+  const server = await startServerOfKind(kind, { ...same, ...beside, ...options, exclusive: true, password });
   const replica = Object.assign(server, {
     catchUp: () => catchUp(kind, of, server),
     promote: () => run(server, kind.replication.promote),
