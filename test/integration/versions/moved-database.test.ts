@@ -2,13 +2,11 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import {
   dumpPostgres,
-  mysqlDump,
   startMariadb,
   startMysql,
   startPostgres,
   startRedis,
   upgradePostgres,
-  withConnection,
   type MysqlServer,
 } from '@strandline/servers';
 import { runSql, TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
@@ -22,6 +20,7 @@ import {
   type Pipeline,
 } from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { loadDump, takeDump } from '../shared/mysql-dump.js';
 import { Cluster } from '../shared/postgres-cluster.js';
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
@@ -334,14 +333,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
     started((kind === 'mysql' ? startMysql : startMariadb)({ exclusive: true, origin: 'local', settings }));
 
   async function restore(from: MysqlServer, to: MysqlServer, ...databases: string[]): Promise<void> {
-    const flags = [
-      '--single-transaction',
-      '--hex-blob',
-      ...(kind === 'mysql' ? ['--set-gtid-purged=OFF'] : []),
-    ];
-    const dump = await mysqlDump(kind, from.url, [...flags, '--databases', ...databases]);
-    const statements = dump.replace(/^\/\*M!999999.*$/m, '');
-    await withConnection(`${to.url}?multipleStatements=true`, (sql) => sql.query(statements));
+    await loadDump(to.url, await takeDump(kind, from.url, '--databases', ...databases));
   }
 
   test('a dump repeats nothing, also if its SQL store arrives after the set-up', async () => {

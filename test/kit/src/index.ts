@@ -25,6 +25,7 @@ export { ShopProject, type CommandProcess } from './failover/shop-project.js';
 export { SentinelPair } from './failover/sentinel-pair.js';
 export { createShop, shopUrl, ShopWriter } from './failover/shop.js';
 export { openSession, runSql, type Row } from './failover/sql-session.js';
+export { stockSettings } from './stock-settings.js';
 export { FileHistory, historyWriter } from './history-file.js';
 export { History, MemoryHistory, recorded, type HistoryEntry, type Recorder } from './history.js';
 export type { CommittedOffset, KafkaRecordToWrite, PartitionOfTopic } from './kafka-client.js';

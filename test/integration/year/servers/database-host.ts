@@ -7,13 +7,26 @@ export const APP = { username: 'app', password: 'secret' } as const;
 export interface HostOptions {
   /** The major version of Postgres: 16 by default, which leaves room for two upgrades. */
   readonly version?: number;
-  /** Turns on MySQL's `gtid_mode`, which is off by default. */
+  /** Lets a reader follow a failover by GTID: MySQL's `gtid_mode` and MariaDB's `log_slave_updates` are off by default. */
   readonly gtids?: boolean;
-  /** The address of a server that has gone. A free port by default. */
-  readonly port?: number;
 }
 
-/** One running database server with stock settings, as its administrator sees it. */
+/** A database, and the server that has it. */
+export interface Place {
+  readonly host: DatabaseHost;
+  readonly database: string;
+}
+
+/** The application's tables, the SQL store, or both. No dump has roles, grants of the server, or slots. */
+export type DumpContents = 'application' | 'store' | 'both';
+
+/** Whether the clients of a server find its successor at the same host and port. */
+export type Address = 'same' | 'new';
+
+/**
+ * One database server with stock settings, as its administrator sees it. An operation that replaces the server ends this one, and
+ * returns its successor. The caller disposes of both.
+ */
 export abstract class DatabaseHost implements AsyncDisposable {
   abstract readonly kind: DatabaseKind;
   readonly #url: string;
@@ -46,6 +59,33 @@ export abstract class DatabaseHost implements AsyncDisposable {
   /** Drops the database if it exists, with all that prevents this: its sessions and slots. On MySQL the SQL store stays. */
   abstract dropDatabase(name: string): Promise<void>;
 
-  /** Ends the server and deletes its data. */
+  /** Renames a database that nobody uses, with its SQL store. */
+  abstract renameDatabase(from: string, to: string): Promise<void>;
+
+  /** Dumps a database of any server of this kind, and restores it into one that exists here. A SQL store replaces the present one. */
+  abstract restore(database: string, from: Place, contents: DumpContents): Promise<void>;
+
+  /** Changes a login's password, and ends its sessions. */
+  abstract changePassword(user: string, password: string): Promise<void>;
+
+  /** Drops the database's slots, or purges the whole server's binlog. */
+  abstract loseLog(database: string): Promise<void>;
+
+  /** Starts a new server with this one's version and settings. It has the application's user, and no database. */
+  abstract startAnother(): Promise<DatabaseHost>;
+
+  /** Starts a second server from a snapshot of this one's disk, which is taken while it runs. */
+  abstract startPhysicalCopy(): Promise<DatabaseHost>;
+
+  /** Replaces the server by a new process at a new address, on the same data. */
+  abstract recreateOnVolume(): Promise<DatabaseHost>;
+
+  /** Replaces the server by a new one at the same address, as `docker compose down --volumes` and `up` do. */
+  abstract recreateEmpty(): Promise<DatabaseHost>;
+
+  /** Starts a replica from a backup, lets it follow during `meanwhile`, and promotes it once it has every commit. */
+  abstract failOver(address: Address, meanwhile: () => Promise<void>): Promise<DatabaseHost>;
+
+  /** Ends the server and deletes its data. Safe to repeat. */
   abstract [Symbol.asyncDispose](): Promise<void>;
 }
