@@ -20,11 +20,32 @@ const historySchema = z
 export const controlSchema = z.object({ by: text, at: text, note: text }).openapi('Order');
 export const heldKeySchema = controlSchema.extend({ key: text }).openapi('HeldKey');
 
+/** What a remedy, or a problem's action, has beside its text. */
+export const remedyFields = {
+  commands: z
+    .array(
+      z
+        .object({
+          args: z.array(text).readonly().describe('The arguments after `strandline`'),
+          when: text.nullable().describe("The answer to the remedy's question that the command is for"),
+          givesUp: z
+            .union([number, z.literal('unknown')])
+            .describe('How many events will never be delivered if it is run'),
+        })
+        .openapi('Command'),
+    )
+    .readonly()
+    .optional()
+    .describe('The commands in the text. Those of one answer are run in their order'),
+  causeCode: text.optional().describe('The code with which a start stops for the same cause'),
+};
+
 const reportedProblemSchema = z.object({
   code: text,
   severity: z.enum(['critical', 'warning', 'info']),
   message: text,
   action: text,
+  ...remedyFields,
   causedBy: text
     .optional()
     .openapi({ description: 'The code of the problem that this one only follows from' }),
@@ -143,6 +164,7 @@ export const keyWaitSchema = z.object({
   resumesByItself: z.boolean(),
   resumes: text,
   action: text,
+  ...remedyFields,
 });
 
 export const strandSchema = z
@@ -350,7 +372,7 @@ export const replaySchema = z
     rate: number,
     remaining: number.nullable(),
     duration: number,
-    error: z.object({ code: text, problem: text, remedy: text }).nullable(),
+    error: z.object({ code: text, problem: text, remedy: text, ...remedyFields }).nullable(),
   })
   .openapi('Replay');
 
@@ -361,6 +383,7 @@ export const findingSchema = z
     found: text,
     why: text,
     remedy: text.nullable(),
+    ...remedyFields,
   })
   .openapi('Finding');
 

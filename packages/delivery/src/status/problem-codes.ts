@@ -1,3 +1,5 @@
+import type { RemedyCommand } from '@strandline/core';
+
 /** `critical` fails `/healthz`. `warning` sets its `degraded`. Both make `strandline status` exit with 1; `info` does not. */
 export type Severity = 'critical' | 'warning' | 'info';
 
@@ -6,8 +8,12 @@ export interface Problem {
   readonly code: ProblemCode;
   readonly severity: Severity;
   readonly message: string;
-  /** The next step for an operator. */
+  /** The next step for an operator. A question and each of its answers have a line of their own. */
   readonly action: string;
+  /** Present if the action names commands. */
+  readonly commands?: readonly RemedyCommand[];
+  /** Present if an error is behind it: the code with which a start stops for the same cause. */
+  readonly causeCode?: string;
   /** Present if it only follows from this other problem of the list. */
   readonly causedBy?: ProblemCode;
 }

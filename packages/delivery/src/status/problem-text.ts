@@ -1,3 +1,4 @@
+import { remedyOf, type RemedyLike } from '@strandline/core';
 import { PROBLEMS, type Problem, type ProblemCode } from './problem-codes.js';
 
 export interface Found extends Problem {
@@ -5,9 +6,30 @@ export interface Found extends Problem {
   readonly follows?: readonly ProblemCode[];
 }
 
-export function problem(code: ProblemCode, message: string, overrides: Partial<Found> = {}): Found {
-  const [severity, , action] = PROBLEMS[code];
-  return { code, severity, message, action, ...overrides };
+/** Where a problem differs from the usual one of its code. */
+export interface Overrides extends Partial<Pick<Found, 'severity' | 'follows'>> {
+  /** A text, a remedy with commands, or a whole error or hazard. */
+  readonly action?: RemedyLike;
+  readonly causeCode?: string | undefined;
+}
+
+export function problem(code: ProblemCode, message: string, overrides: Overrides = {}): Found {
+  const [severity, , usual] = PROBLEMS[code];
+  const { action = usual, causeCode, ...others } = overrides;
+  return {
+    code,
+    severity,
+    message,
+    ...actionOf(action),
+    ...(causeCode !== undefined && { causeCode }),
+    ...others,
+  };
+}
+
+/** A remedy as the fields of a problem, or of a key's advice. */
+export function actionOf(given: RemedyLike): Pick<Problem, 'action' | 'commands'> {
+  const { remedy: action, ...commands } = remedyOf(given);
+  return { action, ...commands };
 }
 
 export function count(number: number, one: string, many = `${one}s`): string {

@@ -14,7 +14,7 @@ import {
   SQL_STORE,
   type Problem,
 } from './problem-codes.js';
-import { count, problem, span, type Found } from './problem-text.js';
+import { count, problem, span, type Found, type Overrides } from './problem-text.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
@@ -95,9 +95,9 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
     ...(details === null ? [] : notices(details)),
   ];
   return problems.sort(bySeverity).map((one) => {
-    const { code, severity, message, action } = one;
+    const { follows: _, ...fields } = one;
     const root = rootOf(one, problems);
-    return { code, severity, message, action, ...(root !== one && { causedBy: root.code }) };
+    return { ...fields, ...(root !== one && { causedBy: root.code }) };
   });
 }
 
@@ -298,7 +298,7 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
   }
 }
 
-function adviceWithoutSuccess(details: InstanceDetails): Partial<Problem> {
+function adviceWithoutSuccess(details: InstanceDetails): Overrides {
   const { paused, retrying = 0, halted, hung, skippedEvents } = details;
   if (paused === 'operator' || paused === 'replay') return { action: 'End the pause or the replay first' };
   // An outage of too few keys to open the breaker. One key alone is more likely to have a bad event.
@@ -309,7 +309,7 @@ function adviceWithoutSuccess(details: InstanceDetails): Partial<Problem> {
 }
 
 /** For an outage that the circuit breaker does not cover. */
-function adviceInOutage(details: InstanceDetails): Partial<Problem> {
+function adviceInOutage(details: InstanceDetails): Overrides {
   return {
     action: isLimited(details, awaitsBroker(details))
       ? FIX_IN_TIME
