@@ -1,0 +1,40 @@
+/** All the English that the operator understands. It knows no error code, and no command. */
+import type { Fact } from '../team/environment.js';
+
+const SAME_EVENTS: Fact[] = ['moved', 'renamed', 'restored', 'upgraded', 'failed over', 'new container'];
+
+/** An "If …" is true if one of its phrases describes something that the team has done, and false if it has only other ones. */
+export const CONDITIONS: readonly (readonly [RegExp, readonly Fact[]])[] = [
+  [/\bmoved\b|\breplace[sd]\b/, SAME_EVENTS],
+  [/\brenamed\b/, ['renamed']],
+  [/\brestored\b/, ['restored']],
+  [/\bupgraded\b/, ['upgraded']],
+  [/\bfailover\b|\bfailed over\b|\bpromoted\b/, ['failed over']],
+  [/\bcopy\b|\bcopied\b/, ['copied']],
+  [/\brecreated\b/, ['recreated']],
+  [/\b(?:another|a new) environment\b/, ['new', 'copied', 'recreated', 'new pipeline']],
+  [/\bpassword\b/, ['new password']],
+  // The team's URLs are always right.
+  [/\bwrong (?:database|server)\b/, []],
+];
+
+export const PHRASES = {
+  condition: /^(?:- )?(?:Only if|If) (.*?)(?::|, (?=then|run|set|bring|stop|start|restart|correct|give))/,
+  otherwise: /^(?:- )?Otherwise\b/,
+  /** A sentence that goes on with the remedy of the one before it. */
+  continues: /^(?:Then|Afterwards|After that|This gives up)\b/,
+  givesUp: /^This gives up\b/,
+  command: /`((?:npx )?strandline [^`]+)`/g,
+  /** A command is a remedy only in a sentence that tells the reader to run it. */
+  imperative: /\b(?:[Rr]un|with)\b[^`]*`/,
+  sql: /`((?:alter|create|drop|grant|rename|select|set global|set persist) [^`]+)`/gi,
+  variable:
+    /\b(?:[Ss]et|[Cc]orrect|[Pp]oint|[Uu]pdate)\b[^.`]*?`?\b([A-Z]+(?:_[A-Z]+)+)\b`?(?: to `([^`]+)`)?/g,
+  store: /\b[Bb]ring the SQL store along\b(?=.*\b(?:schema|database) `?strandline)/g,
+  stop: /\b[Ss]top (?:the pipeline|its process|(?:all|every|any) (?:of its )?process)/g,
+  restart: /\b[Rr]estart (?:the|its) (?:pipeline|process)/g,
+  administrator: /\badministrator\b/,
+  confirmation: /\bAdd --yes to confirm\b/,
+  /** The lines of `status` that need attention. */
+  problem: /^\s*! /,
+};
