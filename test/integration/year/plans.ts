@@ -25,9 +25,7 @@ export function drawnPlan(kind: DatabaseKind, seed: number): Plan {
   const length = random.between(6, 8);
   const beginning: Beginning = {
     kind,
-    ...(kind === 'postgres'
-      ? { version: random.pick([16, 17]) }
-      : { gtids: random.chance(0.5) && kind === 'mysql' }),
+    ...(kind === 'postgres' ? { version: random.pick([16, 17]) } : { gtids: random.chance(0.5) }),
     release: random.chance(0.2) ? '0.6.0' : 'current',
   };
   const weightOf = (step: Step, taken: readonly Taken[]): number => {

@@ -59,8 +59,8 @@ export abstract class DatabaseHost implements AsyncDisposable {
   /** Drops the database if it exists, with all that prevents this: its sessions and slots. On MySQL the SQL store stays. */
   abstract dropDatabase(name: string): Promise<void>;
 
-  /** Renames a database that nobody uses, with its SQL store. */
-  abstract renameDatabase(from: string, to: string): Promise<void>;
+  /** Renames a database that nobody uses. On Postgres it always includes the SQL store. */
+  abstract renameDatabase(from: string, to: string, contents: Exclude<DumpContents, 'store'>): Promise<void>;
 
   /** Dumps a database of any server of this kind, and restores it into one that exists here. A SQL store replaces the present one. */
   abstract restore(database: string, from: Place, contents: DumpContents): Promise<void>;

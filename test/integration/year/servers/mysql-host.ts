@@ -72,10 +72,10 @@ export class MysqlHost extends DatabaseHost {
   }
 
   /** MySQL cannot rename a database, so its tables move to a new one. Grants keep the former names. */
-  async renameDatabase(from: string, to: string): Promise<void> {
+  async renameDatabase(from: string, to: string, contents: DumpContents): Promise<void> {
     await this.createDatabase(to);
     await this.#moveTables(from, to);
-    if (!(await this.#has(storeOf(from)))) return;
+    if (contents === 'application') return;
     await this.#replaceByEmpty(storeOf(to));
     await this.#moveTables(storeOf(from), storeOf(to));
   }
@@ -159,7 +159,11 @@ export class MysqlHost extends DatabaseHost {
   /** The files of a suspended process are those of one moment. The copy recovers from them as from a crash. */
   async #snapshot(data: string): Promise<void> {
     await this.#server.pause();
-    await copyFiles(this.#files, data).finally(() => this.#server.resume());
+    try {
+      await copyFiles(this.#files, data);
+    } finally {
+      await this.#server.resume();
+    }
     await rm(`${data}/server.sock.lock`, { force: true }); // It names the process, which runs on this machine too.
   }
 
@@ -170,21 +174,15 @@ export class MysqlHost extends DatabaseHost {
   }
 
   async #restartAt(address: Pick<MysqlOptions, 'port'>): Promise<MysqlHost> {
-    await this.#server.stop();
-    return this.#startFrom((data) => copyFiles(this.#files, data), address).finally(() =>
-      this[Symbol.asyncDispose](),
-    );
+    await using former = this.#server;
+    await former.stop();
+    return await this.#startFrom((data) => copyFiles(this.#files, data), address);
   }
 
   #endSessions(isMeant: (session: Session) => boolean): Promise<void> {
     return withConnection(this.adminUrl(), async (connection) => {
       for (const { id } of (await sessionsOf(connection)).filter(isMeant)) await endSession(connection, id);
     });
-  }
-
-  async #has(database: string): Promise<boolean> {
-    const found = `select 1 from information_schema.schemata where schema_name = '${database}'`;
-    return (await this.sql(undefined, found)).length > 0;
   }
 
   async #replaceByEmpty(database: string): Promise<void> {

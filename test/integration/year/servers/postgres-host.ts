@@ -79,7 +79,7 @@ export class PostgresHost extends DatabaseHost {
 
   /** Owners and grants are kept on the same server. Another one may lack the roles, so the application gets everything there. */
   async restore(database: string, from: Place, contents: DumpContents): Promise<void> {
-    const tools = from.host as PostgresHost;
+    const tools = from.host instanceof PostgresHost ? from.host : this;
     const [file, isLocal] = [this.#folder.path('dump.sql'), from.host === this];
     const flags = [...DUMP_FLAGS[contents], ...(isLocal ? [] : ['--no-owner', '--no-privileges'])];
     const dump = await tools.#tool('pg_dump', ...flags, from.host.adminUrl(from.database));

@@ -1,5 +1,9 @@
+import { physicalCopy, restoreToStaging } from './copies.js';
 import { addPipeline, deploy, upgradeStrandline } from './deploys.js';
 import { free, hold, park, rebuild } from './keys.js';
+import { changePassword, flushRedis, loseLog, replaceRedis } from './losses.js';
+import { move, renameDatabase, swapNames } from './moves.js';
+import { emptyContainer, failOver, recreateContainer, upgradePostgres } from './new-servers.js';
 import { addPreview, dropPreview, resetPreview } from './previews.js';
 import type { Step } from './step.js';
 
@@ -10,6 +14,19 @@ export const STEPS: readonly Step[] = [
   addPreview,
   dropPreview,
   resetPreview,
+  restoreToStaging,
+  physicalCopy,
+  swapNames,
+  renameDatabase,
+  move,
+  upgradePostgres,
+  recreateContainer,
+  emptyContainer,
+  failOver,
+  flushRedis,
+  replaceRedis,
+  loseLog,
+  changePassword,
   hold,
   park,
   free,
