@@ -67,6 +67,7 @@ export {
 } from './finding.js';
 export {
   advise,
+  AS_ADMINISTRATOR,
   COPY,
   givingUp,
   joined,
@@ -76,9 +77,11 @@ export {
   pasteable,
   question,
   remedyOf,
+  rememberVariable,
   resetting,
   shellWord,
   strandline,
+  variableWith,
   warning,
   type Remedy,
   type RemedyCommand,

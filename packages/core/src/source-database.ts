@@ -42,6 +42,8 @@ export interface SourceDatabase {
   settings(): SourceSettings;
   /** A new SQL store on the source's connection: in Strandline's own schema, or among the application's tables. */
   store(place: 'own' | 'application'): DeadLetterStore;
+  /** The schema, or on MySQL the database, in which `store('own')` lies for a database of this name. */
+  storeSchema?(database: string): string;
   /** Needs only a login. */
   identify(request: Omit<LogReaderRequest, 'from'>): Promise<DatabaseIdentity>;
   /** The connection's hosts with their ports, sorted and joined by commas. It has no credentials. */

@@ -9,6 +9,7 @@ const STAGING = {
   config: 'a b.ts',
   dotenv: '.env.staging',
   hasSeveral: true,
+  hasOneDatabase: true,
 } as const;
 const MOVED_OR_COPIED = question(
   'Has it moved, or is this a copy?',
@@ -72,6 +73,12 @@ describe('a pasteable command', () => {
 
   it('names no pipeline in a config that has one', () => {
     expect(argsOf(['doctor'], 'orders', { program: 'strandline', hasSeveral: false })).toBe('doctor');
+  });
+
+  it('sets up one pipeline if the others read another database', () => {
+    expect(argsOf(['setup'], 'orders', { program: 'strandline', hasSeveral: true })).toBe(
+      'setup|--pipeline|orders',
+    );
   });
 
   it("replaces another process's flags", () => {

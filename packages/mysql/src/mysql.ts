@@ -59,6 +59,7 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
       slot: null,
       publication: null,
     }),
+    storeSchema: ownDatabaseOf,
     store: (place) =>
       impliedStore({ mysql: address, schema: place === 'own' ? ownDatabaseOf(application) : application }),
     identify: async (request) => (await load()).identify(request),

@@ -50,6 +50,7 @@ function sourceOf(
       slot,
       publication,
     }),
+    storeSchema: () => OWN_SCHEMA,
     store: (place) => impliedStore({ postgres: address, ...(place === 'own' && { schema: OWN_SCHEMA }) }),
     identify: async (request) => (await load()).identify(request),
     address: connection.canonicalAddress,

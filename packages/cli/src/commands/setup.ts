@@ -1,10 +1,11 @@
+import { amendInvocation } from '@strandline/core/remedy';
 import path from 'node:path';
 import { internalsOf, isGuarded, type Pipeline } from '@strandline/pipeline';
 import { SetupError } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
 import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
-import type { CommandRunner, Invocation } from '../command-kit/runner.js';
+import type { CommandRunner } from '../command-kit/runner.js';
 import { findConfig } from '../config/find-config.js';
 import { configuredOf } from '../init/configured.js';
 import { shownUrl } from '../init/connection-url.js';
@@ -89,8 +90,10 @@ export function addSetup(program: Command, runner: CommandRunner): void {
           error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
         return;
       }
+      // The other commands read no env file unless they are told to.
+      if (logins.isInFile) amendInvocation({ dotenv: flags.variables });
       const spec = { allPipelines: true, checksEnvironment: true } as const;
-      await runner.run(flags, spec, (context, pipelines) => run(pipelines, logins, flags, context));
+      await runner.run(flags, spec, ({ streams }, pipelines) => run(pipelines, logins, flags, streams));
     });
 }
 
@@ -98,7 +101,7 @@ async function run(
   pipelines: readonly Pipeline[],
   logins: Logins,
   flags: SetupFlags,
-  { streams, flagsFor }: Invocation & { readonly streams: Streams },
+  streams: Streams,
 ): Promise<ExitCode> {
   const { stdout } = streams;
   const setup = await Setup.open(pipelines, logins.admin?.url);
@@ -119,10 +122,7 @@ async function run(
         `Set ${logins.variable}. A new role in that URL is created.`,
       );
     for (const one of pipelines) if (configuredOf(one) !== null) plans.push(await planReset(one));
-    await written(
-      flags.json === true ? streams.stderr : stdout,
-      resetPlanText(plans, setup.address, flagsFor),
-    );
+    await written(flags.json === true ? streams.stderr : stdout, resetPlanText(plans, setup.address));
     try {
       mustBeConfirmable('A reset', flags.yes, streams);
     } catch (error) {

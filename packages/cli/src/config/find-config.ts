@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core/remedy';
 import path from 'node:path';
 import { statSync } from 'node:fs';
 import { CliError } from '../errors.js';
@@ -35,7 +36,7 @@ export function findConfig(named: string | undefined, directory: string, warn: W
   throw new CliError(
     'CLI_CONFIG_MISSING',
     `There is no config in ${directory}. Looked for ${configNames.join(', ')}.`,
-    'Create one with strandline init, run the command in its directory, or name it with --config FILE.',
+    advise`Run the command in the config's directory, or name it with --config FILE. To create one, run ${strandline('init')}.`,
   );
 }
 

@@ -1,3 +1,4 @@
+import { databaseOf } from '@strandline/core';
 import { amendInvocation } from '@strandline/core/remedy';
 import type { Pipeline } from '@strandline/pipeline';
 import { CliError } from '../errors.js';
@@ -27,7 +28,8 @@ export async function readConfig(
     // Imported lazily, because `health` and `init` read no config.
     const { loadConfig } = await import('./load-config.js');
     const pipelines = await loadConfig(file, warn);
-    amendInvocation({ hasSeveral: pipelines.length > 1 });
+    const urls = new Set(pipelines.map(({ source }) => databaseOf(source)?.settings().url));
+    amendInvocation({ hasSeveral: pipelines.length > 1, hasOneDatabase: urls.size === 1 && !urls.has(null) });
     return { file, pipelines };
   } catch (error) {
     // The errors of this package name the file themselves.

@@ -1,3 +1,4 @@
+import { pasteable, strandline } from '@strandline/core';
 /* What `init` does for the application in whose folder it runs. */
 import path from 'node:path';
 import {
@@ -60,6 +61,6 @@ export function frameworkNotes(): string[] {
   if (config !== undefined && /['"]strandline['"]/.test(textOf(path.resolve(config)))) return [];
   return [
     `If your Next.js application imports strandline, add this line to ${config ?? 'next.config.ts'}: serverExternalPackages: ['strandline'],`,
-    'Run the pipeline beside next dev with strandline run --watch. A pipeline inside next dev would not see your edits.',
+    `Run the pipeline beside next dev with ${pasteable(strandline('run', '--watch'), undefined).remedy}. A pipeline inside next dev would not see your edits.`,
   ];
 }

@@ -1,3 +1,4 @@
+import { pasteable, strandline } from '@strandline/core';
 import path from 'node:path';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { parseEnvFile } from '../config/dotenv.js';
@@ -44,7 +45,7 @@ export async function readExistingConfig(
     const name = /^ {0,2}name: ['"]?([a-z0-9][\w-]*)['"]?,?$/m.exec(text)?.[1];
     const note =
       `${file} cannot be loaded here, where it gets no administrator's login. This set-up therefore follows the flags alone and may not fit it, ` +
-      `and records nothing for a first start. Run strandline setup where it loads. (${reading.problem})`;
+      `and records nothing for a first start. Run ${pasteable(strandline('setup'), undefined).remedy} where it loads. (${reading.problem})`;
     return { ...none, options: { ...(name !== undefined && { name }), ...options }, notes: [note] };
   }
   const pipelines = reading.pipelines.filter(({ name }) => name === (options.name ?? name));

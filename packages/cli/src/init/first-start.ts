@@ -1,4 +1,4 @@
-import { databaseOf, StrandlineError, type Source } from '@strandline/core';
+import { databaseOf, pasteable, strandline, StrandlineError, type Source } from '@strandline/core';
 import { recordSetup, type RecordedSetup } from '@strandline/pipeline';
 import { tablesOf, type Choice, type ConnectionTarget } from '@strandline/source-kit/setup';
 import { createLog } from '../output/log.js';
@@ -61,7 +61,7 @@ export async function noteFirstStart(
       : { notes: [startText(configured, record, request === undefined)], record };
   } catch (error) {
     if (!(error instanceof StrandlineError)) throw error;
-    const note = `The set-up could not be recorded (${String(error.code)}), so a first start of ${name} would skip the existing rows. Run strandline setup again before the application writes events.`;
+    const note = `The set-up could not be recorded (${String(error.code)}), so a first start of ${name} would skip the existing rows. Run ${setupCommand(name)} again before the application writes events.`;
     return isOpen ? { notes: [note], record: 'failed' } : nothing;
   } finally {
     await own.close();
@@ -80,13 +80,17 @@ function startText(
     return `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`;
   if (existing === null) {
     const later =
-      isGuarded && isInit ? ' To begin at a known moment instead, run strandline setup then.' : '';
+      isGuarded && isInit ? ` To begin at a known moment instead, run ${setupCommand(name)} then.` : '';
     return `The outbox has rows. The first start of ${name} will skip the existing rows, including those written until then. To deliver them, give the source ${option}: 'snapshot' for that start.${later}`;
   }
   const rows = amount(existing, 'row');
   return isKept
     ? `The first start of ${name} will skip the ${rows} that an earlier set-up found, and deliver every row that has committed since.`
     : `The first start of ${name} will skip the existing rows (${String(existing)}), and deliver every row that commits from now on.`;
+}
+
+function setupCommand(pipeline: string): string {
+  return pasteable(strandline('setup'), pipeline).remedy;
 }
 
 /** On Postgres a table belongs to the role that creates it. On MySQL it has no owner. */

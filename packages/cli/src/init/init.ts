@@ -1,3 +1,5 @@
+import { amendInvocation } from '@strandline/core/remedy';
+import { advise, strandline } from '@strandline/core';
 import path from 'node:path';
 import { hasPassword, type ConnectionTarget, type Step, type TableFacts } from '@strandline/source-kit/setup';
 import { searchConfig } from '../config/find-config.js';
@@ -17,7 +19,7 @@ import { outboxesAmong } from './guess/guess.js';
 import { chooseOnGap } from './guess/on-gap.js';
 import { applyCommand, installCommand, nextCommands } from './next-commands.js';
 import { openDatabase } from './open-database.js';
-import { DEFAULT_ENV_FILE, type InitOptions } from './options.js';
+import { DEFAULT_CONFIG_FILE, DEFAULT_ENV_FILE, type InitOptions } from './options.js';
 import { otherTableNotes } from './other-environment.js';
 import { planInit, type InitPlan } from './plan.js';
 import { previewOf } from './preview.js';
@@ -57,6 +59,7 @@ export async function init(
   asker: Asker | null = options.json === true ? null : terminalAsker(streams),
 ): Promise<void> {
   const out = chooseConfigFile(options);
+  amendInvocation({ config: out.name === DEFAULT_CONFIG_FILE ? undefined : out.name });
   const connection = await askTarget(options.url, asker);
   const database = await openDatabase(connection);
   const before = textOf(path.resolve(out.name));
@@ -99,6 +102,7 @@ export async function init(
     variable,
   });
   const files = writeFiles(options, out, planned.config.text, envName, variables);
+  if (files.envFile !== null) amendInvocation({ dotenv: files.envFile.file });
   searchConfig(process.cwd(), (message) => streams.stderr.write(`strandline: ${message}\n`));
   const ignored = ignoredOffsets(decision, files);
   const tsconfig = files.config === 'written' ? excludeFromBuild(path.resolve(out.name)) : null;
@@ -172,7 +176,7 @@ function refuseFailures({ checks, steps }: InitReport): void {
   throw new CliError(
     'CLI_INIT_CHECKS',
     `The setup is not finished, because these checks fail: ${failed.map(({ check }) => check).join(', ')}.`,
-    'Apply the remedy of each, and run strandline doctor.',
+    advise`Apply the remedy of each, and run ${strandline('doctor')}.`,
   );
 }
 

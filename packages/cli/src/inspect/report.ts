@@ -1,4 +1,4 @@
-import type { HeldKey, DeadLetterCounts, Order } from '@strandline/core';
+import { remedyOf, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
 import {
   detailsOf,
   KeyExplainer,
@@ -86,7 +86,9 @@ export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
       savedAt: offset.savedAt,
       age: Math.max(0, Math.round((at - Date.parse(offset.savedAt)) / 100) / 10),
     },
-    ...(former && { former: { name: former.name, hasCheckpoint: former.hasCheckpoint } }),
+    ...(former && {
+      former: { name: former.name, hasCheckpoint: former.hasCheckpoint, ...remedyOf(former) },
+    }),
     lag: lagOf(own, log, details),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: snapshot.letters && valueOf(snapshot.letters),

@@ -44,7 +44,7 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
     replayHolds: replayHolds ?? [],
     parkedKeys,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
-    ...(report.former && { former: { ...report.former, pipeline: report.pipeline } }),
+    ...(report.former && { former: report.former }),
     failures: failed.map(({ host, pid, details }) => ({
       process: `${host} (pid ${String(pid)})`,
       error: details?.error ? errorText(details.error) : null,

@@ -24,6 +24,8 @@ export interface Logins {
   readonly chosen: { readonly url: string; readonly hasPassword: boolean } | null;
   /** The env file has no URL yet. One of another environment is never replaced. */
   readonly maySave: boolean;
+  /** The role's URL for this database is in the env file, or is about to be saved there. */
+  readonly isInFile: boolean;
 }
 
 /**
@@ -48,11 +50,11 @@ export async function findLogins(
   const { variables } = parseEnvFile(text);
   for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
   const saved = variables.get(variable);
-  const logins = { admin, variable, chosen: null, maySave: saved === undefined };
+  const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false };
   if (isSet) return logins;
   if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
     process.env[variable] = saved;
-    return logins;
+    return { ...logins, isInFile: true };
   }
   if (admin === null) return logins;
   const { user, password } =
@@ -67,7 +69,11 @@ export async function findLogins(
       `${envFile} has the URL of another server than ${admin.target}, so a new password could not be saved. Nothing was changed.`,
       `Name another file with --variables, or set ${variable} to the URL that the pipeline is to use.`,
     );
-  return { ...logins, chosen: { url, hasPassword: password !== null } };
+  return {
+    ...logins,
+    chosen: { url, hasPassword: password !== null },
+    isInFile: logins.maySave && password !== null,
+  };
 }
 
 /** A role belongs to the whole server. If another database has the usual one, its password is unknown, and this one gets its own. */

@@ -1,3 +1,4 @@
+import { pasteable, strandline } from '@strandline/core';
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import { isOfDatabase } from '../init/report.js';
 import { examine } from '../inspect/examine.js';
@@ -44,19 +45,16 @@ export async function planReset(pipeline: Pipeline): Promise<ResetPlan> {
   };
 }
 
-/** @param flagsFor the flags with which a command reaches one pipeline */
-export function resetPlanText(
-  plans: readonly ResetPlan[],
-  address: string,
-  flagsFor: (pipeline: string) => string,
-): string {
+export function resetPlanText(plans: readonly ResetPlan[], address: string): string {
   const lines = plans.flatMap(({ pipeline, undelivered, deadLetters, obstacle, canRepair }) => [
     `  ${pipeline}: ${counted(undelivered, 'undelivered event')}, ${counted(deadLetters, 'dead letter')}, and its history`,
     obstacle === null
       ? '    It can continue without a reset.'
       : `    It cannot continue as it is: ${printable(obstacle)}`,
     ...(canRepair
-      ? [`    To keep its events, run \`strandline verify --repair${flagsFor(pipeline)}\` instead.`]
+      ? [
+          `    To keep its events, run ${pasteable(strandline('verify', '--repair'), pipeline).remedy} instead.`,
+        ]
       : []),
   ]);
   if (plans.length > 1) lines.push('To reset only one of them, add --pipeline with its name.');

@@ -1,4 +1,11 @@
-import { shortError, type InboxNeeds } from '@strandline/core';
+import {
+  advise,
+  MOVED_HERE,
+  shortError,
+  strandline,
+  StrandlineError,
+  type InboxNeeds,
+} from '@strandline/core';
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import {
   hasPassword,
@@ -61,7 +68,7 @@ export class Setup {
       throw new SetupError(
         'SETUP_CHOICE',
         'setup needs pipelines of this release that read an outbox table with postgres() or mysql().',
-        'Update the strandline package that the config imports. For any other source, strandline doctor lists what is missing.',
+        advise`Update the strandline package that the config imports. For any other source, ${strandline('doctor')} lists what is missing.`,
       );
     const admin = parseTarget(url ?? first.settings.url ?? '');
     const server = await openDatabase(admin);
@@ -102,6 +109,7 @@ export class Setup {
    */
   async apply(reset: boolean, knowsLogin = true, isNew = false): Promise<SetupReport> {
     const { admin, place } = this.#target;
+    const wasReset = new Set<Configured>();
     for (const [one, choice] of this.#choices(false)) {
       // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
       await this.#grant(one, choice).catch((error: unknown) => {
@@ -117,8 +125,10 @@ export class Setup {
       if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
       else if (reset)
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
-      await this.#drawLine(one, choice, knowsLogin, { wasReset: resets, isNew });
+      if (resets) wasReset.add(one);
     }
+    for (const [one, choice] of this.#choices(false))
+      await this.#drawLine(one, choice, knowsLogin, { wasReset: wasReset.has(one), isNew });
     return this.report;
   }
 
@@ -143,7 +153,9 @@ export class Setup {
     const { admin, server, survey } = this.#target;
     const start = { hasRun: false };
     const mayDraw = async (): Promise<boolean> => {
-      const found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
+      let found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
+      if (found === 'first' && !answers.wasReset && !answers.isNew)
+        found = (await this.#doubtBeside(one)) ?? found;
       if (found instanceof Error) this.refusals.set(one.name, found);
       start.hasRun = found === 'has run';
       // The line confirms nothing, so a start that can ask the offset store still stops at a former pipeline.
@@ -166,6 +178,20 @@ export class Setup {
       const tables = survey.tables.filter((table) => names.has(tableText(table)));
       this.#notes.push(...(await forecastOf(one, record.stamps, tables, server)));
     }
+  }
+
+  /**
+   * The refusal of another pipeline of the same outbox that has no record in the SQL store. If the database has moved without that store,
+   * the operator will replace it, and a line drawn now would be lost. The next set-up would draw a later one, and skip the rows between.
+   */
+  async #doubtBeside(one: Configured): Promise<Error | null> {
+    for (const other of this.#pipelines) {
+      if (other === one || other.settings.tables.join() !== one.settings.tables.join()) continue;
+      const found = await judgeFirstStart(other);
+      if (found instanceof StrandlineError && found.commands?.some(({ when }) => when === MOVED_HERE))
+        return found;
+    }
+    return null;
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {

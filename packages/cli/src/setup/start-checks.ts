@@ -1,3 +1,4 @@
+import { failWith, pasteable, type StrandlineError } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import type { Configured } from '../init/configured.js';
@@ -58,17 +59,17 @@ async function rehearse(pipeline: Pipeline): Promise<ComponentFinding[]> {
     await internalsOf(pipeline)?.rehearseStart?.(new AbortController().signal);
     return [];
   } catch (error) {
-    const isOwn = isStrandlineError(error);
-    return [
-      {
-        place: 'pipeline',
-        /** Appears if a start would stop at the rows since the set-up, or refuse the repair of a gap. Only `setup` makes this check. */
-        check: 'setup-start',
-        result: 'fail',
-        found: isOwn ? `a start would stop with ${error.code}` : 'a start would fail',
-        why: 'A first start, a change of server and a repair depend on the rows that are in the outbox.',
-        remedy: isOwn ? error.message : firstLineOf(error),
-      },
-    ];
+    const verdict = isStrandlineError(error)
+      ? failWith(error as StrandlineError)
+      : { found: 'a start would fail', remedy: firstLineOf(error) };
+    const finding: ComponentFinding = {
+      place: 'pipeline',
+      /** Appears if a start would stop at the rows since the set-up, or refuse the repair of a gap. Only `setup` makes this check. */
+      check: 'setup-start',
+      why: 'A first start, a change of server and a repair depend on the rows that are in the outbox.',
+      ...verdict,
+      result: 'fail',
+    };
+    return [pasteable(finding, pipeline.name)];
   }
 }

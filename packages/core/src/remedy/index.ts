@@ -19,4 +19,5 @@ export {
   type RemedyCommand,
   type RemedyLike,
 } from './remedy.js';
-export { COPY, MOVED_HERE, movedOrCopied, resetting } from './moved-or-copied.js';
+export { AS_ADMINISTRATOR, COPY, MOVED_HERE, movedOrCopied, resetting } from './moved-or-copied.js';
+export { rememberVariable, variableWith } from './variables.js';

@@ -8,6 +8,8 @@ export interface Invocation {
   readonly dotenv?: string | undefined;
   /** Whether the config may define several pipelines. */
   readonly hasSeveral: boolean;
+  /** Whether they all read one database. */
+  readonly hasOneDatabase?: boolean;
 }
 
 /** The config creates the pipelines and their loggers, perhaps with another copy of this package, so no argument can reach them. */
@@ -74,7 +76,7 @@ export function makePasteable(error: unknown, pipeline: string | undefined): voi
 function withFlags(
   args: readonly string[],
   pipeline: string | undefined,
-  { config, dotenv, hasSeveral }: Invocation,
+  { config, dotenv, hasSeveral, hasOneDatabase }: Invocation,
 ): readonly string[] {
   if (args[0] === 'init') return args;
   // What follows `--` is no option, such as a key that begins with a hyphen.
@@ -82,8 +84,8 @@ function withFlags(
   const options = args.slice(0, end);
   const own = options.filter((word, at) => !FLAGS.includes(word) && !FLAGS.includes(options[at - 1] ?? ''));
   const named = options.includes('--pipeline') ? options[options.indexOf('--pipeline') + 1] : undefined;
-  // A plain set-up discards nothing, and one run of it serves all pipelines.
-  const isForAll = own.length === 1 && own[0] === 'setup';
+  // Except with --reset, a set-up discards nothing. It must not leave a new database's other pipelines without their starting lines.
+  const isForAll = hasOneDatabase === true && own[0] === 'setup' && !own.includes('--reset');
   const flags = Object.entries({
     '--config': config,
     '--dotenv': dotenv,

@@ -1,5 +1,8 @@
 import { advise, givingUp, question, strandline, type Remedy, type RemedyLike } from './remedy.js';
 
+/** Follows a `setup` command. The URL has a password, so it cannot be among the arguments. */
+export const AS_ADMINISTRATOR = 'with an administrator in --url or DATABASE_URL';
+
 /** The answers that several questions share, so that each has one wording. */
 export const MOVED_HERE = "the pipeline's database was moved, renamed or restored here";
 export const COPY = 'this is a copy, or was recreated for development or tests';
@@ -21,7 +24,7 @@ export function movedOrCopied(pipeline: string, ifMoved: RemedyLike, undelivered
 /** It always names the pipeline, because the config's other pipelines may be able to continue. */
 export function resetting(pipeline: string, undelivered?: number): Remedy {
   return givingUp(
-    advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, with an administrator's URL in DATABASE_URL.`,
+    advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}.`,
     undelivered ?? 'the undelivered events and dead letters that the pipeline has in this database',
   );
 }

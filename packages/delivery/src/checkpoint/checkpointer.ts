@@ -1,4 +1,12 @@
-import { OwnershipLostError, type CheckpointStore, type Controls, type Position } from '@strandline/core';
+import {
+  advise,
+  OwnershipLostError,
+  strandline,
+  warning,
+  type CheckpointStore,
+  type Controls,
+  type Position,
+} from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import { storedAs } from '../config/config.js';
 import type { RenumberedDeadLetters } from '../dead-letters/renumbered.js';
@@ -182,7 +190,10 @@ export class Checkpointer implements CommitPrerequisite {
       else if (!isRetryable(error)) signals.failed(error);
       else if (!wasFailing)
         log.warn(
-          { err: errorFields(error) },
+          {
+            err: errorFields(error),
+            ...warning('LETTERS_UNAVAILABLE', advise`If this lasts, run ${strandline('doctor')}.`),
+          },
           'cannot save the checkpoint in the SQL store; delivery continues, and a restart would repeat the events from now on',
         );
     };

@@ -1,7 +1,9 @@
 import {
+  advise,
   databaseOf,
   OwnershipLostError,
   runningServerOf,
+  strandline,
   StrandlineError,
   type Offset,
   type OffsetSeed,
@@ -101,8 +103,8 @@ export class OffsetClaim {
       `The SQL store went back to ${position ?? ''} in a restore or failover, and the log after that has been released. ` +
         'The dead letters and inbox effects of later events are lost.',
       this.#config.history === undefined
-        ? "Restore a newer backup. Otherwise drop the slot, run `strandline offsets reset`, and read the table again with start: 'snapshot'."
-        : 'Restore a newer backup, or run `strandline verify --repair` to deliver those events again.',
+        ? advise`To deliver every row of the table again, drop the slot, run ${strandline('offsets', 'reset')}, and start with start: 'snapshot'. A newer backup of the SQL store would avoid the repeats.`
+        : advise`Run ${strandline('verify', '--repair')}, which delivers those events again. A newer backup of the SQL store would avoid the repeats.`,
       { cause: error, position },
     );
   }

@@ -1,12 +1,19 @@
 import {
+  advise,
   compareIdentities,
+  COPY,
   databaseOf,
-  resetRemedy,
+  givingUp,
+  MOVED_HERE,
+  question,
+  resetting,
+  strandline,
   StrandlineError,
   type CheckpointStore,
   type LogReaderRequest,
   type Offset,
   type OffsetChange,
+  type Remedy,
   type StoredCheckpoint,
   type StoredOwner,
 } from '@strandline/core';
@@ -18,6 +25,7 @@ import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../suppo
 import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
 import { readFormer, type FormerProgress } from './moved-progress.js';
+import { bringStoreAlong } from './store-along.js';
 import { refuseWithoutTable } from './waiting-letters.js';
 
 export type ProgressConfig = Pick<
@@ -149,8 +157,26 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +
       'it is another database, was emptied, or was restored from an old backup. Dead letters may be missing.',
-    `Correct deadLetters, or restore a newer backup. ${databaseOf(config.source) === undefined ? '' : `${resetRemedy(config.name)} `}` +
-      `If only the store was lost, and you want to continue without what it held, run: strandline offsets set '${saved?.watermark ?? ''}'`,
+    lostStoreRemedy(config, saved),
+  );
+}
+
+function lostStoreRemedy(config: ProgressConfig, saved: Offset | null): Remedy {
+  const isDatabase = databaseOf(config.source) !== undefined;
+  return question(
+    'What has happened to the SQL store?',
+    isDatabase && saved !== null && config.environment?.isStoreImplied === true
+      ? [MOVED_HERE, bringStoreAlong(config, saved.identity)]
+      : ['it is elsewhere', 'correct deadLetters.'],
+    ['it was emptied or went back, and a newer backup exists', 'restore that backup.'],
+    ...(isDatabase ? [[COPY, resetting(config.name)] as const] : []),
+    [
+      'only the store was lost, for good',
+      givingUp(
+        advise`run ${strandline('offsets', 'set', saved?.watermark ?? '')}.`,
+        'the dead letters that it held',
+      ),
+    ],
   );
 }
 

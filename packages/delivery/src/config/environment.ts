@@ -1,4 +1,4 @@
-import { registerReloadable } from '@strandline/core';
+import { registerReloadable, rememberVariable } from '@strandline/core';
 import { readTextFile } from '@strandline/core/files';
 import { PipelineError } from '../support/errors.js';
 
@@ -11,7 +11,10 @@ import { PipelineError } from '../support/errors.js';
  */
 export function env(name: string, fallback?: string): string {
   const value = variable(name);
-  if (value !== '') return value;
+  if (value !== '') {
+    rememberVariable(name, value);
+    return value;
+  }
   const file = variable(`${name}_FILE`);
   if (file !== '') {
     const secret = secretIn(file, name);

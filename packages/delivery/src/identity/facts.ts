@@ -1,11 +1,12 @@
-import type {
-  Hazard,
-  IdentityMismatch,
-  Offset,
-  Relation,
-  StrandlineError,
-  UrlDatabase,
-  UrlDatabaseFacts,
+import {
+  type Hazard,
+  type IdentityMismatch,
+  type Offset,
+  type Relation,
+  type Remedy,
+  type StrandlineError,
+  type UrlDatabase,
+  type UrlDatabaseFacts,
 } from '@strandline/core';
 import type { Stored } from '../checkpoint/url-database.js';
 import type { SavedElsewhere } from '../config/config.js';
@@ -46,7 +47,7 @@ export type Intent =
 export interface Objection extends Hazard {
   /** Otherwise it is a warning. */
   readonly refuses: boolean;
-  /** That of a refusal's error; `PIPELINE_IDENTITY` by default. */
+  /** That of its error or warning; `PIPELINE_IDENTITY` by default. */
   readonly code?: 'PIPELINE_STORE_BEHIND' | 'PIPELINE_CONFIG' | 'PIPELINE_RUNNING';
   /** The failure that has kept a fact unknown. A refusal for that reason is transient. */
   readonly cause?: unknown;
@@ -140,6 +141,8 @@ export interface ConfigFacts {
   readonly pipeline: string;
   /** The name of the offset store. */
   readonly offsetStore: string;
+  /** The variable with its Redis URL, if that is known. */
+  readonly offsetsVariable: string | null;
   readonly isVolatile: boolean;
   /** The config has `defaults: '0.7'`. A protection that could stop a working program only warns any other. */
   readonly isGuarded: boolean;
@@ -178,6 +181,8 @@ export interface LastOwner extends Owner {
 export interface FormerDatabase {
   /** The stored name of its offset. */
   readonly offsetName: string;
+  /** The steps that bring its SQL store here. */
+  readonly storeAlong: Remedy;
   /** The other pipelines whose checkpoint in the SQL store is this database's own. Empty if the offset is this database's too. */
   readonly neighbours: readonly { readonly runsInBoth: boolean; readonly beganEmpty: boolean }[];
 }

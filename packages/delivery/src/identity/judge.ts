@@ -1,4 +1,4 @@
-import { InvariantError, type Logger } from '@strandline/core';
+import { InvariantError, warning, type Logger } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { PipelineError } from '../support/errors.js';
 import { decide } from './decide.js';
@@ -47,15 +47,16 @@ export async function judge(intent: Intent, readers: Readers): Promise<readonly 
 
 /** Logs the warnings, and throws the refusal with `note` after its problem. */
 export function enforce(objections: readonly Objection[], log: Logger, note = ''): void {
-  for (const { refuses, code = 'PIPELINE_IDENTITY', problem, remedy, cause, differences } of objections) {
+  for (const objection of objections) {
+    const { refuses, code = 'PIPELINE_IDENTITY', problem, cause, differences } = objection;
     if (refuses)
       throw new PipelineError(
         code,
         problem + note,
-        remedy,
+        objection,
         cause === undefined ? {} : { cause, transient: true },
       );
     if (cause !== undefined) log.warn({ err: errorFields(cause) }, problem);
-    else log.warn(differences ? { differences } : { remedy }, problem);
+    else log.warn(differences ? { differences } : warning(code, objection), problem);
   }
 }

@@ -1,4 +1,5 @@
 import { databaseOf, StrandlineError } from '@strandline/core';
+import { bringStoreAlong } from '../checkpoint/store-along.js';
 import type { PipelineConfig } from '../config/config.js';
 import type { FormerDatabase } from './facts.js';
 import type { Readers } from './judge.js';
@@ -32,7 +33,11 @@ export function firstStartReaders(
         const neighbours = [];
         for (const { pipeline, runsInBoth } of former.neighbours)
           neighbours.push({ runsInBoth, beganEmpty: await beganEmpty(pipeline) });
-        found.push({ offsetName: former.pipeline.replace(/\/$/, ''), neighbours });
+        found.push({
+          offsetName: former.pipeline.replace(/\/$/, ''),
+          storeAlong: bringStoreAlong(config, former.offset.identity),
+          neighbours,
+        });
       }
       return found;
     },

@@ -1,6 +1,7 @@
 import {
   databaseOf,
   StrandlineError,
+  variableWith,
   type Logger,
   type OffsetSeed,
   type OperationCheckpoints,
@@ -22,12 +23,17 @@ export function configFacts(config: ProgressConfig): ConfigFacts {
   return {
     pipeline: name,
     offsetStore: offsets.name,
+    offsetsVariable: variableWith((value) => isUrlOf(offsets.name, value)),
     isVolatile: offsets.isVolatile === true,
     isGuarded: isGuarded(config),
     hasOwnStore: environment?.hasOwnStore === true,
     isStoreImplied: environment?.isStoreImplied === true,
     database: databaseOf(source)?.kind,
   };
+}
+
+function isUrlOf(offsetStore: string, value: string): boolean {
+  return /^rediss?:/.test(value) && URL.canParse(value) && offsetStore.includes(new URL(value).host);
 }
 
 /** The facts about both stores and the URL's database. Commands on one store keep working while the other is down. */

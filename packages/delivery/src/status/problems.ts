@@ -1,4 +1,4 @@
-import type { Hazard } from '@strandline/core';
+import { type Hazard, type Remedy } from '@strandline/core';
 import { byReplay, entryKey } from '../state/replay-holds.js';
 import { keyArgument } from '../support/shell-word.js';
 import { groupProblems } from './group-problems.js';
@@ -40,7 +40,7 @@ export interface StoreFacts {
   /** Null if there is an owner, or the reports cannot be read. */
   readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
   /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
-  readonly former?: { readonly pipeline: string; readonly name: string; readonly hasCheckpoint: boolean };
+  readonly former?: Remedy & { readonly name: string; readonly hasCheckpoint: boolean };
   /** The offset was saved from another server, of which this one may be a physical copy. */
   readonly otherServer?: Hazard | null | undefined;
   readonly failures: readonly { readonly process: string; readonly error: string | null }[];
@@ -161,9 +161,7 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
     yield problem(
       'NO_OWNER',
       `no process is running the pipeline here, and the saved position is another server's. ${otherServer.problem}`,
-      {
-        action: otherServer.remedy.replace(/\.$/, ''),
-      },
+      { action: otherServer, causeCode: 'PIPELINE_IDENTITY' },
     );
   else if (noOwner !== null) {
     const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
@@ -174,20 +172,12 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
     yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
 }
 
-function awaitsConfirmation({ pipeline, name, hasCheckpoint }: NonNullable<StoreFacts['former']>): Found {
-  const [found, repair, otherwise] = hasCheckpoint
-    ? ['its progress is that of', 'run', 'a copy for development or tests, run strandline setup --reset']
-    : [
-        'this database may have replaced',
-        'bring its SQL store along and run',
-        'another environment, run strandline setup --new-environment',
-      ];
+function awaitsConfirmation(former: NonNullable<StoreFacts['former']>): Found {
+  const found = former.hasCheckpoint ? 'its progress is that of' : 'this database may have replaced';
   return problem(
     'NO_OWNER',
-    `no process is running the pipeline here, and ${found} another database (${name})`,
-    {
-      action: `If that database has moved here, ${repair} strandline verify --repair --pipeline ${pipeline}, and start it. If this is ${otherwise} --pipeline ${pipeline}`,
-    },
+    `no process is running the pipeline here, and ${found} another database (${former.name})`,
+    { action: former },
   );
 }
 

@@ -47,7 +47,7 @@ const SHARED_STORE = {
 };
 const SOURCE_DOWN = { comparison: { kind: 'source down', cause: DOWN } } as const;
 const former = (...neighbours: Facts['formerDatabases'][number]['neighbours']): Partial<Facts> => ({
-  formerDatabases: [{ offsetName: 'orders/shop.1', neighbours }],
+  formerDatabases: [{ offsetName: 'orders/shop.1', storeAlong: { remedy: 'bring it along.' }, neighbours }],
 });
 
 const COMMANDS: Intent[] = ['read', 'stop', 'start', 'change', 'repair', 'replace', 'force'];

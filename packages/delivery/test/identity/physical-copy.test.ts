@@ -87,7 +87,15 @@ test('the refusal names both addresses, keyPrefix and one command', () => {
   const [objection] = decide('start', { ...OWN, ...copy() });
   expect(objection?.problem).toMatch(/db:3306.*copy:3306/);
   expect(objection?.remedy).toContain('keyPrefix');
-  expect(objection?.remedy.match(/`[^`]+`/g)).toEqual([
-    '`strandline verify --repair --failover --pipeline orders`',
-  ]);
+  expect(objection?.commands?.map(({ args }) => args.join(' '))).toEqual(['verify --repair --failover']);
+});
+
+test("a copy with its own SQL store is told to leave production's Redis, and only then to reset", () => {
+  const facts = { ...OWN, ...copy() };
+  const config = { ...facts.config, hasOwnStore: true, offsetsVariable: 'OFFSETS_URL' };
+  const [objection] = decide('start', { ...facts, config });
+  expect(objection?.remedy.split('\n').at(-1)).toMatch(
+    /^- If this is a copy.*: set OFFSETS_URL to .* Then run `strandline setup --reset --pipeline orders`.* This gives up /,
+  );
+  expect(objection?.commands?.map(({ givesUp }) => givesUp)).toEqual([0, 'unknown']);
 });

@@ -8,7 +8,9 @@ const line = (more: Partial<Facts['startingLine']>): Partial<Facts> => ({
   startingLine: { ...OWN.startingLine, ...more },
 });
 const former = (...neighbours: { runsInBoth: boolean; beganEmpty: boolean }[]): Partial<Facts> => ({
-  formerDatabases: [{ offsetName: 'orders/shop.3f9a1c0e', neighbours }],
+  formerDatabases: [
+    { offsetName: 'orders/shop.3f9a1c0e', storeAlong: { remedy: 'bring it along.' }, neighbours },
+  ],
 });
 const REPLACED: Partial<Facts> = { tableChange: { kind: 'replaced', table: 'shop.outbox' } };
 const REUSED: Partial<Facts> = { tableChange: { kind: 'reused id', id: '1' } };

@@ -5,6 +5,7 @@ import type { ConfigFacts, Facts, Intent } from '../../src/identity/facts.js';
 export const CONFIG: ConfigFacts = {
   pipeline: 'orders',
   offsetStore: 'redis',
+  offsetsVariable: null,
   isVolatile: false,
   isGuarded: false,
   hasOwnStore: false,

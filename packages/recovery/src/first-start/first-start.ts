@@ -1,7 +1,6 @@
 import {
   databaseOf,
   OwnershipLostError,
-  resetRemedy,
   type LogReaderRequest,
   type StrandlineError,
 } from '@strandline/core';
@@ -14,17 +13,11 @@ import {
 import { listsOf } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';
 import { planFirstStart } from '../start-from/first-start.js';
-import { addToProblem } from '../support/add-to-problem.js';
 import { checkBeginning, checkFirstClaim, checkLineAgain, lineToFollow } from './checks.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
+import { adviseSetup } from './setup-advice.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
-
-/** The codes of errors that a missing set-up explains. */
-const NOT_SET_UP =
-  /_(PRIVILEGE|AUTHENTICATION|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
-/** Those with which a running pipeline meets a dropped schema. */
-const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
 
 /** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
 export class FirstStart {
@@ -71,16 +64,9 @@ export class FirstStart {
     return isFirst && databaseOf(this.#config.source) !== undefined && this.#config.startFrom === undefined;
   }
 
-  /** Adds the likely cause to the error that stops the pipeline. */
+  /** Adds the likely remedy to the error that stops the pipeline. */
   explain(error: StrandlineError): void {
-    if (this.#config.environment === undefined) return;
-    if (!this.#hasRun && NOT_SET_UP.test(error.code))
-      addToProblem(error, 'If this database is not set up for the config yet, `strandline setup` does that.');
-    else if (DROPPED.test(error.code) && !error.message.includes(resetRemedy(this.#config.name)))
-      addToProblem(
-        error,
-        `If a restore or a migration has removed the grants, \`strandline setup\` brings them back. ${resetRemedy(this.#config.name)}`,
-      );
+    if (this.#config.environment !== undefined) adviseSetup(error, this.#config, this.#hasRun);
   }
 
   async #withDefaults(): Promise<void> {

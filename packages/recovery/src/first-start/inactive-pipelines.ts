@@ -1,4 +1,11 @@
-import { compareIdentities, parseIdentity, type Logger, type SourceIdentity } from '@strandline/core';
+import {
+  compareIdentities,
+  parseIdentity,
+  question,
+  warning,
+  type Logger,
+  type SourceIdentity,
+} from '@strandline/core';
 import { checkpointsOf, isOfReplay, type PipelineConfig } from '@strandline/delivery';
 
 /** Warns of each pipeline that has read this outbox and does not run, as after a renaming. It is only a hint, so a failure is ignored. */
@@ -26,10 +33,26 @@ export async function warnOfInactivePipelines(
     if (reports.some(({ state }) => state !== 'failed' && state !== 'stopped')) continue;
     const { slot } = parseIdentity(identity);
     log.warn(
-      { inactive: other, slot },
-      `This is the first start of ${name}. The pipeline ${other} has read the same outbox, and is not running. ` +
-        `If you have renamed it, go back to the name ${other}: its undelivered events and dead letters are not carried over. ` +
-        `If it is retired, run strandline destroy with its config${slot === undefined ? '' : ', because its slot retains WAL'}.`,
+      {
+        inactive: other,
+        slot,
+        ...warning(
+          'PIPELINE_IDENTITY',
+          question(
+            `Was ${other} renamed, or is it retired?`,
+            [
+              'it was renamed',
+              `go back to the name ${other}: its undelivered events and dead letters are not carried over.`,
+            ],
+            // This config may no longer define it, so no command of this one can be printed.
+            [
+              'it is retired',
+              `destroy it with its own config${slot === undefined ? '' : ', because its slot retains WAL'}.`,
+            ],
+          ),
+        ),
+      },
+      `This is the first start of ${name}. The pipeline ${other} has read the same outbox, and is not running.`,
     );
   }
 }

@@ -1,6 +1,11 @@
 import {
+  advise,
+  AS_ADMINISTRATOR,
+  givingUp,
   isUndeliverable,
   parseIdentity,
+  question,
+  strandline,
   type LogReaderRequest,
   type OffsetSeed,
   type OutboxEvent,
@@ -150,7 +155,17 @@ function listDamaged(pipeline: string): Error {
   return new PipelineError(
     'HISTORY_CORRUPT',
     'The SQL store has only a part of the ids that the set-up has recorded, so old rows would be delivered.',
-    `Restore all tables of the SQL store from one backup. To skip every row that is in the outbox now, run \`strandline setup --reset --pipeline ${pipeline}\`.`,
+    question(
+      'Is there a backup of the SQL store?',
+      ['there is', 'restore all its tables from one backup.'],
+      [
+        'there is none',
+        givingUp(
+          advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}.`,
+          'every row that is in the outbox now',
+        ),
+      ],
+    ),
   );
 }
 

@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import {
+  advise,
+  strandline,
   StrandlineError,
   type DeadLetterStore,
   type IdListStore,
@@ -174,7 +176,7 @@ function interrupted(): Error {
   return new PipelineError(
     'PIPELINE_STATE',
     'The database has lost a connection or writes while the existing rows were recorded.',
-    'Run `strandline setup` again.',
+    advise`Run ${strandline('setup')} again.`,
     { transient: true },
   );
 }

@@ -1,4 +1,12 @@
-import { resetRemedy } from '@strandline/core';
+import {
+  advise,
+  AS_ADMINISTRATOR,
+  COPY,
+  MOVED_HERE,
+  question,
+  resetting,
+  strandline,
+} from '@strandline/core';
 import type { Facts, FormerDatabase, Intent, Objection } from '../facts.js';
 
 /*
@@ -23,7 +31,11 @@ export function orphanedHistory(_intent: Intent, { hasHistory, config }: Facts):
     refuses: true,
     code: 'PIPELINE_STORE_BEHIND',
     problem: `The SQL store has a history of the pipeline ${config.pipeline}, but no record of its progress.`,
-    remedy: `Restore all tables of the SQL store from one backup. ${resetRemedy(config.pipeline)}`,
+    ...question(
+      'Was the SQL store restored in part, or is this a copy?',
+      ['it was restored in part', 'restore all its tables from one backup.'],
+      [COPY, resetting(config.pipeline)],
+    ),
   };
 }
 
@@ -33,14 +45,23 @@ export function formerDatabase(_intent: Intent, facts: Facts): Objection | null 
   if (former === undefined) return null;
   const { pipeline, offsetStore } = facts.config;
   const problem = `This database has no record of the pipeline ${pipeline}, but may have replaced the one whose offset is ${former.offsetName} in ${offsetStore}.`;
-  const remedy =
-    'If it was moved, renamed or restored, bring the SQL store along, and continue with `strandline verify --repair`.';
   if (facts.isConfirmedNew)
-    return { refuses: false, problem: `${problem} Starting as a new environment.`, remedy };
+    return {
+      refuses: false,
+      problem: `${problem} Starting as a new environment.`,
+      ...advise`Only if the pipeline's database has moved here, stop the pipeline and ${former.storeAlong}`,
+    };
   return {
     refuses: true,
     problem: `${problem} A first start would skip the undelivered rows.`,
-    remedy: `${remedy} If it is another environment, run \`strandline setup --new-environment --pipeline ${pipeline}\`, which discards nothing.`,
+    ...question(
+      "Has the pipeline's database moved here, or is this another environment?",
+      [MOVED_HERE, former.storeAlong],
+      [
+        'this is another environment',
+        advise`run ${strandline('setup', '--new-environment')}, ${AS_ADMINISTRATOR}. It discards nothing.`,
+      ],
+    ),
   };
 }
 

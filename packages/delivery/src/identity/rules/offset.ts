@@ -1,4 +1,12 @@
-import { SHARED_OFFSET_REMEDY, StrandlineError, type IdentityMismatch } from '@strandline/core';
+import {
+  advise,
+  MOVED_HERE,
+  question,
+  strandline,
+  StrandlineError,
+  type IdentityMismatch,
+  type RemedyLike,
+} from '@strandline/core';
 import type { Comparison, Facts, Intent, Objection } from '../facts.js';
 
 /**
@@ -12,7 +20,7 @@ export function foreignOffset(intent: Intent, facts: Facts): Objection | null {
   return foreign(
     facts,
     comparison.mismatch,
-    'If the source was moved, run strandline doctor for how to move the offset.',
+    advise`run ${strandline('doctor')}, which says how to move the offset.`,
   );
 }
 
@@ -32,10 +40,10 @@ export function replacedOffset(intent: Intent, facts: Facts): Objection | null {
     return foreign(
       facts,
       mismatch,
-      'To assign the pipeline name to this source anyway, run strandline offsets set or reset with --force.',
+      'repeat this command with --force, which assigns the offset to this source.',
     );
   if (facts.isBeingSaved)
-    return foreign(facts, mismatch, 'That pipeline is running. If the source was moved, stop it first.');
+    return foreign(facts, mismatch, 'stop the pipeline first, because it is still running there.');
   const { differences } = mismatch;
   return { refuses: false, problem: 'The saved offset belongs to another source.', remedy: '', differences };
 }
@@ -63,10 +71,16 @@ function unverified(
   };
 }
 
-function foreign({ config }: Facts, { differences }: IdentityMismatch, advice: string): Objection {
+function foreign({ config }: Facts, { differences }: IdentityMismatch, ifMoved: RemedyLike): Objection {
   return {
     refuses: true,
     problem: `The pipeline ${config.pipeline} in ${config.offsetStore} belongs to another source: ${differences.join('; ')}.`,
-    remedy: `Correct the connection. ${SHARED_OFFSET_REMEDY} ${advice}`,
+    ...question(
+      'Why does this config read another source?',
+      ['its connection is wrong', 'correct it.'],
+      // Another pipeline name would separate them too, but it makes a pipeline that has only moved skip its undelivered events.
+      ['this is another environment', 'give it its own keyPrefix or directory for the offsets.'],
+      [MOVED_HERE, ifMoved],
+    ),
   };
 }

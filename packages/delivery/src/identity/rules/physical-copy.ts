@@ -1,4 +1,4 @@
-import { StrandlineError } from '@strandline/core';
+import { advise, COPY, joined, question, resetting, strandline, StrandlineError } from '@strandline/core';
 import type { Facts, Intent, Objection, Owner } from '../facts.js';
 
 /*
@@ -66,17 +66,30 @@ function serverOf({ address }: Owner): string {
 }
 
 function objection({ config, address }: Facts, state: string, cause?: 'declared'): Objection {
-  const { pipeline, offsetStore, isGuarded, hasOwnStore } = config;
-  const former =
-    cause === 'declared' ? "If this is the former primary, give the process the new one's URL. " : '';
-  const store = hasOwnStore ? '' : ', and its own SQL store if deadLetters leads to the same one';
-  const failover = isGuarded
-    ? `Only if it has replaced that server, run \`strandline verify --repair --failover --pipeline ${pipeline}\`, which stops the pipeline there.`
-    : "This config can stop the pipeline there, which defaults: '0.7' prevents.";
+  const { pipeline, offsetStore, offsetsVariable, isGuarded, hasOwnStore } = config;
+  const store = hasOwnStore ? '' : ' It also needs its own SQL store, if deadLetters leads to the same one.';
+  const where =
+    offsetsVariable === null
+      ? 'set another keyPrefix or directory for the offsets'
+      : `set ${offsetsVariable} to another Redis server or an unused database number, or give the offsets another keyPrefix`;
+  const separate = `${where}.${store}`;
+  const replace = isGuarded
+    ? advise`run ${strandline('verify', '--repair', '--failover')}, which stops the pipeline there.`
+    : 'stop the pipeline there.';
   return {
     refuses: isGuarded,
     isLasting: true,
-    problem: `The offset of the pipeline ${pipeline} in ${offsetStore} ${state}. This config connects to ${String(address)}.`,
-    remedy: `${former}If this database is a copy, give it its own keyPrefix or directory for the offsets${store}. ${failover}`,
+    problem:
+      `The offset of the pipeline ${pipeline} in ${offsetStore} ${state}. This config connects to ${String(address)}.` +
+      (isGuarded ? '' : " It can stop the pipeline there, which defaults: '0.7' prevents."),
+    ...question(
+      'Has this server replaced that one, or is it a copy?',
+      ...(cause === 'declared'
+        ? [['this is the former primary', "give the process the new one's URL."] as const]
+        : []),
+      ['this server has replaced that one, as in a failover', replace],
+      // The copy's progress would otherwise deliver the events that production had yet to deliver.
+      [COPY, hasOwnStore ? joined([separate, 'Then', resetting(pipeline)]) : separate],
+    ),
   };
 }

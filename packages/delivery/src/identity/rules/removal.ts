@@ -1,3 +1,4 @@
+import { advise, givingUp, strandline } from '@strandline/core';
 import type { Facts, Intent, Objection } from '../facts.js';
 
 /**
@@ -9,7 +10,10 @@ export function offsetOfAnotherServer(_intent: Intent, { savedElsewhere }: Facts
   return {
     refuses: true,
     problem: 'another server has saved it, and may still use it.',
-    remedy: `Only if that server is gone, run \`strandline offsets remove ${savedElsewhere.name}\``,
+    ...givingUp(
+      advise`Only if that server is gone, run ${strandline('offsets', 'remove', savedElsewhere.name)}.`,
+      'the events that were undelivered there',
+    ),
   };
 }
 
@@ -30,7 +34,6 @@ export function offsetInUse(_intent: Intent, { nameInUse }: Facts): Objection | 
     refuses: true,
     code: 'PIPELINE_RUNNING',
     problem: `The offset ${nameInUse} is still being saved.`,
-    remedy:
-      'Check the name with `strandline offsets list`. If it is the right one, stop all processes of that environment first.',
+    ...advise`Check the name with ${strandline('offsets', 'list')}. If it is the right one, stop all processes of that environment first.`,
   };
 }

@@ -1,4 +1,13 @@
-import { resetRemedy, StrandlineError, type UrlDatabaseFacts } from '@strandline/core';
+import {
+  advise,
+  MOVED_HERE,
+  movedOrCopied,
+  question,
+  strandline,
+  StrandlineError,
+  type Remedy,
+  type UrlDatabaseFacts,
+} from '@strandline/core';
 import { recordedDatabase } from '../../checkpoint/url-database.js';
 import { recordsOf } from '../../support/progress.js';
 import type { Facts, Intent, Objection } from '../facts.js';
@@ -12,8 +21,9 @@ import type { Facts, Intent, Objection } from '../facts.js';
 
 type Database = NonNullable<Facts['urlDatabase']>;
 
-const MOVED =
-  'Only if the outbox was moved and no application uses the old one, rename the old table if it still exists, and run `strandline verify --repair`.';
+const MOVED = advise`make sure that no application uses the old outbox, rename that table if it still exists, and run ${strandline('verify', '--repair')}.`;
+const SEPARATE =
+  "name the outbox table without its database, and replace deadLetters with defaults: '0.7', as in the config that init writes.";
 
 /** Keeps a process of one environment away from another's pipeline. */
 export function sharedEnvironment(intent: Intent, facts: Facts): Objection | null {
@@ -51,9 +61,13 @@ function sharedStore(intent: Intent, facts: Facts, database: Database): Objectio
     refuses,
     problem: `The pipeline ${config.pipeline} in the ${inStore === null ? 'offset' : 'SQL'} store belongs to another database: ${String(inStore ?? inOffset)}.`,
     // A store that follows from the URL cannot be shared, so it is a copy.
-    remedy: config.hasOwnStore
-      ? `${MOVED} ${resetRemedy(config.pipeline)}`
-      : `${separate(database.name)} ${MOVED} Without a history, use \`strandline offsets set\` with --force.`,
+    ...(config.hasOwnStore
+      ? movedOrCopied(config.pipeline, MOVED)
+      : separateOr(
+          database.name,
+          MOVED_HERE,
+          advise`${MOVED} Without a history, set the offset with --force instead.`,
+        )),
   };
 }
 
@@ -114,9 +128,12 @@ function foreignTable(
     return {
       refuses: hasOwnTable === true,
       problem: `${reads}${own}. The pipeline ${config.pipeline} belongs to the URL with ${recorded === '' ? 'no database' : `the database ${recorded}`}.`,
-      remedy:
-        `${separate(name)} To change the pipeline's URL on purpose, stop it, run \`strandline offsets export > offset.json\` ` +
-        'with the old URL, and `strandline offsets import offset.json --force` with the new one.',
+      ...separateOr(
+        name,
+        "the pipeline's URL was changed on purpose",
+        // The export needs the old URL, so it is not a command of this environment.
+        advise`stop the pipeline, and with the old URL save the output of offsets export as offset.json. Then run ${strandline('offsets', 'import', 'offset.json', '--force')}.`,
+      ),
     };
   // The user that `init` creates never sees such a table, so a hidden one counts only while the pipeline's URL is unknown.
   const isUnrecorded = recorded === undefined && (stored.saved ?? stored.owner) !== null;
@@ -124,10 +141,18 @@ function foreignTable(
   return {
     refuses: false,
     problem: `${reads}${own}. It may act on another environment's pipeline, and take its events.`,
-    remedy: `${separate(name)} If it is meant to read that table, name the table's database in the source's URL.`,
+    ...separateOr(
+      name,
+      'the config is meant to read that table',
+      "name the table's database in the source's URL.",
+    ),
   };
 }
 
-function separate(database: string): string {
-  return `If ${database} is another environment, name the outbox table without its database, and replace deadLetters with defaults: '0.7', as \`strandline init\` does.`;
+function separateOr(database: string, answer: string, steps: Remedy | string): Remedy {
+  return question(
+    `Is ${database} another environment?`,
+    ['this is another environment', SEPARATE],
+    [answer, steps],
+  );
 }

@@ -1,3 +1,13 @@
+import {
+  advise,
+  AS_ADMINISTRATOR,
+  givingUp,
+  MOVED_HERE,
+  question,
+  strandline,
+  type Remedy,
+  type RemedyLike,
+} from '@strandline/core';
 import type { Facts, Intent, Objection, TableChange } from '../facts.js';
 import { RETIRE } from './pruning.js';
 
@@ -14,9 +24,9 @@ export function otherTables(_intent: Intent, { startingLine, config }: Facts): O
     refuses: true,
     code: 'PIPELINE_CONFIG',
     problem: `The config names ${startingLine.unseen.join(', ')}, but the set-up was made for other tables. A first start would skip the rows that were written since.`,
-    remedy: config.isGuarded
-      ? allOrNone(config)
-      : `If the outbox has rows that must be delivered, give the source ${snapshotOption(config)} for this start. Then run \`strandline setup\` again.`,
+    ...(config.isGuarded
+      ? question('Which rows of the outbox are to be delivered?', ...allOrNone(config))
+      : advise`If the outbox has rows that must be delivered, give the source ${snapshotOption(config)} for this start. Then run ${strandline('setup')} again.`),
   };
 }
 
@@ -25,11 +35,18 @@ export function changedTable(_intent: Intent, facts: Facts): Objection | null {
   const change = facts.startingLine.wasEmpty ? null : facts.tableChange;
   if (change === null) return null;
   const { config } = facts;
-  const keep = `If it has the same rows under the same ids, run ${newEnvironment(config)}, which keeps the line. `;
+  const keep: Answer = [
+    'it has the same rows under the same ids',
+    newEnvironment(config, 'It keeps the starting line.'),
+  ];
   return {
     refuses: config.isGuarded,
     problem: `${changeText(change)} The first start of ${config.pipeline} cannot tell which rows are new.`,
-    remedy: (change.kind === 'replaced' ? keep : '') + allOrNone(config),
+    ...question(
+      'Which rows of the outbox are to be delivered?',
+      ...(change.kind === 'replaced' ? [keep] : []),
+      ...allOrNone(config),
+    ),
   };
 }
 
@@ -54,9 +71,15 @@ export function copiedRows(_intent: Intent, facts: Facts): Objection | null {
   return {
     refuses: config.isGuarded,
     problem: `The outbox was empty at the set-up of ${config.pipeline}, but row ${facts.rowBeforeSetup} is dated before that. ${sign} If the rows came with a move or a restore, a first start delivers them all again.`,
-    remedy:
-      'If the pipeline has run on them, bring its SQL store along, and continue with `strandline verify --repair`. ' +
-      `If they are new events, run ${newEnvironment(config)}. If none of them is to be delivered, run ${reset(config)}.`,
+    ...question(
+      'Where do these rows come from?',
+      [
+        MOVED_HERE,
+        former?.storeAlong ?? advise`bring the SQL store along, and run ${strandline('verify', '--repair')}.`,
+      ],
+      ['they are new events', newEnvironment(config, 'They are then delivered.')],
+      [NONE, skipAll(config)],
+    ),
   };
 }
 
@@ -79,18 +102,28 @@ function changeText(change: TableChange): string {
 
 type Config = Facts['config'];
 
-function allOrNone(config: Config): string {
-  return `To deliver all rows of the outbox, give the source ${snapshotOption(config)} for this start. To skip all that it has now, run ${reset(config)}.`;
+type Answer = readonly [string, RemedyLike];
+
+const NONE = 'none of them is to be delivered, as in a copy';
+
+function allOrNone(config: Config): Answer[] {
+  return [
+    ['all are to be delivered', `give the source ${snapshotOption(config)} for this start.`],
+    [NONE, skipAll(config)],
+  ];
 }
 
 function snapshotOption({ database }: Config): string {
   return `${database === 'postgres' ? 'start' : 'firstStart'}: 'snapshot'`;
 }
 
-function newEnvironment({ pipeline }: Config): string {
-  return `\`strandline setup --new-environment --pipeline ${pipeline}\``;
+function newEnvironment({ pipeline }: Config, effect: string): Remedy {
+  return advise`run ${strandline('setup', '--new-environment', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}. ${effect}`;
 }
 
-function reset({ pipeline }: Config): string {
-  return `\`strandline setup --reset --pipeline ${pipeline}\``;
+function skipAll({ pipeline }: Config): Remedy {
+  return givingUp(
+    advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}.`,
+    'every row that is in the outbox now',
+  );
 }

@@ -1,0 +1,36 @@
+import {
+  advise,
+  AS_ADMINISTRATOR,
+  databaseOf,
+  parseIdentity,
+  strandline,
+  type Remedy,
+  type SourceIdentity,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { recordsOf } from '../support/progress.js';
+
+/**
+ * The steps for a database that has moved or was renamed without its SQL store. They name both places, because the operator has to
+ * copy the store with the database's own tools.
+ *
+ * @param former the identity of the pipeline's offset for the former database
+ */
+export function bringStoreAlong(
+  { source, environment }: Pick<PipelineConfig, 'source'> & Partial<Pick<PipelineConfig, 'environment'>>,
+  former: SourceIdentity,
+): Remedy {
+  const then = advise`Then run ${strandline('setup')} for the grants, ${AS_ADMINISTRATOR}, and ${strandline('verify', '--repair')}.`;
+  const database = databaseOf(source);
+  const here = database?.settings().database ?? null;
+  if (environment?.isStoreImplied !== true || database?.storeSchema === undefined || here === null)
+    return advise`bring the SQL store along: copy its tables to where deadLetters leads, or correct that option. ${then}`;
+  const { urlDatabase, ownerAddress } = recordsOf(former);
+  const name = urlDatabase ?? parseIdentity(former).database ?? here;
+  const at = ownerAddress === undefined ? 'on the former server' : `at ${ownerAddress}`;
+  const copy =
+    database.kind === 'postgres'
+      ? `the schema ${database.storeSchema(here)} here with a dump of that schema from the database ${name} ${at}`
+      : `the database ${database.storeSchema(here)} here with a dump of the database ${database.storeSchema(name)} ${at}`;
+  return advise`bring the SQL store along: replace ${copy}. ${then}`;
+}

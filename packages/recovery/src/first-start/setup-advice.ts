@@ -1,0 +1,62 @@
+import {
+  advise,
+  AS_ADMINISTRATOR,
+  COPY,
+  databaseOf,
+  joined,
+  question,
+  resetting,
+  strandline,
+  variableWith,
+  type Remedy,
+  type StrandlineError,
+} from '@strandline/core';
+import { problemOf, type PipelineConfig } from '@strandline/delivery';
+
+/*
+ * A dump has no roles, and often no grants. The source and the SQL store each know how to repair the one grant or table that they have
+ * missed, but the next start would then stop at another. Under `defaults` a set-up repairs them all, so it comes first.
+ */
+
+/** The codes of errors that a missing set-up explains. */
+const NOT_SET_UP = /_(PRIVILEGE|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
+/** Those with which a running pipeline meets a dropped schema. */
+const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
+
+const RUN_SETUP = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}.`;
+
+/**
+ * Modifies the error in place, so that it keeps its class and code.
+ *
+ * @param hasRun false also if the SQL store could not be read
+ */
+export function adviseSetup(error: StrandlineError, config: PipelineConfig, hasRun: boolean): void {
+  if (error.commands?.some(({ args }) => args[0] === 'setup') === true) return;
+  const first = setupRemedy(error.code, config, hasRun);
+  if (first === null) return;
+  const both = joined([first, advise`Otherwise: ${error}`], '\n');
+  Object.assign(error, both, { message: `${problemOf(error)} ${both.remedy}` });
+}
+
+function setupRemedy(code: string, { name, source }: PipelineConfig, hasRun: boolean): Remedy | null {
+  // A server does not say whether the role is missing or its password is wrong.
+  if (!hasRun && /^(PG|MYSQL)_AUTHENTICATION$/.test(code)) {
+    const variable = variableWith((value) => value === databaseOf(source)?.settings().url);
+    return question(
+      "Has the role's password changed, or is this database not set up?",
+      [
+        'the password has changed',
+        variable === null ? "correct the source's URL." : `set ${variable} to the URL with the new one.`,
+      ],
+      ['the database is new, or was moved, restored or recreated', RUN_SETUP],
+    );
+  }
+  if (!hasRun && NOT_SET_UP.test(code))
+    return advise`If the database is new, or was moved, restored or recreated, ${RUN_SETUP}`;
+  if (!DROPPED.test(code)) return null;
+  return question(
+    'Is this still the database that the pipeline has run in?',
+    ['it is, but was restored, or a migration has dropped grants or tables', RUN_SETUP],
+    [COPY, resetting(name)],
+  );
+}
