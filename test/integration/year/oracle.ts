@@ -135,7 +135,7 @@ function judgeKey(life: Life, { pipeline, key, applied }: KeyEffects, verdict: V
 
   const missing = rows.filter((serial) => !isApplied.has(serial));
   const discardedUpTo = isRebuilt ? 0 : Math.max(0, ...discardsOf(life, pipeline).map(({ upTo }) => upTo));
-  const begunAt = Math.min(owesAfter, applied[0] ?? Infinity);
+  const begunAt = Math.min(owesAfter, applied.find((serial) => isRow.has(serial)) ?? Infinity);
   const owed = missing.filter((serial) => serial > discardedUpTo && serial > begunAt);
   const last = applied.at(-1) ?? 0;
   report(

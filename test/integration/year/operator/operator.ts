@@ -54,10 +54,12 @@ export class Operator {
 
   /** Runs the command that `status` prints for each held or parked key. This is no incident. */
   async freeKeys(environment: Environment): Promise<void> {
-    const lines = (await problemsOf(environment))
+    const problems = await problemsOf(environment);
+    const lines = problems
       .flatMap((problem) => readMessage(problem, environment.facts)?.actions ?? [])
       .filter(({ kind }) => kind === 'command')
       .map(({ text }) => text);
+    if (problems.length > 0 && lines.length === 0) throw new Failure(CANNOT_FOLLOW, 'status frees no key');
     for (const line of new Set(lines)) {
       const { code } = await paste(environment, line, false);
       if (code !== 0) throw new Failure('A printed command fails', line);

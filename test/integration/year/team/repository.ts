@@ -8,7 +8,7 @@ export type Variables = Readonly<Record<string, string>>;
 
 /** These processes end before optimized code pays off. */
 const COMMAND = `#!/bin/sh
-exec '${process.execPath}' --no-opt node_modules/.bin/strandline "$@"
+exec '${process.execPath}' --no-opt --single-threaded-gc node_modules/.bin/strandline "$@"
 `;
 
 /** The inboxes of docs/guides/effects-once.md and docs/reference/inbox.md. */

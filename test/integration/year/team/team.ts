@@ -19,7 +19,7 @@ export interface Beginning extends HostOptions {
 }
 
 /** Milliseconds without an effect, after which the operator asks `status`, and how often it asks in vain. */
-const STALL = { ms: 15_000, times: 5 };
+const STALL = { ms: 15_000, times: 3 };
 
 /** Production, staging and previews, which share one config and at first one Redis and one database server. */
 export class Team implements Shared, AsyncDisposable {

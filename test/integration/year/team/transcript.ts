@@ -2,14 +2,19 @@
 export class Transcript {
   readonly #began = Date.now();
   readonly #lines: string[] = [];
+  #lastQuoted = '';
 
   note(text: string): void {
     const seconds = ((Date.now() - this.#began) / 1000).toFixed(0);
     this.#lines.push(`${seconds.padStart(4)}s ${text}`);
   }
 
+  /** Leaves out the figures that precede the problems of `status`, and a text that was just quoted. */
   quote(text: string): void {
-    for (const line of text.split('\n')) if (line.trim() !== '') this.#lines.push(`        | ${line}`);
+    const lines = text.replace(/^ {2}saved [^]*?(?=^ {2}! |^\S)/gm, '').split('\n');
+    const quoted = lines.filter((line) => line.trim() !== '').map((line) => `        | ${line}`);
+    this.#lines.push(...(text === this.#lastQuoted ? ['        | (the same)'] : quoted));
+    this.#lastQuoted = text;
   }
 
   toString(): string {

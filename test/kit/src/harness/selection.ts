@@ -36,6 +36,9 @@ export const CI = {
     'integration/delivery/newcomer',
     'integration/delivery/groups',
     'integration/guides/short-path',
+    // The oracle and the operator of a team's year
+    'integration/year/oracle',
+    'integration/year/operator/*',
     // What earlier releases stored, the programs written for them, and one install of the tarball
     'integration/packaging/released-*',
     'integration/upgrades/*',
@@ -160,6 +163,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/versions/moved-database',
     tests: ['on Postgres two dumps in a row'],
   },
+  "a team's year": { file: 'integration/year/year', tests: ['one year'] },
   groups: {
     file: 'integration/delivery/groups',
     tests: ["postgres: with the config of init and groups one tenant's outage"],
@@ -287,6 +291,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     about: 'replicas, promotions and lost commits',
     files: ['integration/failover/*'],
     concerns: ['docs/runbooks/', 'packages/cli/', ...SOURCES, ...RECOVERY],
+  },
+  year: {
+    about: "a team's year, with an operator who only follows the messages",
+    files: ['integration/year/*'],
+    concerns: ['test/integration/year/', ...CLI, ...SOURCES, ...RECOVERY],
   },
   patroni: {
     about: 'switchovers and failovers under Patroni with etcd',
