@@ -45,7 +45,8 @@ export class Operator {
   async askStatus(environment: Environment): Promise<boolean> {
     const from = environment.lastSerial;
     const isIntended = (problem: string): boolean =>
-      [...environment.stuckKeys].some((key) => new RegExp(`\\b${key}\\b`).test(problem));
+      PHRASES.countOfStuckKeys.test(problem) ||
+      environment.stuckKeys.has(PHRASES.stuckKey.exec(problem)?.[1] ?? '');
     for (const text of await problemsOf(environment))
       if (!isIntended(text) && (await this.#follow(environment, { text, from, asAdministrator: false })))
         return true;
@@ -54,7 +55,7 @@ export class Operator {
 
   /** Runs the command that `status` prints for each held or parked key. This is no incident. */
   async freeKeys(environment: Environment): Promise<void> {
-    const problems = await problemsOf(environment);
+    const problems = (await problemsOf(environment)).filter((problem) => PHRASES.stuckKey.test(problem));
     const lines = problems
       .flatMap((problem) => readMessage(problem, environment.facts)?.actions ?? [])
       .filter(({ kind }) => kind === 'command')
@@ -160,7 +161,5 @@ async function paste(environment: Environment, line: string, asAdministrator: bo
 async function problemsOf(environment: Environment): Promise<string[]> {
   const { text } = await environment.type(`strandline status --dotenv ${environment.dotenv}`, false);
   const blocks = text.split(/\n(?! {4})/);
-  return blocks
-    .filter((block) => PHRASES.problem.test(block))
-    .map((block) => block.replace(PHRASES.problem, ''));
+  return blocks.filter((block) => PHRASES.problem.test(block));
 }

@@ -36,5 +36,7 @@ export const PHRASES = {
   administrator: /\badministrator\b/,
   confirmation: /\bAdd --yes to confirm\b/,
   /** The lines of `status` that need attention. */
-  problem: /^\s*! /,
+  problem: /^ {2}(?:! |key )/,
+  stuckKey: /^ {2}key (\S+) \((?:held|parked)\)/,
+  countOfStuckKeys: /^ {2}! \d+ keys? (?:held|parked)/,
 };

@@ -11,7 +11,7 @@ export class Transcript {
 
   /** Leaves out the figures that precede the problems of `status`, and a text that was just quoted. */
   quote(text: string): void {
-    const lines = text.replace(/^ {2}saved [^]*?(?=^ {2}! |^\S)/gm, '').split('\n');
+    const lines = text.replace(/^ {2}saved [^]*?(?=^ {2}(?:!|key) |^\S)/gm, '').split('\n');
     const quoted = lines.filter((line) => line.trim() !== '').map((line) => `        | ${line}`);
     this.#lines.push(...(text === this.#lastQuoted ? ['        | (the same)'] : quoted));
     this.#lastQuoted = text;
