@@ -78,6 +78,7 @@ export {
   question,
   remedyOf,
   rememberVariable,
+  RUN_SETUP,
   resetting,
   shellWord,
   strandline,

@@ -24,6 +24,8 @@ export interface OperationCheckpoints {
   load(pipeline: string, operation?: AbortSignal | 'any server'): Promise<StoredOwner | null>;
   /** @param operation null checks the address even inside one */
   server?(operation?: AbortSignal | null): Promise<string>;
+  /** Throws `LETTERS_SCHEMA` if this user may not read the checkpoints. MySQL hides such a table, so `load` finds none. */
+  refuseHidden?(): Promise<void>;
 }
 
 export interface SourceDefaults {

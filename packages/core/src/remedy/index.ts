@@ -21,3 +21,4 @@ export {
 } from './remedy.js';
 export { AS_ADMINISTRATOR, COPY, MOVED_HERE, movedOrCopied, resetting } from './moved-or-copied.js';
 export { rememberVariable, variableWith } from './variables.js';
+export { RUN_SETUP } from './set-up.js';

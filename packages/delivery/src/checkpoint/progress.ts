@@ -14,6 +14,7 @@ import {
   type Offset,
   type OffsetChange,
   type Remedy,
+  type OperationCheckpoints,
   type StoredCheckpoint,
   type StoredOwner,
 } from '@strandline/core';
@@ -153,6 +154,9 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
   const { behind, owner, saved } = progress;
   await refuseWithoutTable(config, saved);
   if (behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
+  // Lost grants must not lead to a remedy that gives up the store.
+  const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
+  await checkpoints?.refuseHidden?.();
   throw new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +

@@ -24,7 +24,7 @@ import { configError, givenBatchError } from './errors.js';
 import { Inbox } from './inbox.js';
 import { libraryOf } from './libraries.js';
 import { MysqlDatabase } from './mysql.js';
-import { inboxNeeds } from './needs.js';
+import { inboxNeeds, sessionOf } from './needs.js';
 import { validate, type InboxOptions, type ValidOptions } from './options.js';
 import { OrmDatabase } from './orm.js';
 import { OrmAddress } from './orm-address.js';
@@ -186,7 +186,8 @@ function open<Tx>(
       open: (request): Promise<void> => Promise.resolve(request).then(orm.warn),
     }),
     async diagnose(): Promise<readonly Finding[]> {
-      const facts = await (await database.table()).inspect(valid.create);
+      const table = await database.table();
+      const facts = { ...(await table.inspect(valid.create)), user: (await sessionOf(table)).user };
       return diagnoseInbox({ ...facts, usesPostgresJs3: orm?.usesPostgresJs3 ?? false });
     },
     resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),

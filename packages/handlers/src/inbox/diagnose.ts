@@ -12,6 +12,8 @@ export type TableState =
 export interface InboxFacts {
   /** Qualified and quoted. */
   readonly table: string;
+  /** Quoted. */
+  readonly user: string;
   /** The statements that create the table. */
   readonly ddl: readonly string[];
   /** Whether the inbox may create the table. */
@@ -59,13 +61,13 @@ const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
     /** The user may select, insert and delete. */
     check: 'inbox-privileges',
     why: 'The inbox inserts and reads records, and deletes expired ones.',
-    judge: ({ table, state }: InboxFacts): Verdict | null => {
+    judge: ({ table, user, state }: InboxFacts): Verdict | null => {
       if (state.kind !== 'present') return null;
       return state.lacking.length === 0
         ? pass(`this user may ${PRIVILEGES.join(', ')}`)
         : fail(
             `this user may not ${state.lacking.join(', ')}`,
-            `grant ${state.lacking.join(', ')} on ${table} to <user>;`,
+            `grant ${state.lacking.join(', ')} on ${table} to ${user};`,
           );
     },
   },

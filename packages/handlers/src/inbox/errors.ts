@@ -1,4 +1,12 @@
-import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
+import {
+  advise,
+  PermanentError,
+  RUN_SETUP,
+  StrandlineError,
+  type ErrorDetails,
+  type Remedy,
+  type RemedyLike,
+} from '@strandline/core';
 
 /** The error codes of this package. */
 export type InboxErrorCode =
@@ -7,7 +15,10 @@ export type InboxErrorCode =
    * name. Correct what the message names.
    */
   | 'INBOX_CONFIG'
-  /** The table is missing and cannot be created, or has the wrong definition. Run the DDL in the message as a privileged user. */
+  /**
+   * The table is missing and cannot be created, its user lacks a privilege, or it has the wrong definition. Run `strandline setup`, or
+   * the SQL in the message as a privileged user.
+   */
   | 'INBOX_SCHEMA'
   /**
    * The connection was lost during the commit, or an ORM's commit failed. The retry runs the effect only if it did not commit. If
@@ -40,7 +51,7 @@ const TRANSIENT: ReadonlySet<InboxErrorCode> = new Set([
 export class InboxError extends StrandlineError<InboxErrorCode> {
   override readonly name = 'InboxError';
 
-  constructor(code: InboxErrorCode, problem: string, remedy: string, details: ErrorDetails = {}) {
+  constructor(code: InboxErrorCode, problem: string, remedy: RemedyLike, details: ErrorDetails = {}) {
     super(code, problem, remedy, { transient: TRANSIENT.has(code), ...details });
   }
 }
@@ -83,13 +94,26 @@ export function givenBatchError(): InboxError {
   );
 }
 
+/** `setup` reaches only the outbox's database. */
+export function setUpOr(byHand: string): Remedy {
+  return advise`${RUN_SETUP} If the inbox is not in the database of an outbox, ${byHand}`;
+}
+
 /** @param ddl the statements that create the table */
-export function schemaError(problem: string, ddl: readonly string[], cause?: unknown): InboxError {
+export function missingTableError(problem: string, ddl: readonly string[], cause?: unknown): InboxError {
   return new InboxError(
     'INBOX_SCHEMA',
     problem,
-    `Run strandline setup, or create the table as a privileged user, with exactly this: ${ddl.join('; ')};`,
+    setUpOr(`create the table as a privileged user, with exactly this: ${ddl.join('; ')};`),
     cause === undefined ? {} : { cause },
+  );
+}
+
+export function wrongTableError(problem: string, ddl: readonly string[]): InboxError {
+  return new InboxError(
+    'INBOX_SCHEMA',
+    problem,
+    `Choose another table with inbox(…, { table }), or recreate it as a privileged user, with exactly this: ${ddl.join('; ')};`,
   );
 }
 

@@ -1,5 +1,12 @@
-import { callRecordOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
-import { isContention } from '@strandline/sql';
+import {
+  callRecordOf,
+  makePasteable,
+  pasteable,
+  warning,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
+import { isContention, messageOf } from '@strandline/sql';
 import { AbandonedTransactions } from './abandoned.js';
 import { AbortWatch, isTimeout } from './abort-watch.js';
 import { Allowances } from './allowances.js';
@@ -13,7 +20,7 @@ import {
 import { DatabaseBackoff } from './database-backoff.js';
 import { digestsOf, sortedDistinct } from './digests.js';
 import { errorKind } from './driver-errors.js';
-import { InboxEndedError, poolExhaustedError } from './errors.js';
+import { InboxEndedError, poolExhaustedError, setUpOr } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { isRefusedCommit } from './postgres-guard.js';
@@ -57,6 +64,7 @@ export class Inbox<Tx> {
   #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
   #warnedRunId: string | null = null;
+  #hasWarnedOfGrants = false;
 
   constructor(database: Database<Tx>, { name, keep }: ValidOptions, watch: ServerWatch | null, pool: object) {
     this.#watch = watch;
@@ -251,11 +259,23 @@ export class Inbox<Tx> {
       return recorded;
     } catch (error) {
       if (errorKind(error) === 'table-missing') this.#prepared = null;
+      if (errorKind(error) === 'privilege') this.#warnOfGrants(error, ctx);
       // The insert may still be waiting for another transaction, and a ROLLBACK would queue behind it.
       if (!abort.isAborted) throw await this.#rollBack(connection, error, ctx);
       this.#abandon(connection, events, null, ctx, turn);
       throw error;
     }
+  }
+
+  /** The handler fails with the server's own error, which has no remedy. */
+  #warnOfGrants(error: unknown, { log }: HandlerContext): void {
+    if (this.#hasWarnedOfGrants) return;
+    this.#hasWarnedOfGrants = true;
+    const remedy = setUpOr('grant its user select, insert and delete on the table.');
+    log.warn(
+      { reason: messageOf(error), ...pasteable(warning('INBOX_SCHEMA', remedy), undefined) },
+      'The inbox may not use its table, so every event fails.',
+    );
   }
 
   /** @returns the error to throw */
@@ -332,6 +352,8 @@ export class Inbox<Tx> {
       if (this.#prepared === prepared) this.#prepared = true;
     } catch (error) {
       if (this.#prepared === prepared) this.#prepared = null;
+      // A dead letter keeps only the message. A set-up serves all pipelines.
+      makePasteable(error, undefined);
       throw error;
     }
   }

@@ -41,8 +41,10 @@ export function inboxStatements(kind: DatabaseKind, table: TableName, users: str
   ];
 }
 
-/** Changes nothing. A table with a wrong definition is left to `doctor`. */
-export async function inboxNeeds(table: InboxTable, create: boolean): Promise<InboxNeeds> {
+/** The user is quoted. */
+export async function sessionOf(
+  table: InboxTable,
+): Promise<{ kind: DatabaseKind; place: string; schema: string; user: string }> {
   const kind = table.dialect === MYSQL_TABLE ? 'mysql' : 'postgres';
   const [[place = '', schema = '', login = ''] = []] = await table.sql(SESSION[kind]);
   const user =
@@ -52,6 +54,12 @@ export async function inboxNeeds(table: InboxTable, create: boolean): Promise<In
           .map(mysqlLiteral)
           .join('@')
       : login;
+  return { kind, place, schema, user };
+}
+
+/** Changes nothing. A table with a wrong definition is left to `doctor`. */
+export async function inboxNeeds(table: InboxTable, create: boolean): Promise<InboxNeeds> {
+  const { kind, place, schema, user } = await sessionOf(table);
   const { state } = await table.inspect(create);
   return {
     place,

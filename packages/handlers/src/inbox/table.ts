@@ -1,6 +1,6 @@
 import type { InboxFacts, TableState } from './diagnose.js';
 import { errorKind, isFromServer } from './driver-errors.js';
-import { schemaError } from './errors.js';
+import { missingTableError, wrongTableError } from './errors.js';
 import type { TableName } from './options.js';
 import type { Script, Sql } from './sql.js';
 
@@ -79,14 +79,15 @@ export class InboxTable {
       if (failure !== null && !isFromServer(failure.error)) throw failure.error;
       problem = await this.#problem();
       if (problem === undefined)
-        throw schemaError(`Cannot create the inbox table ${this.name}.`, this.#remedy, failure?.error);
+        throw missingTableError(`Cannot create the inbox table ${this.name}.`, this.#remedy, failure?.error);
     }
-    if (problem !== null)
-      throw schemaError(`The inbox table ${this.name} ${problem ?? 'is missing'}.`, this.#remedy);
+    if (problem === undefined)
+      throw missingTableError(`The inbox table ${this.name} is missing.`, this.#remedy);
+    if (problem !== null) throw wrongTableError(`The inbox table ${this.name} ${problem}.`, this.#remedy);
   }
 
   /** Reads the table's state and this user's privileges. Changes nothing. */
-  async inspect(create: boolean): Promise<InboxFacts> {
+  async inspect(create: boolean): Promise<Omit<InboxFacts, 'user'>> {
     const { move } = this.placement;
     return { table: this.name, ddl: this.#remedy, create, move, state: await this.#state() };
   }

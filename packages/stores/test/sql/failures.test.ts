@@ -47,7 +47,7 @@ describe('driver errors map to error codes', () => {
   ])('%s', (_, dialect, properties, code, transient) => {
     const secrets = { sql: 'insert secret', detail: 'Failing row (secret)', parameters: ['secret'] };
     const cause = raised({ ...properties, ...secrets });
-    const error = explain('db', dialect.errorKind(cause), cause, ['create table letters (n int)']);
+    const error = explain('db', dialect.errorKind(cause), cause, { ddl: ['create table letters (n int)'] });
     expect(error).toMatchObject({ code, transient, cause: { message: 'server message.' } });
     expect(error.message).toContain('server message');
     expect(inspect(error, { depth: 9 })).not.toContain('secret');
@@ -56,6 +56,6 @@ describe('driver errors map to error codes', () => {
 
   it('reports the first error when every address of a host fails', () => {
     const error = new AggregateError([raised({ code: 'ECONNREFUSED' })]);
-    expect(explain('db', postgres.errorKind(error), error, []).message).toContain('server message');
+    expect(explain('db', postgres.errorKind(error), error, { ddl: [] }).message).toContain('server message');
   });
 });

@@ -101,6 +101,6 @@ export class Connection {
         { cause: error.cause, transient: error.transient },
       );
     }
-    return explain(this.name, this.#dialect.errorKind(error), error, this.#links.ddl, isConnecting);
+    return explain(this.name, this.#dialect.errorKind(error), error, this.#links, isConnecting);
   }
 }

@@ -1,4 +1,4 @@
-import { StrandlineError, type ErrorDetails } from '@strandline/core';
+import { RUN_SETUP, StrandlineError, type ErrorDetails, type RemedyLike } from '@strandline/core';
 import { BLOCKED_REMEDY, connectionLimitRemedy } from '@strandline/sql';
 
 /** The error codes of the SQL store. */
@@ -7,7 +7,10 @@ export type LettersErrorCode =
   | 'LETTERS_CONFIG'
   /** The database is unreachable, locked or cannot write. Check it. Calls are atomic and are retried; keys that need it wait. */
   | 'LETTERS_UNAVAILABLE'
-  /** The tables are missing, inaccessible or of another version. Restore a lost table. Otherwise run what `strandline migrate` prints. */
+  /**
+   * The tables are missing, inaccessible or of another version. Restore a lost table. Otherwise run `strandline setup`, or for a store
+   * in `deadLetters` what `strandline migrate` prints.
+   */
   | 'LETTERS_SCHEMA'
   /**
    * The database rejected a statement, usually for its size. Transient for an unknown error code. Raise its limits, such as
@@ -21,7 +24,7 @@ export type LettersErrorCode =
 export class LettersError extends StrandlineError<LettersErrorCode> {
   override readonly name = 'LettersError';
 
-  constructor(code: LettersErrorCode, problem: string, remedy: string, details: ErrorDetails = {}) {
+  constructor(code: LettersErrorCode, problem: string, remedy: RemedyLike, details: ErrorDetails = {}) {
     super(code, problem, remedy, { transient: code === 'LETTERS_UNAVAILABLE', ...details });
   }
 }
@@ -29,6 +32,16 @@ export class LettersError extends StrandlineError<LettersErrorCode> {
 /** The message without its remedy. */
 export function problemOf({ message, remedy }: LettersError): string {
   return message.slice(0, message.length - remedy.length).trim();
+}
+
+/**
+ * The remedy for missing tables or grants. `setup` repairs the store that `defaults` implies. Any other may be in a database that it never sees.
+ */
+export function setUpOr(
+  { createsSchema }: { readonly createsSchema?: boolean },
+  byHand: RemedyLike,
+): RemedyLike {
+  return createsSchema === true ? RUN_SETUP : byHand;
 }
 
 export function configError(problem: string): LettersError {

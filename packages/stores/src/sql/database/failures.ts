@@ -1,5 +1,6 @@
+import { advise, strandline } from '@strandline/core';
 import { isRefusedLogin, mayPass, TIME_LIMIT_REMEDY, type SqlErrorKind } from '@strandline/sql';
-import { blocked, LettersError, notPrimary, unavailable } from './errors.js';
+import { blocked, LettersError, notPrimary, setUpOr, unavailable } from './errors.js';
 
 /** Whether the store waits for the database. A time limit or an unknown error is no reason to reject a dead letter either. */
 export function isUnavailable(kind: SqlErrorKind): boolean {
@@ -11,9 +12,10 @@ export function explain(
   name: string,
   kind: SqlErrorKind,
   error: unknown,
-  ddl: readonly string[],
+  store: { readonly ddl: readonly string[]; readonly createsSchema?: boolean },
   isConnecting = false,
 ): LettersError {
+  const { ddl } = store;
   const cause = withoutStatement(error);
   const reason = cause.message.replace(/\.$/, '');
   const details = { cause, transient: mayPass(kind) };
@@ -43,22 +45,28 @@ export function explain(
       return new LettersError(
         'LETTERS_SCHEMA',
         `The dead-letter table at ${name} does not exist (${reason}).`,
-        `The pipeline creates it at start if its user has DDL rights. To create it manually, run:\n${script(ddl)}`,
+        setUpOr(
+          store,
+          `The pipeline creates it at start if its user has DDL rights. To create it manually, run:\n${script(ddl)}`,
+        ),
         details,
       );
     case 'privilege':
       return new LettersError(
         'LETTERS_SCHEMA',
         `This user lacks the privileges to create or use the dead-letter table at ${name} (${reason}).`,
-        'Grant select, insert, update and delete on the tables. If they do not exist, run this as a privileged ' +
-          `user:\n${script(ddl)}`,
+        setUpOr(
+          store,
+          'Grant select, insert, update and delete on the tables. If they do not exist, run this as a privileged ' +
+            `user:\n${script(ddl)}`,
+        ),
         details,
       );
     case 'columns':
       return new LettersError(
         'LETTERS_SCHEMA',
         `The dead-letter table at ${name} does not have the expected columns (${reason}).`,
-        `If Strandline created these tables, run strandline migrate --apply. If they belong to something else, choose another prefix. The expected definition is:\n${script(ddl)}`,
+        advise`If Strandline created these tables, run ${strandline('migrate', '--apply')}. If they belong to something else, choose another prefix. The expected definition is:\n${script(ddl)}`,
         details,
       );
     default:

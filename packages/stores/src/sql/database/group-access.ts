@@ -1,7 +1,16 @@
-import { fail, pass, warn, type Finding, type MigrationReport, type Verdict } from '@strandline/core';
+import {
+  advise,
+  fail,
+  pass,
+  strandline,
+  warn,
+  type Finding,
+  type MigrationReport,
+  type Verdict,
+} from '@strandline/core';
 import { tryCreating } from './attempts.js';
 import type { Result, SqlSession, Value } from './dialect.js';
-import { LettersError, problemOf } from './errors.js';
+import { LettersError, problemOf, setUpOr } from './errors.js';
 import { migrate, pendingMigrations } from './migrate.js';
 import { tableName, type Namespace, type TableGroup } from './table-group.js';
 import type { Transactions } from './transactions.js';
@@ -50,7 +59,7 @@ export class GroupAccess {
   async diagnose(): Promise<Finding> {
     const verdict = await this.#verdict().catch((error: unknown) => {
       if (!(error instanceof LettersError) || error.code !== 'LETTERS_SCHEMA') throw error;
-      return fail(problemOf(error), error.remedy);
+      return fail(problemOf(error), error);
     });
     return { check: `${this.group.name}-tables`, why: this.group.why, ...verdict };
   }
@@ -73,7 +82,7 @@ export class GroupAccess {
     if (refusal === null) return pass('the tables do not exist yet; the next start creates them');
     return (this.group.isRequired ? fail : warn)(
       `the tables do not exist, and this user cannot create them (${refusal})`,
-      sql,
+      setUpOr(this.namespace, sql),
     );
   }
 
@@ -92,7 +101,10 @@ export class GroupAccess {
     throw new LettersError(
       'LETTERS_SCHEMA',
       `Cannot use the ${this.group.name} tables at ${this.namespace.name} (${cause.message}).`,
-      `If they are missing, run the SQL that strandline migrate prints. Otherwise grant select, insert, update and delete on ${tables}.`,
+      setUpOr(
+        this.namespace,
+        advise`If they are missing, run the SQL that ${strandline('migrate')} prints. Otherwise grant select, insert, update and delete on ${tables}.`,
+      ),
       { cause },
     );
   };

@@ -12,6 +12,8 @@ export class Links {
   readonly statementTimeout: number;
   /** The statements that create the tables, for error messages. */
   readonly ddl: readonly string[];
+  /** See `Namespace`. */
+  readonly createsSchema: boolean;
   readonly shared: Pool<Link>;
   /** For session locks. Every pipeline has its own there, so no statement on it may wait or be interrupted. */
   readonly fixed: Pool<Link>;
@@ -22,7 +24,7 @@ export class Links {
 
   constructor(
     dialect: Dialect,
-    { endpoint, connectTimeout, statementTimeout }: ValidOptions,
+    { endpoint, connectTimeout, statementTimeout, createsSchema }: ValidOptions,
     ddl: readonly string[],
   ) {
     const settings = `store ${String(connectTimeout)} ${String(statementTimeout)}`;
@@ -30,6 +32,7 @@ export class Links {
     this.connections = endpoint.connections;
     this.statementTimeout = statementTimeout;
     this.ddl = ddl;
+    this.createsSchema = createsSchema === true;
     this.shared = this.connections.pool(settings);
     this.fixed = this.connections.pool(settings, 'fixed');
     // Any number of commands can wait for one check of the address.

@@ -1,4 +1,10 @@
-import { NEWER_FORMAT_REMEDY, newerFormatProblem, type MigrationReport } from '@strandline/core';
+import {
+  advise,
+  NEWER_FORMAT_REMEDY,
+  newerFormatProblem,
+  strandline,
+  type MigrationReport,
+} from '@strandline/core';
 import {
   applyMigrations,
   migrationScript,
@@ -10,7 +16,7 @@ import {
   type VersionedSchema,
 } from '@strandline/sql';
 import type { SqlSession } from './dialect.js';
-import { blocked, LettersError } from './errors.js';
+import { blocked, LettersError, setUpOr } from './errors.js';
 import { integerOf } from './row.js';
 import { tableName, type GroupTable, type Namespace, type TableGroup } from './table-group.js';
 import type { Transactions } from './transactions.js';
@@ -50,12 +56,14 @@ export async function migrate(
     const cause = error instanceof LettersError && error.code === 'LETTERS_SCHEMA' ? error.cause : null;
     if (!(cause instanceof Error)) throw error;
     // The server refused a statement. On MySQL the statements before it are committed.
-    const { sql } = await pendingMigrations(transactions, namespace, group);
+    const { from, sql } = await pendingMigrations(transactions, namespace, group);
     if (sql === '') return report;
+    const byHand = advise`Run this SQL, which ${strandline('migrate')} also prints, as a privileged user:\n${sql}`;
     throw new LettersError(
       'LETTERS_SCHEMA',
       `Cannot create or upgrade the ${group.name} tables at ${namespace.name} (${cause.message}).`,
-      `No dead letters were lost. Run this SQL, which strandline migrate also prints, as a privileged user:\n${sql}`,
+      // Only their owner can alter existing tables, and no grant changes that.
+      advise`No dead letters were lost. ${from === null ? setUpOr(namespace, byHand) : byHand}`,
       { cause },
     );
   }

@@ -59,6 +59,14 @@ export class SqlCheckpoints implements CheckpointStore, OperationCheckpoints {
     return row === undefined ? null : String(row['instance']);
   }
 
+  async refuseHidden(): Promise<void> {
+    const { owners, dialect } = this.#tables;
+    await this.#transactions.rows(`select 1 from ${owners} where 1 = 0`, []).catch((error: unknown) => {
+      if (!(error instanceof LettersError) || error.code !== 'LETTERS_SCHEMA') throw error;
+      if (dialect.errorKind(error.cause) === 'privilege') throw error;
+    });
+  }
+
   save(fence: DeadLetterFence, checkpoint: StoredCheckpoint): Promise<'stored' | 'fenced'> {
     return this.#writes.checkpoint(fence, checkpoint);
   }

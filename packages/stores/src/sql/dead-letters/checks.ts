@@ -1,12 +1,15 @@
 import {
+  advise,
   answerOf,
   durationText,
   fail,
   pass,
+  strandline,
   warn,
   type Asked,
   type Check,
   type DeadLetterLimits,
+  type RemedyLike,
   type Verdict,
 } from '@strandline/core';
 
@@ -22,11 +25,11 @@ interface LettersFacts {
 export type TablesState =
   | { readonly kind: 'usable' }
   /** Some tables do not exist, or this user cannot see them. `refusal` says why it cannot create them. */
-  | { readonly kind: 'missing'; readonly refusal: string | null; readonly ddl: string }
+  | { readonly kind: 'missing'; readonly refusal: string | null; readonly remedy: RemedyLike }
   /** Migrations up to `version` are pending. */
   | { readonly kind: 'outdated'; readonly version: number; readonly ddl: string }
   /** The tables have the wrong version or columns, or this user may not use them. */
-  | { readonly kind: 'unusable'; readonly problem: string; readonly remedy: string };
+  | { readonly kind: 'unusable'; readonly problem: string; readonly remedy: RemedyLike };
 
 export interface LetterUsage {
   /** Dead letters that are waiting or skipped. */
@@ -83,10 +86,10 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
             'can alter them',
           tables.ddl,
         );
-      const { refusal, ddl } = tables;
+      const { refusal, remedy } = tables;
       return refusal === null
         ? pass('the tables do not exist yet; the first start creates them')
-        : fail(`the tables do not exist, and this user cannot create them (${refusal})`, ddl);
+        : fail(`the tables do not exist, and this user cannot create them (${refusal})`, remedy);
     },
   },
   {
@@ -100,8 +103,7 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
         `${String(held.all)} of ${String(limits.inAll)} dead letters, ${String(held.ofKey)} of ` +
         `${String(limits.perKey)} for the largest key`;
       const share = Math.max(held.all / limits.inAll, held.ofKey / limits.perKey);
-      const remedy =
-        'Run strandline dead-letters list, then retry, skip or discard. Or raise parking.limits in definePipeline({ … }).';
+      const remedy = advise`Run ${strandline('dead-letters', 'list')}, then retry, skip or discard. Or raise parking.limits in definePipeline({ … }).`;
       if (share >= 1) return fail(found, remedy);
       return share >= NEAR_LIMIT ? warn(found, remedy) : pass(found);
     },
@@ -117,7 +119,10 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
       const found = `${String(held.keys)} ${held.keys === 1 ? 'key is' : 'keys are'} parked, the oldest for ${durationText(held.oldest)}`;
       return held.oldest < MAX_WAIT
         ? pass(found)
-        : warn(found, 'strandline dead-letters list --state waiting --older-than 24h');
+        : warn(
+            found,
+            advise`Run ${strandline('dead-letters', 'list', '--state', 'waiting', '--older-than', '24h')}.`,
+          );
     },
   },
 ];

@@ -1,5 +1,5 @@
-import { findingsOf, type Asked, type Finding, type DeadLetterLimits } from '@strandline/core';
-import { LettersError, problemOf } from '../database/errors.js';
+import { findingsOf, remedyOf, type Asked, type DeadLetterLimits, type Finding } from '@strandline/core';
+import { LettersError, problemOf, setUpOr } from '../database/errors.js';
 import { SELECTED } from './letter-rows.js';
 import { tryCreating } from '../database/attempts.js';
 import { pendingMigrations } from '../database/migrate.js';
@@ -37,7 +37,7 @@ async function tryQuery<T>(query: () => Promise<T>): Promise<Asked<T>> {
     return { answer: await query() };
   } catch (error) {
     if (!(error instanceof LettersError) || error.code !== 'LETTERS_SCHEMA') throw error;
-    return { unasked: problemOf(error), remedy: error.remedy };
+    return { unasked: problemOf(error), ...remedyOf(error) };
   }
 }
 
@@ -45,14 +45,18 @@ async function readTablesState(transactions: Transactions, tables: Tables): Prom
   try {
     const { from, to, sql: ddl } = await pendingMigrations(transactions, tables, DEAD_LETTER_GROUP);
     if (from === null)
-      return { kind: 'missing', refusal: await tryCreating(transactions, tables, DEAD_LETTER_GROUP), ddl };
+      return {
+        kind: 'missing',
+        refusal: await tryCreating(transactions, tables, DEAD_LETTER_GROUP),
+        remedy: setUpOr(tables, ddl),
+      };
     if (from < to) return { kind: 'outdated', version: to, ddl };
     await transactions.rows(`select ${SELECTED} from ${tables.letters} where 1 = 0`, []);
     for (const sql of privilegeProbes(tables)) await transactions.rows(sql, []);
     return { kind: 'usable' };
   } catch (error) {
     if (!(error instanceof LettersError) || error.code !== 'LETTERS_SCHEMA') throw error;
-    return { kind: 'unusable', problem: problemOf(error), remedy: error.remedy };
+    return { kind: 'unusable', problem: problemOf(error), remedy: remedyOf(error) };
   }
 }
 

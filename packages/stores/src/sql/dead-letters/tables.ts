@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import { LettersError } from '../database/errors.js';
 import { newerError } from '../database/migrate.js';
 import { integerOf } from '../database/row.js';
@@ -37,6 +38,6 @@ export function versionError(database: string, version: number): LettersError {
   return new LettersError(
     'LETTERS_SCHEMA',
     `The dead-letter table at ${database} has version ${String(version)}, but this release requires version ${String(VERSION)}.`,
-    'Start the pipeline, or run: strandline migrate --apply. Both migrate the tables and keep all dead letters.',
+    advise`Run ${strandline('migrate', '--apply')}, or start the pipeline. Both migrate the tables and keep all dead letters.`,
   );
 }
