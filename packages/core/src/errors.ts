@@ -1,5 +1,6 @@
 import { recognizeAcrossCopies } from './across-copies.js';
 import type { Position } from './position.js';
+import { keepGapWays } from './remedy/gap-remedy.js';
 import { remedyOf, type RemedyCommand, type RemedyLike } from './remedy/remedy.js';
 
 /** An error's context. It never contains a payload or a credential. */
@@ -52,6 +53,7 @@ export class StrandlineError<Code extends string = string> extends Error {
     this.transient = details.transient ?? false;
     if (details.blocked === true) this.blocked = true;
     if (commands !== undefined) this.commands = commands;
+    keepGapWays(this, steps);
     if (details.causeCode !== undefined && details.causeCode !== code) this.causeCode = details.causeCode;
   }
 }

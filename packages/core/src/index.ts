@@ -88,6 +88,7 @@ export {
   type RemedyCommand,
   type RemedyLike,
 } from './remedy/index.js';
+export { asSentence, gapRemedy, gapWaysOf, REPAIR_STEPS, type GapWays } from './remedy/index.js';
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
 export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './causes.js';
@@ -235,8 +236,6 @@ export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './inbox-needs.js';
 export {
   databaseOf,
   defaultsOf,
-  resetRemedy,
-  SHARED_OFFSET_REMEDY,
   schemaOf,
   SOURCE_DATABASE,
   SOURCE_DEFAULTS,

@@ -132,15 +132,3 @@ export function runningServerOf(server: unknown): Promise<string> | undefined {
 export function operationOf(request: unknown): AbortSignal | undefined {
   return (request as { readonly [SOURCE_OPERATION]?: AbortSignal } | undefined)?.[SOURCE_OPERATION];
 }
-
-/**
- * A restore of production looks like a developer's new database, so this always follows the remedy for a restore. It names the
- * pipeline, because the config's other pipelines may be able to continue.
- */
-export function resetRemedy(pipeline: string): string {
-  return `Only if this database was recreated or copied for development or tests, run \`strandline setup --reset --pipeline ${pipeline}\` with an administrator in --url or DATABASE_URL. It discards the progress and dead letters that the pipeline has here.`;
-}
-
-/** Another pipeline name would separate them too, but it makes a pipeline that has only moved skip its undelivered events. */
-export const SHARED_OFFSET_REMEDY =
-  'If another environment uses this offset store too, give the newer one its own keyPrefix or directory.';

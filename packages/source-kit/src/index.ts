@@ -36,7 +36,14 @@ export {
   type OutboxTable,
   type OutboxTableOptions,
 } from './options/outbox-options.js';
-export { nameTaken, otherPipelineTables, readsTable, tableMismatch } from './options/other-pipeline.js';
+export {
+  leavingTables,
+  movedOrShared,
+  nameTaken,
+  otherPipelineTables,
+  readsTable,
+  tableMismatch,
+} from './options/other-pipeline.js';
 export { listTables, logTableChanges, movedTable, OutboxSet, savedPatterns } from './options/outbox-set.js';
 export {
   anyKeyMapping,

@@ -138,7 +138,7 @@ describe.each(['14', '16', '17', '18'])('on Postgres %s', (version) => {
     expect(error.message).toContain('was copied from another server');
     expect(app.ids).toEqual([1]);
 
-    await app.follow(error, 'without the missing rows');
+    await app.continueFromSlot();
     await app.delivers(1, 4);
   });
 });
@@ -193,7 +193,7 @@ test('a copied slot that is consistent before the offset continues, although it 
 
 test.each([
   ['every row that is still in the table', [1, 1, 2, 3, 4]],
-  ['without the missing rows', [1, 4]],
+  ['offsets set earliest', [1, 4]],
 ])('a lost offset does not resume at a copied slot that omits rows, until told: %s', async (choice, ids) => {
   await using site = await Site.start('16');
   const { app } = site;
@@ -201,7 +201,11 @@ test.each([
   app.storage.clear();
   await app.sql(row(4));
   await app.start();
-  await app.follow(await app.failure('PG_OFFSET_MISSING'), choice);
+  const error = await app.failure('PG_OFFSET_MISSING');
+  if (choice === 'offsets set earliest') {
+    await app.define().offset.set('earliest');
+    await app.start();
+  } else await app.follow(error, choice);
   await app.delivers(...ids);
 });
 

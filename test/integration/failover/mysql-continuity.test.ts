@@ -326,18 +326,15 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.delivered(1, 2, 1, 2, 3, 9);
   });
 
-  test.each([
-    ['set', [1, 3]],
-    ['reset', [1, 1, 2, 3]],
-  ] as const)('after a purge, offsets %s works as printed', async (command, ids) => {
+  test('after a purge, the snapshot works as printed', async () => {
     await using app = await InitProject.create(await stock(kind));
     await app.deliver(1);
     await app.insert(2);
     await purge(app);
     await app.insert(3);
     await app.start();
-    await app.follow(await app.failure('MYSQL_PURGED'), command);
-    await app.delivered(...ids);
+    await app.follow(await app.failure('MYSQL_PURGED'), 'reset');
+    await app.delivered(1, 1, 2, 3);
   });
 });
 
@@ -613,7 +610,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
       app.server = replica;
       await app.start();
       const error = await app.failure('MYSQL_OFFSET_FOREIGN');
-      expect(error.remedy).toMatch(/^If this is the wrong database, correct the connection/);
+      expect(error.remedy).toMatch(/^Has the pipeline's database moved here\?/);
       app.server = primary;
       await app.deliver(3);
       app.server = app.primary = replica;
@@ -638,7 +635,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await replica.catchUp();
     await app.start();
     if (unlogged.length > 0) {
-      expect((await app.failure('MYSQL_PURGED')).remedy).toMatch(/^Connect to a server that still has them/);
+      expect((await app.failure('MYSQL_PURGED')).remedy).toMatch(/^Run `strandline offsets reset/);
       app.server = primary;
       await app.start();
     }

@@ -15,7 +15,6 @@ const INSERTS_OFF = `${ALTER} set (publish = 'update')`;
 const INSERTS_ON = `${ALTER} set (publish = 'insert')`;
 const GAP = [INSERTS_OFF, row(2), INSERTS_ON, row(3)];
 const SNAPSHOT = 'every row';
-const ACCEPT = 'without the missing rows';
 
 describe('a change that keeps a row out of the stream', () => {
   test.each([
@@ -44,7 +43,7 @@ describe('a change that keeps a row out of the stream', () => {
     const error = await app.failure('PG_PUBLICATION_CHANGED');
     expect(error.message).toContain(`complete up to ${app.offset.watermark}`);
     expect(app.ids).toEqual([1]);
-    await app.follow(error, ACCEPT);
+    await app.continueFromSlot();
     await waitUntil('the row after the gap is handled', () => app.ids.includes(3));
   });
 

@@ -116,7 +116,7 @@ describe('a failover of Postgres 14 to a standby that is behind', () => {
   test('a running pipeline reports the lost commits, although its slot is missing too', async () => {
     const { message, remedy } = await running.failure('PG_TIMELINE');
     expect(message).toContain('up to 80 in public.outbox');
-    expect(remedy).toContain('strandline verify --repair');
+    expect(remedy).toContain("start: 'snapshot'");
     expect(remedy).not.toContain('the slot holds');
   });
 

@@ -60,7 +60,7 @@ describe.each(databaseKinds)('on %s, with the config that init writes', (kind) =
     }
     await app.loseLog();
     const error = (await app.start().catch((thrown: unknown) => thrown)) as StrandlineError;
-    expect(error.remedy).toContain('`strandline verify --repair`');
+    expect(error.remedy).toContain('`strandline verify --repair');
     expect(await app.verify()).toMatchObject({
       code: 4,
       ids: texts(missed),

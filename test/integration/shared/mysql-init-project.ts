@@ -161,8 +161,7 @@ export class InitProject extends InitFolder {
 
   /** Runs the command that the error prints, as an operator would, and starts again. */
   async follow({ remedy }: StrandlineError, command: 'set' | 'reset'): Promise<void> {
-    if (command === 'reset' && (await this.offset()) === null)
-      expect(remedy).toContain('offsets reset` if the pipeline has an offset');
+    if (command === 'reset' && (await this.offset()) === null) expect(remedy).not.toContain('offsets reset');
     else await this.#run(printed(remedy, new RegExp(`\`strandline (offsets ${command}.*?)\``)));
     if (command === 'reset')
       this.options.start = printed(remedy, /start once with start: '(\w+)'/) as 'snapshot';

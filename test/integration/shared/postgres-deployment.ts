@@ -169,15 +169,24 @@ export class Deployment implements AsyncDisposable {
 
   /** Runs the commands in the sentence of the remedy that contains these words, in their order, and starts. */
   async follow({ remedy }: StrandlineError, words: string): Promise<void> {
-    const sentence = remedy.split('. ').find((text) => text.includes(words)) ?? expect.fail(remedy);
+    const sentence = remedy.split(/\. |\n/).find((text) => text.includes(words)) ?? expect.fail(remedy);
     await this.release();
     const commands = /(?:select|alter table|insert into|create publication) [^;]+;|`strandline [^`]+`/g;
     for (const [command] of sentence.matchAll(commands)) {
-      if (command === '`strandline offsets reset`') await this.define().offset.reset();
-      else if (command === '`strandline offsets set earliest`') await this.define().offset.set('earliest');
+      if (command.startsWith('`strandline offsets reset')) await this.define().offset.reset();
+      else if (command.startsWith('`strandline offsets set earliest'))
+        await this.define().offset.set('earliest');
       else await this.sql(command);
     }
     await this.start(sentence.includes("start: 'snapshot'") ? { start: 'snapshot' } : {});
+  }
+
+  /** The runbook's steps to continue without the missing rows, which no error advises. */
+  async continueFromSlot(): Promise<void> {
+    await this.release();
+    await this.define().offset.reset();
+    await this.define().offset.set('earliest');
+    await this.start();
   }
 
   /** Stops the pipeline, and waits until the server has freed its slot. */

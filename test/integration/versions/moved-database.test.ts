@@ -435,7 +435,7 @@ test(
     const adopted = (): Pipeline => define('shop', 'other', { defaults: '0.7' });
     await expect(adopted().start()).rejects.toMatchObject({
       code: 'MYSQL_OFFSET_MISSING',
-      remedy: expect.stringContaining("offsets set 'earliest'") as string,
+      remedy: expect.stringContaining('offsets set earliest') as string,
     });
     await using pipeline = adopted();
     await pipeline.offset.set('earliest');

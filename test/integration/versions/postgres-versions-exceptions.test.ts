@@ -66,7 +66,8 @@ describe.each([
     await app.sql(statementIn((await app.failure('PG_PUBLICATION_CHANGED')).remedy), row(2));
     await app.release();
     await app.start();
-    await app.follow(await app.failure('PG_PUBLICATION_CHANGED'), 'without the missing rows');
+    await app.failure('PG_PUBLICATION_CHANGED');
+    await app.continueFromSlot();
     await app.sql(row(3));
     await handles(app, 3);
   });

@@ -1,9 +1,31 @@
-/** The remedy for any gap that the binlog cannot fill. */
-export const RESNAPSHOT =
-  "To deliver all rows that are still in the table again, run `strandline offsets reset` if the pipeline has an offset, and start once with start: 'snapshot'.";
+import {
+  advise,
+  asSentence,
+  gapRemedy,
+  joined,
+  question,
+  strandline,
+  type GapWays,
+  type Remedy,
+} from '@strandline/core';
 
-/** For a gap in the log. A repair needs history, and a finished start snapshot. */
-export const RECOVER = `If the pipeline keeps history, run \`strandline verify --repair\` and then start it: only the missing rows are delivered. ${RESNAPSHOT}`;
+const SNAPSHOT =
+  "start once with start: 'snapshot', which delivers every row that is still in the table, including those already handled.";
+
+/** The steps for any gap that neither the binlog nor a repair can fill. */
+export const REREAD = advise`run ${strandline('offsets', 'reset')}, and ${SNAPSHOT}`;
+
+export const RESNAPSHOT = asSentence(REREAD);
+
+/** For a gap in the log: the repair, or else the snapshot. */
+export function recover(ways: Omit<GapWays, 'reread'> = {}): Remedy {
+  return gapRemedy({ ...ways, reread: REREAD });
+}
+
+/** For a gap that would recur unless its cause is corrected first. */
+export function recoverAfter(correction: string): Remedy {
+  return recover({ around: (steps) => joined([correction, advise`Then ${steps}`]) });
+}
 
 /** Galera numbers the GTIDs of its own domain alike on all nodes, and a node's local transactions must stay out of it. */
 export const SHARE_GTIDS =
@@ -12,8 +34,20 @@ export const SHARE_GTIDS =
 export const LOG_OTHER_NODES = 'Start every Galera node with log_slave_updates = ON.';
 
 /** The command that moves the offset to a position, `earliest` or `now`. */
-export function setOffset(position: string): string {
-  return `\`strandline offsets set '${position}'\``;
+export function setOffset(position: string): Remedy {
+  return strandline('offsets', 'set', position);
+}
+
+/** The steps for a lost offset. */
+export const DELIVER_BINLOG = advise`run ${setOffset('earliest')}, which delivers everything in the binlog again.`;
+
+export function afterLostOffset(): Remedy {
+  return question(
+    'Is the offset lost, or in another Redis or directory?',
+    ['it is in another one', 'go back to that one.'],
+    ['it is lost, and the binlog has every unhandled event', DELIVER_BINLOG],
+    ['it is lost, and the binlog was purged or a start snapshot had not finished', SNAPSHOT],
+  );
 }
 
 /** A sentence to append to the description of a gap. */

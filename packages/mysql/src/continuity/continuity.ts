@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import { advise, type Logger } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { mariadbPosition, readLogStart } from '../catalog/binlog.js';
 import { tableType } from '../catalog/definitions.js';
@@ -162,7 +162,7 @@ function becameView({ label }: TableFacts, position: string): Error {
   return new MysqlSourceError(
     'MYSQL_TABLE_MISSING',
     `${label} has become a view.`,
-    `Give the table its name back, or set outbox.table to the table behind the view. Then run ${setOffset(position)}, the last position known to be complete.`,
+    advise`Give the table its name back, or set outbox.table to the table behind the view. Then run ${setOffset(position)}, the last position known to be complete.`,
     { position },
   );
 }

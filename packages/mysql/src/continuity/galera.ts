@@ -1,10 +1,10 @@
-import type { SourceIdentity } from '@strandline/core';
+import { asSentence, joined, type SourceIdentity } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { readLogged } from '../catalog/binlog.js';
 import { catchUp, type GaleraNode } from '../catalog/galera.js';
 import type { ServerFacts } from '../catalog/server.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { LOG_OTHER_NODES, RECOVER, SHARE_GTIDS } from '../config/remedies.js';
+import { LOG_OTHER_NODES, recover, recoverAfter, SHARE_GTIDS } from '../config/remedies.js';
 import { parseDomains } from '../position/gtids.js';
 import { executedThrough, formatPosition, type LogPosition } from '../position/position.js';
 import { foreign } from './identity.js';
@@ -63,7 +63,7 @@ function nodeChanged(detail: string, position: string, prevention = ''): Error {
   return new MysqlSourceError(
     'MYSQL_NODE_CHANGED',
     `This Galera node does not have the binlog that the position was read from (${detail}).`,
-    `Connect to the node that has it. ${RECOVER} ${prevention}`.trim(),
+    recover({ around: (steps) => joined([asSentence(steps), prevention]) }),
     { position },
   );
 }
@@ -72,7 +72,7 @@ function withoutOtherNodes(position: string): Error {
   return new MysqlSourceError(
     'MYSQL_NOT_LOGGED',
     'This Galera node does not have the binlog that the position was read from, and does not log the writes of other nodes.',
-    `Connect to the node that has it. ${LOG_OTHER_NODES} ${RECOVER}`,
+    recoverAfter(LOG_OTHER_NODES),
     { position },
   );
 }

@@ -1,9 +1,9 @@
-import { parseIdentity, SHARED_OFFSET_REMEDY, type Offset, type SourceIdentity } from '@strandline/core';
-import { movedTable } from '@strandline/source-kit';
+import { MOVED_HERE, parseIdentity, type Offset, type Remedy, type SourceIdentity } from '@strandline/core';
+import { leavingTables, movedOrShared, movedTable } from '@strandline/source-kit';
 import type { ServerFacts } from '../catalog/server.js';
 import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { RECOVER, setOffset } from '../config/remedies.js';
+import { recover, REREAD } from '../config/remedies.js';
 
 /** The server and table to which an offset belongs. */
 export interface MysqlIdentity extends SourceIdentity {
@@ -47,16 +47,22 @@ export function checkIdentity(
       `it was saved for ${String(names[field])}, but this is ${here[field]}`,
     watermark,
     field === 'table'
-      ? `If the table was renamed${'outboxes' in here ? ', or the outbox option added or removed,' : ''} and all rows from before that have been handled, run ${setOffset(watermark)}. `
-      : '',
+      ? movedOrShared(
+          [
+            `only the table was renamed${'outboxes' in here ? ', or the outbox option added or removed' : ''}`,
+            leavingTables(watermark),
+          ],
+          [MOVED_HERE, REREAD],
+        )
+      : undefined,
   );
 }
 
-export function foreign(owner: string, position: string, advice = ''): Error {
+export function foreign(owner: string, position: string, withoutHistory?: Remedy): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_FOREIGN',
     `The position belongs to ${owner}.`,
-    `If this is the wrong database, correct the connection. ${SHARED_OFFSET_REMEDY} ${advice}${RECOVER}`,
+    recover({ around: (steps) => movedOrShared([MOVED_HERE, steps]), withoutHistory }),
     { position },
   );
 }

@@ -6,7 +6,7 @@ import { isPassingReader, READ_ONLY_VARIABLES, readVariables, type ServerFacts }
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { completeUpTo, LOG_OTHER_NODES, RECOVER } from '../config/remedies.js';
+import { completeUpTo, LOG_OTHER_NODES, recoverAfter } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 
 export interface Coverage {
@@ -39,7 +39,7 @@ export async function checkCoverage(
     new MysqlSourceError(
       'MYSQL_NOT_LOGGED',
       `The server does not log inserts into ${table?.label ?? 'the outbox tables'}: ${problem}.${completeUpTo(position)}`,
-      `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RECOVER}`,
+      recoverAfter(`${remedy} Rows inserted meanwhile stay missing from this server's binlog.`),
       { position, transient },
     );
   const mayPass = async (): Promise<boolean> =>

@@ -14,7 +14,7 @@ const UNKNOWN_IDS =
 
 /**
  * Extends a permanent `MYSQL_POSITION_AHEAD` with the ids of lost events that new rows could reuse, and the statement
- * that prevents it. The text goes into the problem, because `verify` prints no remedy. Any other error is returned
+ * that prevents it. The text goes into the problem, which stays if the remedy is replaced. Any other error is returned
  * unchanged.
  */
 export async function withReusableIds(
@@ -29,7 +29,7 @@ export async function withReusableIds(
   );
   const { code, message, remedy, position, cause } = error;
   const problem = [message.slice(0, -remedy.length).trim(), ...sentences].join(' ');
-  return new MysqlSourceError(code, problem, remedy, { position, cause });
+  return new MysqlSourceError(code, problem, error, { position, cause });
 }
 
 async function describeTables(

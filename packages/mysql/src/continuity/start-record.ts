@@ -1,8 +1,9 @@
+import { advise } from '@strandline/core';
 import { backquoteTable, mysqlErrorKind, mysqlLiteral, quoteTable, type MysqlClient } from '@strandline/sql';
 import { findStartTables, type StartTables } from '../catalog/own-database.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { RESNAPSHOT, setOffset } from '../config/remedies.js';
+import { afterLostOffset, setOffset } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 
@@ -105,7 +106,7 @@ export class StartRecord {
       'MYSQL_OFFSET_MISSING',
       `The first start of the pipeline ${this.#pipeline} cannot be recorded (${cause instanceof Error ? cause.message : String(cause)}).`,
       mysqlErrorKind(cause) === 'read-only'
-        ? `Connect to the primary. To read from a read-only server, remove firstStart and give a new pipeline its offset with ${setOffset('now')}.`
+        ? advise`Connect to the primary. To read from a read-only server, remove firstStart and give a new pipeline its offset with ${setOffset('now')}.`
         : `Run: grant create, select, insert on ${backquoteTable(this.#table)} to ${account};`,
       { cause },
     );
@@ -133,6 +134,6 @@ export function offsetLost(pipeline: string, startedAt: string): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_MISSING',
     `The pipeline ${pipeline} first started at ${startedAt}, but the offset store has no offset for it.`,
-    `Check that it uses the same Redis or directory as before. If the offset is lost, import a copy, or run ${setOffset('earliest')} to deliver everything in the binlog again. ${RESNAPSHOT}`,
+    afterLostOffset(),
   );
 }

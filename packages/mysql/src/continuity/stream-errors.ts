@@ -1,8 +1,8 @@
-import { StrandlineError } from '@strandline/core';
+import { advise, question, StrandlineError, type Remedy } from '@strandline/core';
 import { errnoOf, mayPass, mysqlErrorKind } from '@strandline/sql';
 import { GRANT_REPLICATION } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { RECOVER } from '../config/remedies.js';
+import { recover } from '../config/remedies.js';
 import { timeLimitError } from '../connection/connect-errors.js';
 import { purged } from '../protocol/log-errors.js';
 
@@ -72,7 +72,7 @@ export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unkn
   return new MysqlSourceError(
     'MYSQL_GTID_MODE',
     `Unread transactions were logged ${mode === 'ON' ? 'without' : 'with'} GTIDs, and the server does not send them while gtid_mode is ${mode}.`,
-    `Run: set global gtid_mode = ${mode}_PERMISSIVE; (on a managed server, change that parameter), then start the pipeline, and set the mode back to ${mode} once it has caught up. ${RECOVER}`,
+    `Run: set global gtid_mode = ${mode}_PERMISSIVE; (on a managed server, change that parameter), then start the pipeline, and set the mode back to ${mode} once it has caught up.`,
     { cause, position },
   );
 }
@@ -82,11 +82,23 @@ export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unkn
  * have lost them. Only the table can tell, so these errors state what was seen, and call no row lost.
  */
 
+const AFTER_LOSS: Remedy = recover({
+  around: (steps) =>
+    question(
+      'Is this server to stay as it is?',
+      ['it is a replica that lags, or the wrong server', 'let it catch up, or correct the connection.'],
+      [
+        'the database was moved or restored here, has failed over, or its binlog was reset',
+        advise`review the effects of handled events that the database no longer has. Then ${steps}`,
+      ],
+    ),
+});
+
 export function positionAhead(detail: string, position: string, cause?: unknown): Error {
   return new MysqlSourceError(
     'MYSQL_POSITION_AHEAD',
     `The position is ahead of the server's binlog (${detail}), so handled commits may have been lost.`,
-    `If this is a replica, let it catch up. If it is the wrong server, correct the connection. A reset, a restore or a failover can also cause this. ${RECOVER}`,
+    AFTER_LOSS,
     { cause, position },
   );
 }
@@ -104,7 +116,7 @@ export function lacksTransactions(missing: string, hasEvents: boolean, position:
   return new MysqlSourceError(
     'MYSQL_POSITION_AHEAD',
     `The server lacks ${hasEvents ? 'commits that were already handled' : 'transactions that were already read'} (it has not executed ${missing}), so handled commits may have been lost.`,
-    `Connect to a server that has them, or review the effects of the events that this one lacks. ${RECOVER}`,
+    AFTER_LOSS,
     { position },
   );
 }

@@ -1,8 +1,9 @@
-import { resetRemedy } from '@strandline/core';
+import { movedOrCopied } from '@strandline/core';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
 import { sameName, type TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { recover } from '../config/remedies.js';
 
 type Outbox = Pick<TableFacts, 'schema' | 'name' | 'label' | 'ignoresCase'>;
 
@@ -50,7 +51,7 @@ export class DropTracker {
     return new MysqlSourceError(
       'MYSQL_TABLE_CHANGED',
       this.problem,
-      `After a restore or a migration, \`strandline verify --repair\` delivers the rows that are missing, and keeps the dead letters. ${resetRemedy(pipeline)}`,
+      recover({ around: (steps) => movedOrCopied(pipeline, steps) }),
     );
   }
 }

@@ -1,9 +1,10 @@
+import { advise } from '@strandline/core';
 import { readLogEnd } from '../catalog/binlog.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
 import { findTable, sameName, type MappedTable, type TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { RECOVER } from '../config/remedies.js';
+import { recover } from '../config/remedies.js';
 import { compareFiles, type FilePosition, type LogPoint } from '../position/position.js';
 import type { LiveLogOptions } from './live-log-options.js';
 import { scanStatements } from './statement-scan.js';
@@ -82,7 +83,9 @@ export function changed({ label }: TableFacts, where: string): Error {
   return new MysqlSourceError(
     'MYSQL_TABLE_CHANGED',
     `The table ${label} was altered ${where}, and the binlog has no column names to decode its rows with.`,
-    'Restart the pipeline to use the current columns. If the error recurs, unread rows precede ' +
-      `the change and cannot be decoded; binlog_row_metadata = FULL prevents that. ${RECOVER}`,
+    recover({
+      around: (steps) =>
+        advise`Restart the pipeline to use the current columns. If the error recurs, unread rows precede the change and cannot be decoded, which binlog_row_metadata = FULL prevents. In that case, ${steps}`,
+    }),
   );
 }

@@ -1,5 +1,6 @@
+import { advise, asSentence, givingUp, joined, question } from '@strandline/core';
 import { MysqlSourceError, type MysqlErrorCode } from '../config/errors.js';
-import { completeUpTo, RECOVER, setOffset } from '../config/remedies.js';
+import { completeUpTo, recover, recoverAfter, REREAD, setOffset } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 
 /** A transaction whose outbox rows cannot be read from the log. The stream stops before it. */
@@ -21,7 +22,17 @@ export function gapError(
   return new MysqlSourceError(
     code,
     `The transaction at ${text(at)} ${problem}.`,
-    `${remedy} To skip this transaction and handle its rows yourself, run ${setOffset(after)}. ${RECOVER}`,
+    recover({
+      around: (steps) => advise`${remedy} Then ${steps}`,
+      withoutHistory: question(
+        `${remedy} Must the rows of this transaction be delivered?`,
+        ['they must', REREAD],
+        [
+          'it has none, or you handle them yourself',
+          givingUp(advise`run ${setOffset(after)}.`, 'the events of this transaction'),
+        ],
+      ),
+    }),
     { position },
   );
 }
@@ -30,8 +41,10 @@ export function purged(detail: string, position: string, cause?: unknown): Error
   return new MysqlSourceError(
     'MYSQL_PURGED',
     `The server's binlog lacks transactions that follow the position (${detail}).${completeUpTo(position)}`,
-    'Connect to a server that still has them, and raise binlog_expire_logs_seconds if ' +
-      `they expired. ${RECOVER} To continue without them, run ${setOffset('earliest')}.`,
+    recover({
+      around: (steps) =>
+        joined([asSentence(steps), 'To keep the binlog longer, raise binlog_expire_logs_seconds.']),
+    }),
     { cause, position },
   );
 }
@@ -40,7 +53,10 @@ export function damaged(at: FilePosition, position: string): Error {
   return new MysqlSourceError(
     'MYSQL_DECODE',
     `An event in the transaction at ${text(at)} does not match its checksum.`,
-    `Start again, in case it was damaged in transit. If the file is damaged, connect to another server of the topology. ${RECOVER}`,
+    recover({
+      around: (steps) =>
+        advise`Start again, in case it was damaged in transit. If the error recurs, ${steps}`,
+    }),
     { position },
   );
 }
@@ -50,10 +66,8 @@ export function incident(at: FilePosition, position: string): Error {
   return new MysqlSourceError(
     'MYSQL_INCIDENT',
     `The binlog has an incident event at ${text(at)}: the server failed to log some changes.`,
-    RECOVER,
-    {
-      position,
-    },
+    recover(),
+    { position },
   );
 }
 
@@ -96,7 +110,9 @@ export function layoutMismatch(problem: string, cause?: unknown): Error {
   return new MysqlSourceError(
     'MYSQL_TABLE_CHANGED',
     `The outbox table as recorded in the binlog ${problem}.`,
-    `Its rows cannot be decoded with the current columns; binlog_row_metadata = FULL prevents that for later rows. ${RECOVER}`,
+    recoverAfter(
+      'Its rows cannot be decoded with the current columns. Set binlog_row_metadata = FULL, which prevents that for later rows.',
+    ),
     { cause },
   );
 }

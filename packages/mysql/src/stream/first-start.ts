@@ -1,8 +1,8 @@
-import type { Offset, OffsetSeed } from '@strandline/core';
+import { advise, givingUp, question, warning, type Offset, type OffsetSeed } from '@strandline/core';
 import { endDryRun, type StartRequest } from '@strandline/source-kit';
 import { anchorOf } from '../catalog/source-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { setOffset } from '../config/remedies.js';
+import { afterLostOffset, DELIVER_BINLOG, setOffset } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { sharesHistory } from '../continuity/whose-offset.js';
@@ -11,7 +11,7 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 
 type LogOptions = Omit<LiveLogOptions, 'start'>;
 
-const IF_LOST = `If it had an offset of its own in another store, this skips its undelivered rows. Then stop it, and run ${setOffset('earliest')}.`;
+const IF_LOST = advise`If it had an offset of its own in another store, this skips its undelivered rows. In that case stop it, and ${DELIVER_BINLOG}`;
 
 /** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
 export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<StartRequest> {
@@ -27,7 +27,7 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
     const maySkip = live.config.firstStart !== 'snapshot';
     if (maySkip && live.config.defaults?.isGuarded === true) throw lostOrShared(pipeline, startedAt, shared);
     live.log.warn(
-      { startedAt, ...(maySkip && { remedy: IF_LOST }) },
+      { startedAt, ...(maySkip && warning('MYSQL_OFFSET_MISSING', IF_LOST)) },
       `This environment has shared the pipeline ${pipeline} of ${shared}. It now starts a pipeline of its own.`,
     );
     return open;
@@ -62,8 +62,14 @@ function lostOrShared(pipeline: string, startedAt: string, table: string): Error
   return new MysqlSourceError(
     'MYSQL_OFFSET_MISSING',
     `The pipeline ${pipeline} first started at ${startedAt}, but the offset store has an offset only for ${table}. A first start would skip the undelivered rows.`,
-    `If it had an offset of its own, go back to that Redis or directory, or run ${setOffset('earliest')} to deliver everything in the binlog again. ` +
-      `If this environment has only shared the pipeline of ${table}, run ${setOffset('now')}.`,
+    question(
+      'Has this environment had an offset of its own?',
+      ['it has', advise`go back to that Redis or directory, or ${DELIVER_BINLOG}`],
+      [
+        `it has only shared the pipeline of ${table}`,
+        givingUp(advise`run ${setOffset('now')}.`, 'the rows that are in the outbox now'),
+      ],
+    ),
   );
 }
 
@@ -90,8 +96,7 @@ export function offsetLostAfterRun(pipeline: string): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_MISSING',
     `The SQL store shows that the pipeline ${pipeline} has run, but the offset store has no offset for it.`,
-    `Restore its offset (strandline offsets import), or run ${setOffset('earliest')} to deliver everything in the binlog again. ` +
-      'To start as a new pipeline, run `strandline offsets reset`.',
+    afterLostOffset(),
   );
 }
 
@@ -99,9 +104,13 @@ export function offsetMissing(pipeline: string): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_MISSING',
     `The pipeline ${pipeline} has no saved offset, and the server does not record whether it ran before.`,
-    "For a new pipeline, set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'; " +
-      "start: 'now' needs no write access, but must be removed afterwards. " +
-      `If it ran before, restore its offset (strandline offsets import), or run ${setOffset('earliest')} ` +
-      'to deliver everything in the binlog again.',
+    question(
+      'Is this a new pipeline?',
+      ['it ran before', DELIVER_BINLOG],
+      [
+        'it is new',
+        "set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'. start: 'now' needs no write access, but must be removed afterwards.",
+      ],
+    ),
   );
 }

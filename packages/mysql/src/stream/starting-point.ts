@@ -5,14 +5,7 @@ import {
   StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
-import {
-  resetRemedy,
-  type Logger,
-  type Offset,
-  type OffsetSeed,
-  type Position,
-  type SourceIdentity,
-} from '@strandline/core';
+import type { Logger, Offset, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { readLogEnd, readLogStart } from '../catalog/binlog.js';
 import type { MatchedTables } from '../catalog/outboxes.js';
@@ -91,17 +84,7 @@ export async function startingPoint(
   }
   if (firstStart !== undefined && open.dryRun !== true) await recordLate(live, open.pipeline);
   if (saved === null) return firstRun(live, identity, open, start);
-  return resume(live, identity, server, saved, open).catch((error: unknown) => {
-    throw live.config.defaults === undefined ? error : withReset(error, open.pipeline);
-  });
-}
-
-/** Only under `defaults` does a reset of a copy leave the original's offset alone. */
-function withReset(error: unknown, pipeline: string): unknown {
-  if (!(error instanceof MysqlSourceError) || error.code !== 'MYSQL_OFFSET_FOREIGN') return error;
-  const { code, message, remedy, position, cause } = error;
-  const problem = message.replace(remedy, '').trim();
-  return new MysqlSourceError(code, problem, `${remedy} ${resetRemedy(pipeline)}`, { position, cause });
+  return resume(live, identity, server, saved, open);
 }
 
 async function resume(

@@ -2,8 +2,9 @@ import {
   fail,
   failWith,
   findingsOf,
+  movedOrCopied,
   pass,
-  resetRemedy,
+  REPAIR_STEPS,
   StrandlineError,
   warn,
   type DiagnosisRequest,
@@ -165,7 +166,7 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
   if (former?.isUnconfirmed === true)
     return warn(
       `the SQL store has the progress of another database, whose offset is ${former.place.name}`,
-      `If that database has moved here, run \`strandline verify --repair\`. ${resetRemedy(config.name)}`,
+      movedOrCopied(config.name, REPAIR_STEPS),
     );
   // While an owner runs, the saved offset always seems a little older than the checkpoint.
   if (saved !== null && behind !== 'SQL store')

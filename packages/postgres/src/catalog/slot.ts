@@ -1,7 +1,8 @@
+import { advise, asSentence, joined, question } from '@strandline/core';
 import type pg from 'pg';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
-import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from '../config/remedies.js';
+import { dropStatement, recover, reread, RESUME_AT_SLOT } from '../config/remedies.js';
 import { selectRows } from './query.js';
 
 /** A row of pg_replication_slots. */
@@ -134,20 +135,26 @@ export function slotMismatch({
   return temporary ? 'is temporary' : null;
 }
 
-export function slotIsTwoPhase(name: string): Error {
+export function slotIsTwoPhase(name: string, hasOffset = true): Error {
   return new PostgresSourceError(
     'PG_SLOT_MISMATCH',
     `The replication slot ${name} was created with two_phase, so it sends prepared transactions before they commit.`,
-    `Replace it with an ordinary slot. ${snapshotRemedy(name)} Leave out the reset if the pipeline has no offset.`,
+    advise`To replace it with an ordinary slot, ${hasOffset ? reread(name) : firstSnapshot(name)}`,
   );
 }
+
+function firstSnapshot(name: string): string {
+  return `drop the slot with ${dropStatement(name)}, and start with start: 'snapshot', which delivers every row that is still in the table.`;
+}
+
+const KEEP_LONGER = 'To prevent a repeat, raise max_slot_wal_keep_size or idle_replication_slot_timeout.';
 
 export function slotLost(name: string, reason: string | null, cause?: unknown): Error {
   return new PostgresSourceError(
     'PG_SLOT_LOST',
     `The server has invalidated the replication slot ${name}${reason === null ? '' : ` (${reason})`} ` +
       'and removed the WAL after the saved offset.',
-    `Raise max_slot_wal_keep_size or idle_replication_slot_timeout. ${REPAIR} ${snapshotRemedy(name)}`,
+    recover(name, { around: (steps) => joined([asSentence(steps), KEEP_LONGER]) }),
     { cause },
   );
 }
@@ -155,8 +162,8 @@ export function slotLost(name: string, reason: string | null, cause?: unknown): 
 export function slotMissing(name: string, detail: string, cause?: unknown): Error {
   return new PostgresSourceError(
     'PG_SLOT_MISSING',
-    `The replication slot ${name} does not exist${detail}.`,
-    `A new slot would skip what was committed since the saved offset. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`,
+    `The replication slot ${name} does not exist${detail}. A new slot would skip what was committed since the saved offset.`,
+    recover(null),
     { cause },
   );
 }
@@ -167,7 +174,7 @@ export function slotCannotDecode(name: string): Error {
   return new PostgresSourceError(
     'PG_SLOT_LOST',
     `The replication slot ${name} ${COPIED}, and cannot decode the log after the saved offset.`,
-    `${REPAIR} ${snapshotRemedy(name)}`,
+    recover(name),
   );
 }
 
@@ -176,8 +183,7 @@ export function slotOmitsWithoutOffset({ name, confirmed }: SlotFacts): Error {
     'PG_OFFSET_MISSING',
     `The pipeline has no saved offset, and its replication slot ${name} ${COPIED}. ` +
       `It omits what was committed before ${formatLsn(confirmed)}, which may not have been delivered.`,
-    `To deliver every row that is still in the table, drop the slot (select pg_drop_replication_slot('${name}');) and start with start: 'snapshot'. ` +
-      'To continue without the missing rows, run `strandline offsets set earliest`.',
+    asSentence({ remedy: firstSnapshot(name) }),
   );
 }
 
@@ -189,7 +195,7 @@ export function slotAdvanced(
     return new PostgresSourceError(
       'PG_SLOT_ADVANCED',
       `The replication slot ${name} ${COPIED}. It omits what was committed between the saved offset ${saved} and ${formatLsn(confirmed)}.`,
-      `${REPAIR} ${snapshotRemedy(name)} To continue without the missing rows, ${RESUME_AT_SLOT}.`,
+      recover(name),
       { position: saved },
     );
   }
@@ -197,8 +203,14 @@ export function slotAdvanced(
     'PG_SLOT_ADVANCED',
     `The replication slot ${name} is confirmed up to ${formatLsn(confirmed)}, ` +
       `past the saved offset ${saved}. Either the slot was advanced or recreated, ` +
-      'or the offset store was restored from an older state.',
-    `The slot no longer holds what was committed between the two. ${REPAIR} ${snapshotRemedy(name)} If all of it was handled (a restored offset store), ${RESUME_AT_SLOT}.`,
+      'or the offset store was restored from an older state. The slot no longer holds what was committed between the two.',
+    recover(name, {
+      withoutHistory: question(
+        'Was the offset store restored from an older state?',
+        ['it was restored, so that everything between the two was handled', RESUME_AT_SLOT],
+        ['the slot was advanced or recreated', reread(name)],
+      ),
+    }),
     { position: saved },
   );
 }

@@ -34,7 +34,7 @@ async function explain(
 ): Promise<Error> {
   const problem = `${cause.message.slice(0, -cause.remedy.length)}The stream is complete up to ${position}.`;
   if (cause.code === 'PG_TABLE_UNLOGGED' || cause.code === 'PG_TABLE_INHERITED')
-    return new PostgresSourceError(cause.code, problem, cause.remedy, { position });
+    return new PostgresSourceError(cause.code, problem, cause, { position });
   if (cause.code === 'PG_TABLE_MISSING' && table !== null) {
     const [renamed] = await describeTablesByOid(sql, [table.oid]);
     if (renamed !== undefined) return tableRenamed(table.name, renamed.name, position);

@@ -4,7 +4,7 @@ import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
 import { findRecreated } from '../catalog/dropped-outbox.js';
 import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
-import { READ_LATER, REPAIR, RESUME_AT_SLOT, snapshotRemedy } from '../config/remedies.js';
+import { READ_LATER, recover } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
 import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
@@ -215,12 +215,7 @@ function gapError(
   { role, slot }: SlotAccess,
   position: Position,
 ): Error {
-  // Resuming at the slot would skip the rest of a start snapshot.
-  const choices =
-    parsePosition(position).kind === 'log'
-      ? `${REPAIR} ${snapshotRemedy(slot)} To continue without the missing rows, ${RESUME_AT_SLOT}.`
-      : snapshotRemedy(slot);
-  const remedy = role === 'owner' ? choices : READ_LATER;
+  const remedy = role === 'owner' ? recover(slot) : READ_LATER;
   return new PostgresSourceError(code, `${problem} The stream is complete up to ${position}.`, remedy, {
     position,
   });

@@ -1,13 +1,13 @@
+import { movedOrShared } from '@strandline/source-kit';
 import {
+  MOVED_HERE,
   parseIdentity,
-  resetRemedy,
-  SHARED_OFFSET_REMEDY,
-  SNAPSHOT_PREFIX,
   type OffsetSeed,
+  type Remedy,
   type SourceIdentity,
 } from '@strandline/core';
 import type { Coverage } from '../catalog/coverage.js';
-import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from '../config/remedies.js';
+import { recover, reread, RESUME_AT_SLOT } from '../config/remedies.js';
 import { PostgresSourceError } from '../config/errors.js';
 
 /** The fields with which an offset identifies its log. */
@@ -38,16 +38,11 @@ const FIELD_NAMES: Readonly<Record<(typeof OWNER_FIELDS)[number], string>> = {
   slot: 'replication slot',
 };
 
-/**
- * Throws unless the saved offset belongs to this log.
- *
- * @param scoped the pipeline's name if it has `defaults`, under which a reset would leave the other database's offset alone
- */
+/** Throws unless the saved offset belongs to this log. */
 export function checkOwner(
   { identity, watermark }: OffsetSeed,
   here: Pick<PostgresIdentity, (typeof OWNER_FIELDS)[number]>,
   hasSlot: boolean,
-  scoped?: string,
 ): void {
   const saved = parseIdentity(identity);
   for (const field of OWNER_FIELDS) {
@@ -56,17 +51,22 @@ export function checkOwner(
       'PG_OFFSET_FOREIGN',
       `The saved offset belongs to another ${FIELD_NAMES[field]}: ` +
         `it was saved for ${String(saved[field])}, but this is ${here[field]}.`,
-      `${foreignRemedy(watermark, hasSlot ? here.slot : null)}${scoped === undefined ? '' : ` ${resetRemedy(scoped)}`}`,
+      foreignRemedy(hasSlot ? here.slot : null),
       { position: watermark },
     );
   }
 }
 
 /** A new pipeline name does not help: its new slot would skip the rows that the existing one holds. */
-function foreignRemedy(watermark: string, slot: string | null): string {
-  const mistake = `If this is the wrong database, correct the connection. ${SHARED_OFFSET_REMEDY}`;
-  if (slot === null)
-    return `${mistake} Otherwise note that this server does not have the slot. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`;
-  if (watermark.startsWith(SNAPSHOT_PREFIX)) return `${mistake} ${snapshotRemedy(slot)}`;
-  return `${mistake} Otherwise note that this server has the slot. ${REPAIR} Without a history, if the slot was carried over, as by pg_upgrade or a renamed database, ${RESUME_AT_SLOT}.`;
+function foreignRemedy(slot: string | null): Remedy {
+  return recover(slot, {
+    around: (steps) => movedOrShared([MOVED_HERE, steps]),
+    withoutHistory:
+      slot === null
+        ? undefined
+        : movedOrShared(
+            ['it has kept its slot, as after pg_upgrade or a rename', RESUME_AT_SLOT],
+            ['it was moved or restored here, and the slot is a new one', reread(slot)],
+          ),
+  });
 }

@@ -1,16 +1,10 @@
-import type { Position } from '@strandline/core';
-import {
-  READ_LATER,
-  REPAIR,
-  RESUME_AT_SLOT,
-  SNAPSHOT_WITHOUT_SLOT,
-  snapshotRemedy,
-} from '../config/remedies.js';
+import { advise, type Position, type Remedy } from '@strandline/core';
+import { READ_LATER, recover, RESUME_AT_SLOT } from '../config/remedies.js';
 import type { ConnectedServer } from '../catalog/server.js';
 import { hasSlot } from '../catalog/slot.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
-import { logPosition, parsePosition, readBound } from '../position/position.js';
+import { logPosition, readBound } from '../position/position.js';
 import { checkpointOf, type SlotAccess, type Checkpoint, type SavedPosition } from './checkpoint.js';
 import { findUsableSlot } from './copied-slot.js';
 import { traceLineage, type Lineage } from './lineage.js';
@@ -43,7 +37,7 @@ export async function refuseLostCommits(
   if (lineage.loss !== null) throw await lostCommits(connected, request, { from, lineage, role });
 }
 
-/** `PG_TIMELINE` or `PG_RESTORED`. The reusable ids belong to the problem, because `verify` prints no remedy. */
+/** `PG_TIMELINE` or `PG_RESTORED`. The reusable ids belong to the problem, which stays if the remedy is replaced. */
 export async function lostCommits(
   connected: ConnectedServer,
   request: SessionRequest,
@@ -52,7 +46,7 @@ export async function lostCommits(
   const { position } = from;
   const complete = await completeSlotPosition(connected, request, lineage);
   const ids = await describeReusableIds(connected.sql, request.config, from.identity);
-  const remedy = role === 'reader' ? READ_LATER : await ownerRemedy(connected, request, position, complete);
+  const remedy = role === 'reader' ? READ_LATER : await ownerRemedy(connected, request, complete);
   if (lineage.loss === 'timeline')
     return new PostgresSourceError('PG_TIMELINE', [forked(connected, lineage), ...ids].join(' '), remedy, {
       position,
@@ -91,12 +85,9 @@ function forked({ server }: ConnectedServer, { timeline, fork, lastEvent }: Line
 async function ownerRemedy(
   { sql }: ConnectedServer,
   { slot }: SessionRequest,
-  position: Position,
   complete: Position | null,
-): Promise<string> {
-  const snapshot = (await hasSlot(sql, slot)) ? snapshotRemedy(slot) : SNAPSHOT_WITHOUT_SLOT;
-  // A repair, or resuming at the slot, would skip the rest of a start snapshot.
-  if (parsePosition(position).kind === 'snapshot') return `${REVIEW} ${snapshot}`;
-  const resume = `To continue with everything that the slot holds, ${RESUME_AT_SLOT}.`;
-  return `${REVIEW} ${REPAIR} ${complete === null ? snapshot : resume}`;
+): Promise<Remedy> {
+  const around = (steps: Remedy): Remedy => advise`${REVIEW} Then ${steps}`;
+  const withoutHistory = complete === null ? undefined : around(RESUME_AT_SLOT);
+  return recover((await hasSlot(sql, slot)) ? slot : null, { around, withoutHistory });
 }

@@ -58,13 +58,7 @@ export async function openSession(
   const sql = await request.connector.sql();
   try {
     const server = await inspectServer(request.connector, sql);
-    if (saved !== null)
-      checkOwner(
-        saved,
-        ownerOf(server, request),
-        await hasSlot(sql, request.slot),
-        request.config.defaults?.pipeline,
-      );
+    if (saved !== null) checkOwner(saved, ownerOf(server, request), await hasSlot(sql, request.slot));
     if (resumption !== null) await refuseLostCommits({ sql, server }, request, resumption);
     const table = request.config.outbox && (await findOutboxTable(sql, request.config.outbox));
     if (table !== null) checkMapping(request, table, saved);

@@ -1,7 +1,7 @@
-import { answerOf, bytesText, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
+import { advise, answerOf, bytesText, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { PostgresFacts } from './facts.js';
 import { changeSetting } from '../config/advice.js';
-import { REPAIR } from '../config/remedies.js';
+import { recover } from '../config/remedies.js';
 import { createSlotStatement } from '../catalog/create-slot.js';
 import { isLost, mayBeAbandoned, slotMismatch, type SlotFacts } from '../catalog/slot.js';
 import { describeReader, isOtherProgram } from '../catalog/slot-owner.js';
@@ -122,7 +122,7 @@ function slotVerdict(facts: PostgresFacts): Verdict | null {
     ...(safeBytes === null ? [] : [`${bytesText(safeBytes)} left before it can be invalidated`]),
   ].join(', ');
   const noLimit = changeSetting(service, 'max_slot_wal_keep_size', '-1');
-  if (isLost(ours)) return fail(found, `${REPAIR} To prevent a repeat: ${noLimit}`);
+  if (isLost(ours)) return fail(found, advise`${recover(name)} To prevent a repeat: ${noLimit}`);
   if (status === 'unreserved') return fail(found, `Act before the next checkpoint: ${noLimit}`);
   const limit = server.slotWalLimit;
   const narrow = safeBytes !== null && limit !== null && safeBytes < limit * LOW_MARGIN;

@@ -1,4 +1,14 @@
-import { resetRemedy, type OpenRequest } from '@strandline/core';
+import {
+  advise,
+  AS_ADMINISTRATOR,
+  gapRemedy,
+  gapWaysOf,
+  movedOrCopied,
+  remedyOf,
+  strandline,
+  type OpenRequest,
+  type Remedy,
+} from '@strandline/core';
 import { findRecreated } from '../catalog/dropped-outbox.js';
 import type { PostgresConfig } from '../config/config.js';
 import { PostgresSourceError } from '../config/errors.js';
@@ -6,8 +16,7 @@ import { withSession } from '../connection/connection.js';
 import { refuseSecondSlot } from '../continuity/environment.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
-const RESTORED =
-  'After a restore, `strandline setup` brings back the grants and the publication, and `strandline verify --repair` delivers the missing rows.';
+const RESTORED = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}, which brings back the grants and the publication. Then run ${strandline('verify', '--repair')}, which delivers the missing rows.`;
 
 export function mayHaveLostDefaults({ defaults, slot }: PostgresConfig): boolean {
   return defaults === undefined && slot === null;
@@ -36,10 +45,15 @@ export async function explainRefusal(
     .then((saved) => saved && withSession(connector, (sql) => findRecreated(sql, saved.identity)))
     .catch(() => null);
   if (recreated === null) return error;
+  const ways = gapWaysOf(error);
+  const around = (steps: Remedy): Remedy => movedOrCopied(open.pipeline, steps);
+  const own = { ...remedyOf(error), remedy: remedy.charAt(0).toLowerCase() + remedy.slice(1) };
   return new PostgresSourceError(
     code,
     `${message.replace(remedy, '')}The outbox's ${recreated} was dropped and created again.`,
-    `${recreated === 'schema' && config.defaults !== undefined ? RESTORED : remedy} ${resetRemedy(open.pipeline)}`,
+    ways === undefined
+      ? around(recreated === 'schema' && config.defaults !== undefined ? RESTORED : own)
+      : gapRemedy({ reread: ways.reread, around }),
     { position, cause },
   );
 }

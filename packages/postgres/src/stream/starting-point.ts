@@ -83,7 +83,7 @@ function resuming(offset: Offset | null, confirmed: Lsn, from: Checkpoint): Star
 /** Resumes at a slot that has no offset. Its confirmed LSN was once a saved offset. */
 function withoutOffset({ config, slot: name, log }: SessionRequest, slot: SlotFacts): StartingPoint {
   // A pipeline that already runs on such a slot continues until an event is in a prepared transaction.
-  if (slot.twoPhase) throw slotIsTwoPhase(name);
+  if (slot.twoPhase) throw slotIsTwoPhase(name, false);
   if (slot.omitsCommits === true) throw slotOmitsWithoutOffset(slot);
   if (config.start === 'snapshot') {
     throw new PostgresSourceError(
@@ -111,9 +111,10 @@ async function firstRun(
 ): Promise<StartingPoint> {
   const { sql } = session;
   if (!request.config.create) {
-    throw slotMissing(
-      request.slot,
-      `, and create is false. Create it (${createSlotStatement(request.slot, session.server.version)}), or set create: true`,
+    throw new PostgresSourceError(
+      'PG_SLOT_MISSING',
+      `The replication slot ${request.slot} does not exist, and create is false.`,
+      `Create it with \`${createSlotStatement(request.slot, session.server.version)}\`, or set create: true.`,
     );
   }
   const withSnapshot =

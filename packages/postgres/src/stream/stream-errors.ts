@@ -1,4 +1,4 @@
-import { StrandlineError } from '@strandline/core';
+import { advise, strandline, StrandlineError } from '@strandline/core';
 import { codeOf, postgresErrorKind } from '@strandline/sql';
 import { connectError, isTransient, isWaitedOut, statementError } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
@@ -6,7 +6,7 @@ import { hasLostItsLog } from '../continuity/copied-slot.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { slotLost, slotMissing } from '../catalog/slot.js';
-import { REPAIR, snapshotRemedy } from '../config/remedies.js';
+import { recover } from '../config/remedies.js';
 
 export const RECONNECTING = 'lost the connection to Postgres; reconnecting';
 
@@ -38,8 +38,8 @@ function streamError(error: Error, slot: string, publication: string): Error {
       if (message.includes('publication')) {
         return new PostgresSourceError(
           'PG_PUBLICATION_MISSING',
-          `The publication ${publication} did not exist yet at the slot's position in the WAL (${message}).`,
-          `The server cannot decode log from a time when the publication did not exist. ${REPAIR} ${snapshotRemedy(slot)}`,
+          `The publication ${publication} did not exist yet at the slot's position in the WAL (${message}), so the server cannot decode that part of the log.`,
+          recover(slot),
           { cause: error },
         );
       }
@@ -48,8 +48,7 @@ function streamError(error: Error, slot: string, publication: string): Error {
       return new PostgresSourceError(
         'PG_PRIVILEGE',
         `Postgres denied read access (${message}).`,
-        "Grant the privilege named above. start: 'snapshot' needs select on the " +
-          'outbox table, and bypassrls or a policy if it has row-level security. `strandline doctor` prints the statements.',
+        advise`Run ${strandline('doctor')}, which prints the missing grants. start: 'snapshot' needs select on the outbox table, and bypassrls or a policy if it has row-level security.`,
         { cause: error },
       );
     default:

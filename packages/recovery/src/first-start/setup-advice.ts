@@ -3,6 +3,7 @@ import {
   AS_ADMINISTRATOR,
   COPY,
   databaseOf,
+  gapWaysOf,
   joined,
   question,
   resetting,
@@ -32,6 +33,8 @@ const RUN_SETUP = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}.`;
  */
 export function adviseSetup(error: StrandlineError, config: PipelineConfig, hasRun: boolean): void {
   if (error.commands?.some(({ args }) => args[0] === 'setup') === true) return;
+  // No set-up brings back the rows of a gap.
+  if (gapWaysOf(error) !== undefined) return;
   const first = setupRemedy(error.code, config, hasRun);
   if (first === null) return;
   const both = joined([first, advise`Otherwise: ${error}`], '\n');

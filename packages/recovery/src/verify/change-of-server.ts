@@ -1,6 +1,8 @@
 import {
+  asSentence,
   isUndeliverable,
   recordedTimeOf,
+  REPAIR_STEPS,
   StrandlineError,
   type LogReader,
   type LogRecovery,
@@ -89,7 +91,7 @@ export async function refuteLog(
     : new PipelineError(
         'PIPELINE_LOG_INCOMPLETE',
         `The server has changed, and its log does not continue the saved offset: ${problem}.`,
-        'Run `strandline verify --repair`, which delivers the unread rows from the table.',
+        asSentence(REPAIR_STEPS),
       );
 }
 

@@ -1,4 +1,14 @@
-import type { DeadLetterStore, IdListStore, Logger, Offset, OffsetStore } from '@strandline/core';
+import {
+  advise,
+  asSentence,
+  strandline,
+  type DeadLetterStore,
+  type IdListStore,
+  type Logger,
+  type Offset,
+  type OffsetStore,
+  type RemedyLike,
+} from '@strandline/core';
 import {
   decodeProgress,
   PipelineError,
@@ -37,8 +47,8 @@ export interface VerifyContext {
   readonly refuted?: LogGap | null;
 }
 
-const RESNAPSHOT =
-  'If the pipeline cannot start because of a gap, read the table again, as its error describes.';
+/** The steps for a pipeline that has a history, and no offset. The repair finds the rows that the new offset has passed over. */
+export const PLACE_AND_REPAIR = advise`run ${strandline('offsets', 'set', 'now')} and then ${strandline('verify', '--repair')}, which delivers only the missing rows, and start the pipeline.`;
 
 /** Throws `VERIFY_UNAVAILABLE` for a pipeline without history or without an outbox table. */
 export async function openContext(
@@ -57,7 +67,7 @@ export async function openContext(
   if (history === undefined || deadLetters === undefined || lists === undefined)
     throw unavailable(
       'it keeps no history of what was delivered',
-      `Add history: {} beside deadLetters; rows committed after the next start can then be verified. ${RESNAPSHOT}`,
+      'Add history: {} beside deadLetters; rows committed after the next start can then be verified.',
     );
   const request = { pipeline, signal, log };
   const recovery = await source.recovery(request);
@@ -108,22 +118,22 @@ export type CheckedOffset = Offset &
   Pick<SavedProgress, 'saved' | 'behind' | 'former'> & { readonly progress: Progress };
 
 /** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
-export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
+export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Promise<CheckedOffset> {
   const { saved, owner, offset, behind, former } = await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',
-      'If it never ran, start it. If the offset was lost or reset, run `strandline offsets set now`, and then `strandline verify --repair`.',
+      (await config.history.store.state(config.name)) === null ? 'Start it.' : asSentence(PLACE_AND_REPAIR),
     );
   const progress = decodeProgress(offset);
   if (progress.at.kind === 'snapshot')
-    throw unavailable('its start snapshot is not finished', `Let it finish. ${RESNAPSHOT}`);
+    throw unavailable('its start snapshot is not finished', 'Let it finish.');
   // A claim marks the offset before the history is opened. The owner's first checkpoint follows that.
   const records = behind === null ? [offset, owner?.checkpoint ?? offset] : [offset];
   if (progress.isCommitted && records.some(({ identity }) => recordsOf(identity).historyMark === undefined))
     throw unavailable(
       'its last owner did not record history',
-      `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,
+      'Run every process with history: {}; rows committed after that can be verified.',
     );
   return { ...offset, progress, saved, behind, ...(former && { former }) };
 }
@@ -133,20 +143,20 @@ export async function loadBaseline({
   history,
   lists,
   pipeline,
-}: VerifyContext): Promise<readonly BaselineList[]> {
+}: Pick<VerifyContext, 'history' | 'lists' | 'pipeline'>): Promise<readonly BaselineList[]> {
   if ((await history.state(pipeline)) === null)
     throw unavailable(
       'it has not run with history yet',
-      `Start it; rows committed after that can be verified. ${RESNAPSHOT}`,
+      'Start it; rows committed after that can be verified.',
     );
   const baseline = await baselineLists(lists, pipeline);
   if (baseline.length > 0 && baseline.every(({ takenAt }) => takenAt !== null)) return baseline;
   throw unavailable(
     'it has not finished recording the rows that predate its history',
-    `Let it run; it logs a warning if it cannot read the table. ${RESNAPSHOT}`,
+    'Let it run; it logs a warning if it cannot read the table.',
   );
 }
 
-export function unavailable(reason: string, remedy: string): Error {
+export function unavailable(reason: string, remedy: RemedyLike): Error {
   return new PipelineError('VERIFY_UNAVAILABLE', `Cannot verify this pipeline: ${reason}.`, remedy);
 }

@@ -30,6 +30,7 @@ import {
 } from './lost-events.js';
 import { planRepair } from './plan-repair.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
+import { chooseGapRemedy } from './gap-remedy.js';
 
 /** Consecutive attempts at a gap that changes while it is repaired. */
 const ATTEMPTS = 3;
@@ -104,7 +105,7 @@ export class OnGap {
       );
     } catch (cause) {
       if (!(cause instanceof StrandlineError) || cause.transient || cause === error) throw cause;
-      throw this.#config.onGap === 'repair' ? notRepaired(error, cause.message) : error;
+      throw this.#config.onGap === 'repair' ? notRepaired(error, problemOf(cause)) : error;
     }
   }
 
@@ -145,9 +146,11 @@ export class OnGap {
     });
   }
 
-  /** Adds the known facts about a gap to the error that stops the pipeline. Never rejects. */
-  explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
-    return this.#withHistory(async (request) => {
+  /** Adds the known facts about a gap, and its remedy, to the error that stops the pipeline. Never rejects. */
+  async explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
+    // Without the stores, the source's remedy stays.
+    await chooseGapRemedy(this.#config, error).catch(() => undefined);
+    await this.#withHistory(async (request) => {
       if ((await this.#kindOf(error)) !== 'unusable') return;
       if (request.onGap === 'repair') {
         const { offset } = await loadProgress(request);
@@ -241,7 +244,7 @@ export class OnGap {
       if (!hasChanged || !(cause instanceof Error)) throw cause;
       this.#attempts += 1;
       if (this.#attempts < ATTEMPTS) return null;
-      throw notRepaired(error, cause.message);
+      throw notRepaired(error, cause instanceof StrandlineError ? problemOf(cause) : cause.message);
     }
   }
 

@@ -1,4 +1,13 @@
-import type { IdentityMismatch, SourceIdentity } from '@strandline/core';
+import {
+  advise,
+  givingUp,
+  question,
+  strandline,
+  type IdentityMismatch,
+  type Remedy,
+  type RemedyLike,
+  type SourceIdentity,
+} from '@strandline/core';
 import { listTables, savedPatterns } from './outbox-set.js';
 
 /**
@@ -37,10 +46,32 @@ export function tableMismatch(tables: string | null): IdentityMismatch | null {
 }
 
 /** The problem and the remedy for a start that has found `otherPipelineTables`. */
-export function nameTaken(tables: string, watermark: string): readonly [string, string] {
+export function nameTaken(tables: string, watermark: string): readonly [string, Remedy] {
   return [
     `The saved offset belongs to a pipeline of the same name that reads ${tables}, and this config reads none of its tables.`,
-    'If this is the same pipeline, keep its name. Once all rows of those tables have been handled, ' +
-      `stop it and run \`strandline offsets set '${watermark}'\`. If it is a second one that has never run, give it another name.`,
+    question(
+      'Is this the same pipeline with other tables, or a second one?',
+      ['it is a second one that has never run', 'give it another name.'],
+      ['it is the same pipeline', leavingTables(watermark)],
+    ),
   ];
+}
+
+/** The steps that keep the position, and assign the offset to the config's tables. */
+export function leavingTables(watermark: string): Remedy {
+  return givingUp(
+    advise`keep its name, let it handle all rows of the former tables, stop it, and run ${strandline('offsets', 'set', watermark)}.`,
+    'the rows of the former tables that are still unhandled',
+  );
+}
+
+/**
+ * The question for an offset of another database, if the pipeline has no `defaults`. Another pipeline name would separate two
+ * environments too, but it makes a pipeline that has only moved skip its undelivered events.
+ */
+export function movedOrShared(...moved: readonly (readonly [string, RemedyLike])[]): Remedy {
+  return question("Has the pipeline's database moved here?", ...moved, [
+    'this is another environment, or the wrong database',
+    'give the newer environment its own keyPrefix or directory, or correct the connection.',
+  ]);
 }

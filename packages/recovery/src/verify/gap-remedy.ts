@@ -1,0 +1,53 @@
+import {
+  asSentence,
+  databaseOf,
+  gapWaysOf,
+  movedOrCopied,
+  REPAIR_STEPS,
+  StrandlineError,
+  type Remedy,
+} from '@strandline/core';
+import { decodeProgress, loadProgress, type PipelineConfig, type SavedProgress } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
+import { setRemedy } from '../support/add-to-problem.js';
+import { loadBaseline, loadOffset, PLACE_AND_REPAIR } from './context.js';
+
+/**
+ * Leaves the error of a gap with the one remedy that works for this pipeline. It makes the checks of `verify`, so that it never advises
+ * a repair which would be refused.
+ */
+export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineError): Promise<void> {
+  const isStoreBehind = error.code === 'PIPELINE_STORE_BEHIND';
+  const ways = gapWaysOf(isStoreBehind ? error.cause : error);
+  if (ways === undefined) return;
+  const progress = await loadProgress(config);
+  const { offset, former } = progress;
+  const repair = await repairSteps(config, progress);
+  const hasTable = databaseOf(config.source)?.settings().tables.length !== 0;
+  const steps = repair ?? (hasTable ? ways.reread : (ways.withoutTable ?? ways.reread));
+  // A repair in a copy would deliver production's events. Only under `defaults` does a reset leave the original's offset alone.
+  const isForeign = former?.isUnconfirmed === true || error.code.endsWith('_OFFSET_FOREIGN');
+  if (isForeign && config.environment !== undefined) setRemedy(error, movedOrCopied(config.name, steps));
+  else if (repair !== REPAIR_STEPS) {
+    // Any other way would skip the rest of a start snapshot, or the events that the SQL store has lost.
+    const mustReread = isStoreBehind || (offset !== null && decodeProgress(offset).at.kind === 'snapshot');
+    const better = repair === null && !mustReread ? ways.withoutHistory : undefined;
+    setRemedy(error, better ?? (ways.around ?? asSentence)(steps));
+  }
+}
+
+/** Null if the history cannot tell which rows are missing. */
+async function repairSteps(config: PipelineConfig, { offset }: SavedProgress): Promise<Remedy | null> {
+  const [{ history, name: pipeline, source }, lists] = [config, listsOf(config)];
+  if (history === undefined || lists === undefined || databaseOf(source)?.settings().tables.length === 0)
+    return null;
+  try {
+    await loadBaseline({ history: history.store, lists, pipeline });
+    if (offset === null) return PLACE_AND_REPAIR;
+    await loadOffset({ config: { ...config, history } });
+    return REPAIR_STEPS;
+  } catch (error) {
+    if (error instanceof StrandlineError && error.code === 'VERIFY_UNAVAILABLE') return null;
+    throw error;
+  }
+}
