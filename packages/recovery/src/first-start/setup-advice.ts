@@ -26,6 +26,8 @@ const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
 
 const RUN_SETUP = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}.`;
 
+const WITHOUT_ROLES = 'the database is new, or was moved, copied, restored or recreated';
+
 /**
  * Modifies the error in place, so that it keeps its class and code.
  *
@@ -43,7 +45,7 @@ export function adviseSetup(error: StrandlineError, config: PipelineConfig, hasR
 
 function setupRemedy(code: string, { name, source }: PipelineConfig, hasRun: boolean): Remedy | null {
   // A server does not say whether the role is missing or its password is wrong.
-  if (!hasRun && /^(PG|MYSQL)_AUTHENTICATION$/.test(code)) {
+  if (/^(PG|MYSQL)_AUTHENTICATION$/.test(code)) {
     const variable = variableWith((value) => value === databaseOf(source)?.settings().url);
     return question(
       "Has the role's password changed, or is this database not set up?",
@@ -51,11 +53,10 @@ function setupRemedy(code: string, { name, source }: PipelineConfig, hasRun: boo
         'the password has changed',
         variable === null ? "correct the source's URL." : `set ${variable} to the URL with the new one.`,
       ],
-      ['the database is new, or was moved, restored or recreated', RUN_SETUP],
+      [WITHOUT_ROLES, RUN_SETUP],
     );
   }
-  if (!hasRun && NOT_SET_UP.test(code))
-    return advise`If the database is new, or was moved, restored or recreated, ${RUN_SETUP}`;
+  if (!hasRun && NOT_SET_UP.test(code)) return advise`If ${WITHOUT_ROLES}, ${RUN_SETUP}`;
   if (!DROPPED.test(code)) return null;
   return question(
     'Is this still the database that the pipeline has run in?',
