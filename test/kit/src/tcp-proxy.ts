@@ -33,10 +33,13 @@ export class TcpProxy implements AsyncDisposable {
   #roundTrips = 0;
   #doomed: { connection: number; readonly chunks: number } | null = null;
 
-  /** @param rewrite what the server says, as the client gets it */
-  static async start(targetUrl: string, rewrite: Rewrite = (chunk) => chunk): Promise<TcpProxy> {
+  /**
+   * @param rewrite what the server says, as the client gets it
+   * @param port a free one by default
+   */
+  static async start(targetUrl: string, rewrite: Rewrite = (chunk) => chunk, port = 0): Promise<TcpProxy> {
     const proxy = new TcpProxy(new URL(targetUrl), rewrite);
-    proxy.#server.listen(0, '127.0.0.1');
+    proxy.#server.listen(port, '127.0.0.1');
     await once(proxy.#server, 'listening');
     return proxy;
   }

@@ -1,4 +1,4 @@
-import { runSql, type DatabaseKind, type Row } from '@strandline/test-kit';
+import { runSql, TcpProxy, type DatabaseKind, type Row } from '@strandline/test-kit';
 
 /** The login with which the application migrates and writes. It has no rights outside its own databases. */
 export const APP = { username: 'app', password: 'secret' } as const;
@@ -20,8 +20,8 @@ export interface Place {
 /** The application's tables, the SQL store, or both. No dump has roles, grants of the server, or slots. */
 export type DumpContents = 'application' | 'store' | 'both';
 
-/** Whether the clients of a server find its successor at the same host and port. */
-export type Address = 'same' | 'new';
+/** Where the clients of a server find its successor: it listens at the `same` address, a `proxy` there leads to it, or it has a `new` one. */
+export type Address = 'same' | 'proxy' | 'new';
 
 /**
  * One database server with stock settings, as its administrator sees it. An operation that replaces the server ends this one, and
@@ -29,7 +29,8 @@ export type Address = 'same' | 'new';
  */
 export abstract class DatabaseHost implements AsyncDisposable {
   abstract readonly kind: DatabaseKind;
-  readonly #url: string;
+  #url: string;
+  #proxy: TcpProxy | null = null;
 
   protected constructor(superuserUrl: string) {
     this.#url = superuserUrl;
@@ -87,5 +88,19 @@ export abstract class DatabaseHost implements AsyncDisposable {
   abstract failOver(address: Address, meanwhile: () => Promise<void>): Promise<DatabaseHost>;
 
   /** Ends the server and deletes its data. Safe to repeat. */
-  abstract [Symbol.asyncDispose](): Promise<void>;
+  async [Symbol.asyncDispose](): Promise<void> {
+    const proxy = this.#proxy;
+    this.#proxy = null;
+    await proxy?.[Symbol.asyncDispose]();
+    await this.end();
+  }
+
+  /** From now on everyone reaches the server through a proxy at this port. */
+  protected async proxyAt(port: number): Promise<this> {
+    this.#proxy = await TcpProxy.start(this.#url, undefined, port);
+    this.#url = this.#proxy.url;
+    return this;
+  }
+
+  protected abstract end(): Promise<void>;
 }

@@ -137,6 +137,7 @@ export class MysqlHost extends DatabaseHost {
       await meanwhile();
       await promote(replica.#server, this.#server);
       await this[Symbol.asyncDispose]();
+      if (address === 'proxy') return await replica.proxyAt(this.port);
       return address === 'new' ? replica : await replica.#restartAt({ port: this.port });
     } catch (error) {
       await replica[Symbol.asyncDispose]();
@@ -144,7 +145,7 @@ export class MysqlHost extends DatabaseHost {
     }
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
+  protected end(): Promise<void> {
     return this.#server[Symbol.asyncDispose]();
   }
 
@@ -174,9 +175,11 @@ export class MysqlHost extends DatabaseHost {
   }
 
   async #restartAt(address: Pick<MysqlOptions, 'port'>): Promise<MysqlHost> {
-    await using former = this.#server;
-    await former.stop();
-    return await this.#startFrom((data) => copyFiles(this.#files, data), address);
+    await this.#server.stop();
+    return this.#startFrom(async (data) => {
+      await copyFiles(this.#files, data);
+      await this[Symbol.asyncDispose]();
+    }, address);
   }
 
   #endSessions(isMeant: (session: Session) => boolean): Promise<void> {

@@ -154,6 +154,7 @@ export class PostgresHost extends DatabaseHost {
       await this.#server.stop();
       await this[Symbol.asyncDispose]();
       await standby.sql(undefined, 'select pg_promote()');
+      if (address === 'proxy') return await standby.proxyAt(this.port);
       return address === 'new' ? standby : await standby.#restartAt({ port: this.port });
     } catch (error) {
       await standby[Symbol.asyncDispose]();
@@ -181,7 +182,7 @@ export class PostgresHost extends DatabaseHost {
     return PostgresHost.start({ version, port: this.port, restore });
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  protected async end(): Promise<void> {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     await this.#server.stop('immediate');

@@ -1,5 +1,5 @@
 /** Steps that replace a whole server, and so concern every environment on it. They name the first of these. */
-import type { DatabaseHost } from '../servers/database-host.js';
+import type { Address, DatabaseHost } from '../servers/database-host.js';
 import { NEWEST_POSTGRES, PostgresHost } from '../servers/postgres-host.js';
 import { migrate } from '../team/application.js';
 import type { Environment, Fact } from '../team/environment.js';
@@ -98,17 +98,17 @@ async function addContainer(team: Team): Promise<Environment> {
 export const failOver: Step = {
   name: 'fail-over',
   weight: 3,
-  choices: (team) => combinations(serversOf(team), ['same', 'new', 'rolling']),
+  choices: (team) => combinations(serversOf(team), ['same', 'proxy', 'new', 'rolling']),
   async run(team, name, how) {
     const { host } = team.environment(name);
     const tenants = tenantsOf(team, host);
-    const successor = await host.failOver(how === 'same' ? 'same' : 'new', async () => {
+    const successor = await host.failOver(how === 'rolling' ? 'new' : (how as Address), async () => {
       for (const tenant of tenants) await team.catchUp(tenant);
       for (const { application } of tenants) await application.write().then(() => application.pause());
     });
     handOver(team, tenants, successor, 'failed over');
     await reopen(team, 'start', ...tenants);
-    if (how === 'same') return;
+    if (successor.port === host.port) return;
     await Promise.all(
       tenants.map(async (tenant) => {
         const former = tenant.processes.count;
