@@ -133,11 +133,37 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     const refusal = await next.refusal('--pipeline', 'orders');
     expect(refusal).toContain('PIPELINE_IDENTITY');
     expect(refusal).not.toContain('--reset');
+    expect(refusal).toContain('stop mail once no dead letter waits');
 
-    const [, flags = ''] = /another environment, run `strandline setup ([^`]+)`/.exec(refusal) ?? [];
+    const [, flags = ''] = /another environment: run `strandline setup ([^`]+)`/.exec(refusal) ?? [];
     expect((await next.ask('setup', ...flags.split(' '))).stdout).toMatch(/fits the config\.\n$/);
     await next.ready();
     await next.delivers(5, { mail: [4, 5], orders: [5] });
+  });
+
+  test('a set-up draws no line in a SQL store that the operator is about to replace', async () => {
+    await (await created(server, 'behind')).delivers(1, { orders: [1] });
+    await other.create('behind');
+    await other.pay('behind', 1, 2);
+    const next = deployment(other, 'behind');
+    next.configure(['mail', 'orders'], "defaults: '0.7'");
+    const { code, stdout } = await next.setup();
+    expect([code, stdout]).toEqual([
+      1,
+      expect.stringContaining('Nothing was recorded for the first start of mail'),
+    ]);
+    const from = new URL(server.url('behind')).host;
+    expect(stdout).toContain(
+      kind === 'postgres'
+        ? `replace the schema strandline here with a dump of that schema from the database behind at ${from}.`
+        : `replace the database strandline_behind here with a dump of the database strandline_behind at ${from}.`,
+    );
+
+    // One answer serves both pipelines.
+    expect(stdout).toMatch(/another environment: run `strandline setup --new-environment`/);
+    await next.ready('--new-environment');
+    await next.pay(3);
+    await next.delivers(4, { mail: [3, 4], orders: [3, 4] });
   });
 
   test('a reset shows what each pipeline would lose, and --pipeline leaves the others alone', async () => {

@@ -381,7 +381,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       await copyTable(server.url('moved'), other.url('moved'), 'outbox');
       const refusal = await next.refusal();
       expect(refusal).toContain('dated before');
-      expect((await next.ask('verify', '--repair', '--yes')).stderr).toContain('bring its SQL store along');
+      expect((await next.ask('verify', '--repair', '--yes')).stderr).toContain('bring the SQL store along');
       // This stands for the restore of a dump of the SQL store.
       await next.define().deadLetters?.migrate({ apply: true });
       const schema = isPostgres ? 'strandline' : 'strandline_moved';

@@ -201,7 +201,7 @@ class Shop {
     const before = await this.stored();
     const { stdout } = await this.ask('status', '--pipeline', 'orders');
     expect(stdout).toMatch(/saved +for another database, as orders\/\S+: .*epoch/);
-    expect(stdout.replaceAll(/\s+/g, ' ')).toContain('run strandline verify --repair --pipeline orders');
+    expect(stdout.replaceAll(/\s+/g, ' ')).toContain('run `strandline verify --repair --pipeline orders`');
     await this.each(async (pipeline) => {
       const { former } = await pipeline.offset.show();
       expect(former).toEqual({ name: former?.name, hasCheckpoint: true, offset: before[former?.name ?? ''] });

@@ -15,10 +15,12 @@ import { recordsOf } from '../support/progress.js';
  * copy the store with the database's own tools.
  *
  * @param former the identity of the pipeline's offset for the former database
+ * @param neighbours the pipelines that have already run with this database's store. Two stores cannot be merged: their ids overlap.
  */
 export function bringStoreAlong(
   { source, environment }: Pick<PipelineConfig, 'source'> & Partial<Pick<PipelineConfig, 'environment'>>,
   former: SourceIdentity,
+  neighbours: readonly string[] = [],
 ): Remedy {
   const then = advise`Then run ${strandline('setup')} for the grants, ${AS_ADMINISTRATOR}, and ${strandline('verify', '--repair')}.`;
   const database = databaseOf(source);
@@ -32,5 +34,9 @@ export function bringStoreAlong(
     database.kind === 'postgres'
       ? `the schema ${database.storeSchema(here)} here with a dump of that schema from the database ${name} ${at}`
       : `the database ${database.storeSchema(here)} here with a dump of the database ${database.storeSchema(name)} ${at}`;
-  return advise`bring the SQL store along: replace ${copy}. ${then}`;
+  const before =
+    neighbours.length === 0
+      ? ''
+      : `stop ${neighbours.join(' and ')} once no dead letter waits, because all that is stored here will be discarded. The next start says how to go on. Then `;
+  return advise`${before}bring the SQL store along: replace ${copy}. ${then}`;
 }

@@ -35,7 +35,11 @@ export function firstStartReaders(
           neighbours.push({ runsInBoth, beganEmpty: await beganEmpty(pipeline) });
         found.push({
           offsetName: former.pipeline.replace(/\/$/, ''),
-          storeAlong: bringStoreAlong(config, former.offset.identity),
+          storeAlong: bringStoreAlong(
+            config,
+            former.offset.identity,
+            former.neighbours.map(({ pipeline }) => pipeline),
+          ),
           neighbours,
         });
       }
