@@ -1,4 +1,4 @@
-import { StrandlineError } from '@strandline/core';
+import { advise, strandline, StrandlineError } from '@strandline/core';
 import { expect, test } from 'vitest';
 import { problemOf } from '../src/api/problem.js';
 
@@ -19,6 +19,19 @@ test.each([
   expect(problemOf(new StrandlineError(code, 'It is so.', 'Do that.'))).toEqual({
     status,
     problem: { code, problem: 'It is so.', remedy: 'Do that.' },
+  });
+});
+
+test("an error's commands name the pipeline, and its cause code is kept", () => {
+  const error = new StrandlineError('A', 'It is so.', advise`Run ${strandline('doctor')}.`, {
+    causeCode: 'B',
+  });
+  expect(problemOf(error, 'shop').problem).toEqual({
+    code: 'A',
+    causeCode: 'B',
+    problem: 'It is so.',
+    remedy: 'Run `strandline doctor --pipeline shop`.',
+    commands: [{ args: ['doctor', '--pipeline', 'shop'], when: null, givesUp: 0 }],
   });
 });
 

@@ -1,5 +1,10 @@
 import {
+  advise,
+  givingUp,
   NO_CONTROLS,
+  question,
+  strandline,
+  StrandlineError,
   type Controls,
   type InstanceReport,
   type LogState,
@@ -10,6 +15,7 @@ import {
 import type { InstanceDetails } from '@strandline/pipeline';
 import { Ansis } from 'ansis';
 import { describe, expect, test } from 'vitest';
+import { fitted } from '../src/commands/status/fit.js';
 import { collectState } from '../src/inspect/collect.js';
 import { reportOf, type StatusReport } from '../src/inspect/report.js';
 import { statusText } from '../src/commands/status/text.js';
@@ -102,6 +108,7 @@ interface World {
   readonly offset?: () => Promise<Offset | null>;
   readonly instances?: readonly InstanceReport[];
   readonly log?: () => Promise<LogState>;
+  readonly replacedAt?: string;
 }
 
 async function reported(world: World = {}): Promise<StatusReport> {
@@ -111,6 +118,7 @@ async function reported(world: World = {}): Promise<StatusReport> {
       load,
       instances: { list: async () => (await load(), world.instances ?? []) },
       bookmarks: { list: () => Promise.resolve([]) },
+      replaced: () => Promise.resolve({ replacedAt: world.replacedAt }),
       controls: { load: async () => (await load(), world.controls ?? NO_CONTROLS) },
     } as unknown as OffsetStore,
     source: { inspect: world.log ?? (() => Promise.resolve(log)) } as unknown as Source,
@@ -194,15 +202,14 @@ describe('pauses and holds', () => {
       controls: { revision: 7, paused: order, held },
     });
     expect(report.problems).toEqual([
-      'the pipeline was paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. To resume it, run ' +
-        'strandline resume',
-      '12 keys held: held events wait until they are released. For who holds each key and how to release it, see strandline keys list',
+      'the pipeline was paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. To resume it, run `strandline resume --pipeline shop`',
+      '12 keys held: held events wait until they are released. For who holds each key and how to release it, see `strandline keys list --pipeline shop`',
     ]);
     expect(report).toMatchObject({ pausedBy: order, heldKeys: { count: 12 } });
     expect(text(report)).toMatch(
-      /key key 9 \(held\)\n.*ann@shop-1 has held it since 2026\S+ the bank has called\n.* No\n.*keys release 'key 9'\n/,
+      /key key 9 \(held\)\n.*ann@shop-1 has held it since 2026\S+ the bank has called\n.* No\n.*keys release 'key 9' --pipeline shop`\n/,
     );
-    expect(text(report)).toContain('(and 2 more held keys: strandline keys list)');
+    expect(text(report)).toContain('(and 2 more held keys: `strandline keys list --pipeline shop`)');
     expect(text(report)).toContain('0 waiting, 0 retrying, 2 held');
   });
 
@@ -214,7 +221,9 @@ describe('pauses and holds', () => {
     });
     expect(report).toMatchObject({ heldKeys: { count: 0 }, replayHolds: [{ replay: 'again', key: null }] });
     expect(report.problems).toEqual([
-      expect.stringMatching(/^the replay again has held all keys .* release replay:again$/),
+      expect.stringMatching(
+        /^the replay again has held all keys .*\n.*\n.* release replay:again --pipeline shop`. This gives up /,
+      ),
     ]);
     expect(text(report)).not.toContain('operator');
   });
@@ -293,7 +302,9 @@ describe('the owner', () => {
   test('is unknown if the offset has a higher epoch than any running process', async () => {
     const { owner, problems } = await reported({ instances: [instance('b', 'running', { epoch: 2 })] });
     expect(owner).toBeNull();
-    expect(problems).toEqual(['no process is running the pipeline. Start it with strandline run']);
+    expect(problems).toEqual([
+      'no process is running the pipeline. Start it with `strandline run --pipeline shop`',
+    ]);
   });
 
   test('is not denied while a process holds the lock of the source', async () => {
@@ -312,7 +323,7 @@ describe('the owner', () => {
       instances: [instance('a', 'failed', { epoch: 3, details: { ...details, error } })],
     });
     expect(problems[0]).toBe(
-      'the pipeline failed on host-a (pid 7): PostgresSourceError PG_SLOT_LOST: The slot is gone. Follow the remedy in its log, then restart it',
+      'the pipeline failed on host-a (pid 7) at 2026-01-01T00:00:05.000Z: PostgresSourceError PG_SLOT_LOST: The slot is gone. Follow the remedy in its log, then restart it',
     );
   });
 
@@ -383,14 +394,105 @@ describe('lag', () => {
   });
 });
 
+describe("a failure's remedy", () => {
+  const reset = givingUp(advise`run ${strandline('setup', '--reset', '--dotenv', '/srv/.env')}.`, 2);
+  const remedy = question('Is this a copy?', ['it is', reset]);
+  const fault = { code: 'VERIFY_UNAVAILABLE', causeCode: 'PG_SLOT_LOST', message: 'It is gone.', ...remedy };
+  const error = { name: 'Error', code: fault.code, message: 'It is gone. Is this a…' };
+  const failed = (id: string, second: number): InstanceReport =>
+    instance(id, 'failed', {
+      reportedAt: `2026-01-01T00:00:0${String(second)}.000Z`,
+      details: { ...details, error, fault },
+    });
+
+  test("is printed as lines, with the reader's flags, and only for the latest failure", async () => {
+    const report = await reported({ instances: [failed('a', 5), failed('b', 7), failed('c', 6)] });
+    expect(text(report)).toContain(
+      [
+        '  ! the pipeline failed on host-b (pid 7) at 2026-01-01T00:00:07.000Z: Error VERIFY_UNAVAILABLE: It is gone',
+        '    Is this a copy?',
+        '    - If it is: run `strandline setup --reset --pipeline shop`. This gives up 2 undelivered events.',
+        '  ! no process',
+      ].join('\n'),
+    );
+    expect(report.problemDetails.filter(({ code }) => code === 'FAILED')).toMatchObject([
+      {
+        causeCode: 'PG_SLOT_LOST',
+        commands: [{ args: ['setup', '--reset', '--pipeline', 'shop'], givesUp: 2 }],
+      },
+      { causedBy: 'FAILED', action: 'See the latest failure' },
+      { causedBy: 'FAILED' },
+    ]);
+    expect(JSON.stringify(report)).not.toContain('/srv');
+  });
+
+  const later = '2026-01-01T00:00:06.000Z';
+  test.each<[string, World]>([
+    ['saved', { offset: () => Promise.resolve({ ...offset, savedAt: later }) }],
+    ['deleted', { offset: () => Promise.resolve(null), replacedAt: later }],
+  ])('is withdrawn once the offset has been %s', async (_, world) => {
+    const report = await reported({ ...world, instances: [failed('a', 5)] });
+    expect(report.problemDetails[0]).toMatchObject({
+      code: 'FAILED',
+      commands: [{ args: ['run', '--pipeline', 'shop'] }],
+    });
+    expect(text(report)).not.toMatch(/--reset|ever has/);
+  });
+
+  test('is shown for a query, a pipeline that cannot open, and pruning', async () => {
+    const ddl = 'Run:\ncreate table a (b int);';
+    const prune = {
+      outbox: 'outbox',
+      state: 'failed',
+      rowsDeleted: 0,
+      partitionsDropped: 0,
+      candidates: 0,
+      oldest: null,
+      finishedAt: null,
+      heldBack: [],
+      paused: null,
+      error: fault,
+    };
+    const owner = instance('a', 'running', {
+      epoch: 3,
+      details: { ...details, notOpened: fault.code, fault, prune },
+    });
+    expect(
+      text(await reported({ instances: [owner] })).match(
+        /^ +- If it is: run `strandline setup --reset --pipeline shop`/gm,
+      ),
+    ).toHaveLength(2);
+    const report = await reported({
+      log: () => Promise.reject(new StrandlineError('PG_SETUP', 'No table.', ddl)),
+    });
+    expect(text(report)).toContain(
+      '! cannot query the source: PG_SETUP: No table\n    Run:\n    create table a (b int);\n',
+    );
+    expect(report.problemDetails.at(-1)).toMatchObject({ code: 'QUERY_FAILED', causeCode: 'PG_SETUP' });
+  });
+
+  test('keeps its rows in a low terminal, or is left out whole', async () => {
+    const whole = text(await reported({ instances: [failed('a', 5)] }));
+    expect(fitted(whole, 7, 200)).toMatch(
+      /^shop .*\n {2}! the pipeline failed.*\n.*\n.*2 undelivered events\.\n {2}! no process.*\n…/,
+    );
+    expect(fitted(whole, 7, 60)).not.toMatch(/copy|reset/);
+  });
+});
+
 describe('unreachable servers', () => {
   test('an unreachable offset store is reported, and the source is still shown', async () => {
     const report = await reported({ offset: () => Promise.reject(unreachable) });
     expect(report.unasked).toEqual([
-      { place: 'offsets', code: 'OFFSETS_UNAVAILABLE', message: 'Redis is unreachable. Start it.' },
+      {
+        place: 'offsets',
+        code: 'OFFSETS_UNAVAILABLE',
+        message: 'Redis is unreachable. Start it.',
+        remedy: 'Start it.',
+      },
     ]);
     expect(report.problems).toEqual([
-      'cannot query the offset store: OFFSETS_UNAVAILABLE: Redis is unreachable. Start it. Run strandline doctor',
+      'cannot query the offset store: OFFSETS_UNAVAILABLE: Redis is unreachable. Start it.',
     ]);
     expect(text(report)).toMatch(/saved +unknown\n/);
     expect(text(report)).toContain('8.0 KiB retained by the server');
@@ -402,7 +504,7 @@ describe('unreachable servers', () => {
       instances: [instance('a', 'running', { epoch: 3, details })],
     });
     expect(report.problems).toEqual([
-      'cannot query the source: Error: connect postgres://***@db/shop. Run strandline doctor',
+      'cannot query the source: Error: connect postgres://***@db/shop. Run `strandline doctor --pipeline shop`',
     ]);
     expect(text(report)).toContain('shop  running on host-a');
     expect(text(report)).toContain('0 events, bytes unknown, 0 s\n');
@@ -452,9 +554,9 @@ describe('obstacles to delivery', () => {
     expect(shown).toMatch(/hot +512 events\n/);
     expect(shown).not.toContain('\u001b');
     expect(report.problems).toEqual([
-      '2 keys parked: parked events are not delivered. Fix the cause. For keys that do not resume by themselves, run strandline retry-all',
-      '1 key halted: the offset cannot advance. Fix the cause. For keys that do not resume by themselves, run strandline retry-all',
-      '1 key reached the dead-letter limit: the offset cannot advance. Fix the cause, then run strandline retry-all. Or discard dead letters, or raise parking.limits',
+      '2 keys parked: parked events are not delivered. Fix the cause. For keys that do not resume by themselves, run `strandline retry-all --pipeline shop`',
+      '1 key halted: the offset cannot advance. Fix the cause. For keys that do not resume by themselves, run `strandline retry-all --pipeline shop`',
+      '1 key reached the dead-letter limit: the offset cannot advance. Fix the cause, then run `strandline retry-all --pipeline shop`. To store more dead letters meanwhile, raise parking.limits',
     ]);
   });
 
@@ -519,7 +621,7 @@ describe('the dead-letter table', () => {
       letters: { error: { code: 'LETTERS_UNAVAILABLE', message: 'It is unreachable.' } },
     });
     expect(report.problems).toEqual([
-      'cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is unreachable. Run strandline doctor',
+      'cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is unreachable. Run `strandline doctor --pipeline shop`',
       expect.stringMatching(/^1 key parked/),
     ]);
     expect(text(report)).toMatch(/stored +1 key parked, 1 key being delivered\n/);
@@ -619,7 +721,7 @@ describe('--watch', () => {
     await display.show(Array.from({ length: 20 }, (_, n) => `line ${String(n)}\n`).join(''), []);
     await display.show('other\n', []);
     display.done();
-    expect(written).toContain('line 0\nline 1\nline 2\nline 3\n…\n');
+    expect(written).toContain('line 0\nline 1\nline 2\nline 3\n… Ctrl-C prints the rest\n');
     expect(written).not.toContain('line 4');
     expect(written).toContain('\u001b');
     expect(written).toContain('other\n');

@@ -65,6 +65,8 @@ export interface SourceStatus {
   readonly reconnects: number;
   /** While it is reconnecting: the error code of the last attempt. */
   readonly failure?: string | undefined;
+  /** The remedy of that error. It has no key or secret. */
+  readonly failureRemedy?: Remedy | undefined;
   /** A set-up under which events arrive, but that puts a promise at risk. Its texts have no key or secret. */
   readonly hazard?: Hazard | undefined;
   /** Present while the server accepts no writes and replicates none, so that no event can arrive. */

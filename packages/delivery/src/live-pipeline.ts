@@ -1,4 +1,4 @@
-import type { HandlerParts, Logger, OffsetStore, Source } from '@strandline/core';
+import { warning, type HandlerParts, type Logger, type OffsetStore, type Source } from '@strandline/core';
 import type { OperationsContext } from './commands/context.js';
 import { ControlOperations, type ControlClient } from './commands/controls.js';
 import { DeadLetterOperations } from './commands/dead-letters.js';
@@ -34,7 +34,9 @@ import { defaultLogger, pipelineLogger } from './telemetry/logger.js';
 import type { PipelineState } from './telemetry/states.js';
 
 const STARTED_TWICE =
-  'this pipeline was started twice in one process, and the first copy keeps delivering with its own code. After a hot reload, stop it before you start the new one: await globalThis.pipeline?.stop(); globalThis.pipeline = pipeline';
+  'this pipeline was started twice in one process, and the first copy keeps delivering with its own code';
+const STOP_THE_FIRST =
+  'After a hot reload, stop it before you start the new one: await globalThis.pipeline?.stop(); globalThis.pipeline = pipeline';
 
 /** What a subclass builds on. */
 export interface LiveParts {
@@ -160,7 +162,8 @@ export class LivePipeline {
     });
     // Two pipelines of one name on different databases both run, and are no mistake.
     const isShared = this.#lifecycle.state === 'standby' || this.#config.partitioned !== undefined;
-    if (isShared && hasTwin(this.#context)) this.#log.warn({}, STARTED_TWICE);
+    if (isShared && hasTwin(this.#context))
+      this.#log.warn(warning('PIPELINE_STATE', STOP_THE_FIRST), STARTED_TWICE);
   }
 
   /** Even a status report would be a write to another environment's store. False after a stop. */

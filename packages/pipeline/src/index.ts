@@ -158,7 +158,10 @@ export { internalsOf, type PipelineInternals } from './api/internals.js';
 export {
   detailsOf,
   errorPattern,
-  keyArgument,
+  commandsFor,
+  deadLettersCommand,
+  releaseCommand,
+  startOrAbandon,
   letterRecord,
   payloadViewOf,
   PROTECTIONS,

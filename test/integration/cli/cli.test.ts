@@ -169,7 +169,7 @@ describe('strandline run', () => {
 
     expect(await command.exitCode()).toBe(1);
     expect(command.message).toMatch(
-      /^strandline: PG_NULL_KEY \(pipeline orders\)\n( {2}\S.*\n){4} {2}strandline offsets skip .*\n$/,
+      /^strandline: PG_NULL_KEY \(pipeline orders\)\n( {2}\S.*\n){3} {2}If .* `strandline offsets skip .* --pipeline orders`.* gives up 1 undelivered event\.\n$/,
     );
     expect(command.stderr).toMatch(/"pipeline":"mails","msg":"stopped"/);
   });

@@ -102,7 +102,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
       const before = await tells();
       expect(before).toMatchObject({ code: 1, owner: null, standbys: [], offset: null, bookmarks: 0 });
       expect(before.problems).toContain(
-        'no process is running the pipeline, and none ever has. Start it with strandline run',
+        'no process is running the pipeline, and it has no saved offset. Start it with `strandline run`',
       );
 
       const first = folder.start(['run']);
@@ -198,7 +198,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
         expect(report).toMatchObject({ code: 1, owner: null, standbys: [] });
         return report.others.length === 0 ? report : null;
       });
-      expect(after.problems).toEqual(['no process is running the pipeline. Start it with strandline run']);
+      expect(after.problems).toEqual(['no process is running the pipeline. Start it with `strandline run`']);
       expect(after.offset?.watermark).toEqual(expect.any(String));
     },
   );

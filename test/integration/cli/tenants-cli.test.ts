@@ -185,8 +185,8 @@ describe.each(sourceKinds)('%s', (kind) => {
     for (const key of keys) await pipeline.control.hold(key);
     shop.fails = () => false;
     await shop.stop();
-    await paste(/keys release .*/g);
-    await paste(/dead-letters retry .*/g);
+    await paste(/keys release .*(?=`)/g);
+    await paste(/dead-letters retry .*(?=`)/g);
     await shop.start();
     await shop.untilHandled(keys.length);
   });

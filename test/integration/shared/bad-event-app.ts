@@ -64,12 +64,11 @@ export class BadEventApp implements AsyncDisposable {
     );
   }
 
-  /** Runs one of the commands that an error prints, split into arguments by a real shell. */
+  /** Confirms the command that an error prints, split into arguments by a real shell. `skip` leaves out its --dead-letter. */
   follow({ message }: StrandlineError, choice: 'skip' | 'dead-letter'): Promise<Answered> {
-    const commands = message.split('\n').filter((line) => line.startsWith('strandline '));
-    const command =
-      commands.find((line) => line.includes('--dead-letter') === (choice === 'dead-letter')) ??
-      expect.fail(message);
+    const printed = /`(strandline offsets skip .*)`/.exec(message)?.[1] ?? expect.fail(message);
+    if (choice === 'dead-letter') expect(printed).toContain('--dead-letter');
+    const command = `${choice === 'skip' ? printed.replace(' --dead-letter', '') : printed} --yes`;
     const words = execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' });
     return this.#folder.ask(words.split('\n').slice(1, -1));
   }

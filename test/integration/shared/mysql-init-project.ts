@@ -173,7 +173,7 @@ export class InitProject extends InitFolder {
 
   /** Skips one event with the command that its error prints, and starts again. */
   async skip({ message }: StrandlineError): Promise<void> {
-    await this.#run(printed(message, /^strandline (offsets skip .*) --yes/m));
+    await this.#run(printed(message, /`strandline (offsets skip [^`]*)`/));
     await this.start();
   }
 

@@ -4,13 +4,15 @@ import type { ProblemResponse } from '@strandline/admin';
 export class Problem extends Error {
   readonly code: string;
   readonly remedy: string;
+  readonly commands: ProblemResponse['commands'];
   readonly status: number;
 
-  constructor({ code, problem, remedy }: ProblemResponse, status: number) {
+  constructor({ code, problem, remedy, commands }: ProblemResponse, status: number) {
     super(problem);
     this.name = 'Problem';
     this.code = code;
     this.remedy = remedy;
+    this.commands = commands;
     this.status = status;
   }
 }
@@ -31,7 +33,7 @@ export function problemFrom(error: unknown): Problem {
 export function problemOf(status: number, body: unknown): Problem {
   const { code, problem, remedy } = (body ?? {}) as Partial<Record<keyof ProblemResponse, unknown>>;
   if (typeof code === 'string' && typeof problem === 'string' && typeof remedy === 'string')
-    return new Problem({ code, problem, remedy }, status);
+    return new Problem(body as ProblemResponse, status);
   return new Problem(
     {
       code: 'CONSOLE_ANSWER',

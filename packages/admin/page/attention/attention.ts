@@ -13,6 +13,8 @@ export interface Concern {
   readonly why: string | null;
   /** What to do, or what happens next. */
   readonly next: string;
+  /** That step is “Retry all”. */
+  readonly retriesAll: boolean;
   /** The view with the details; null for an outage, where there is nothing to look for. */
   readonly leadsTo: 'oldest' | 'failing' | 'held' | 'letters' | 'health' | null;
 }
@@ -34,12 +36,13 @@ const VIEWS: Readonly<Record<string, Concern['leadsTo']>> = {
 };
 
 export function concernsOf({ rootCauses }: PipelineResponse): Concern[] {
-  return rootCauses.map(({ code, consequences, severity, message, error, action, isOutage }) => ({
+  return rootCauses.map(({ code, consequences, severity, message, error, action, commands, isOutage }) => ({
     severity,
     codes: [code, ...consequences],
     what: sentence(message),
     why: error,
-    next: sentence(withButtons(action)),
+    next: sentence(withButtons(action, commands)),
+    retriesAll: commands?.some(({ args }) => args[0] === 'retry-all') === true,
     leadsTo: isOutage ? null : (VIEWS[code] ?? 'health'),
   }));
 }
@@ -93,5 +96,5 @@ export function verdictOf(pipeline: PipelineResponse): {
 }
 
 function sentence(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
+  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.;]$/.test(text) ? '' : '.'}`;
 }

@@ -29,13 +29,13 @@ export function ConcernList({
                 <UntrustedText text={`Cause: ${why}`} />
               </p>
             )}
-            <p>{next}</p>
+            <p>
+              <UntrustedText text={next} />
+            </p>
             {codes && <code class="dim">{concern.codes.join(', ')}</code>}
           </div>
           <span class="tools">
-            {next.includes('“Retry all”') && (
-              <ChangeButton onPress={() => retryAll(name)}>Retry all</ChangeButton>
-            )}
+            {concern.retriesAll && <ChangeButton onPress={() => retryAll(name)}>Retry all</ChangeButton>}
             {leadsTo !== null && (
               <a class="button plain" href={href(routeOf(name, leadsTo))} aria-label={`View: ${what}`}>
                 View

@@ -1,6 +1,5 @@
 import type { JSX } from 'preact';
 import type { KeyWaitResponse, QuestionLabels } from '@strandline/admin';
-import { withButtons } from '../text/buttons.ts';
 import { UntrustedText } from './text.tsx';
 
 /** The page imports no code of the server. The type keeps these the same as the commands' labels. */
@@ -12,13 +11,14 @@ export function KeyAnswers({ wait }: { readonly wait: KeyWaitResponse }): JSX.El
     <dl class="answers">
       <dt>{QUESTIONS.why}</dt>
       <dd>
-        {/* The error of an undeliverable event has advice of its own. */}
-        <UntrustedText text={withButtons(wait.why)} />
+        <UntrustedText text={wait.why} />
       </dd>
       <dt>{QUESTIONS.resumes}</dt>
       <dd class={wait.resumesByItself ? '' : 'why'}>{wait.resumes}</dd>
       <dt>{QUESTIONS.action}</dt>
-      <dd>{wait.action.split('\n').join('. ')}</dd>
+      <dd>
+        <UntrustedText text={wait.action} />
+      </dd>
     </dl>
   );
 }

@@ -28,7 +28,7 @@ function NoticeItem({
         {undo !== null && until !== null && <SecondsLeft until={until} />}
         {problem !== null && (
           <p>
-            <UntrustedText text={`${problem.message} ${withButtons(problem.remedy)}`} />{' '}
+            <UntrustedText text={`${problem.message} ${withButtons(problem.remedy, problem.commands)}`} />{' '}
             <code class="dim">{problem.code}</code>
           </p>
         )}

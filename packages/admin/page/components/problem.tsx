@@ -14,7 +14,7 @@ export function ProblemBox({ problem }: { readonly problem: Problem | null }): J
         <code class="dim">{problem.code}</code>
       </p>
       <p>
-        <UntrustedText text={withButtons(problem.remedy)} />
+        <UntrustedText text={withButtons(problem.remedy, problem.commands)} />
       </p>
     </div>
   );

@@ -104,7 +104,7 @@ function Doctor({ pipeline }: { readonly pipeline: string }): JSX.Element {
 }
 
 function Finding({
-  finding: { check, result, found, why, remedy },
+  finding: { check, result, found, why, remedy, commands },
 }: {
   readonly finding: FindingResponse;
 }): JSX.Element {
@@ -120,7 +120,7 @@ function Finding({
       )}
       {remedy !== null && result !== 'pass' && (
         <pre class="remedy" tabIndex={0} aria-label={`Remedy for ${check}`}>
-          <UntrustedText text={withButtons(remedy)} />
+          <UntrustedText text={withButtons(remedy, commands)} />
         </pre>
       )}
     </li>

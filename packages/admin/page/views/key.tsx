@@ -59,7 +59,7 @@ function Tools({ pipeline, data, letters }: KeyProps): JSX.Element {
   const { key, strand, held, wait } = data;
   return (
     <>
-      {strand === null && wait?.action.includes('“Retry now”') === true && (
+      {strand === null && wait?.commands?.[0]?.args[0] === 'retry-all' && (
         <RetryButton pipeline={pipeline} name={key} strand={null} />
       )}
       {letters > 0 && <RetryStoredButton pipeline={pipeline} name={key} />}

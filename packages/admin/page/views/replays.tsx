@@ -208,7 +208,7 @@ function ReplayRow({
       )}
       {error !== null && (
         <p class="why">
-          <UntrustedText text={`${error.problem} ${withButtons(error.remedy)}`} />
+          <UntrustedText text={`${error.problem} ${withButtons(error.remedy, error.commands)}`} />
         </p>
       )}
       {state === 'running' && (

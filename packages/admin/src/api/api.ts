@@ -56,7 +56,7 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
 /** Responds to an error with a `Problem`, and logs the error if it is unexpected. */
 export function errorHandler(log: Logger): ErrorHandler {
   return (error, context) => {
-    const { status, problem } = problemOf(error);
+    const { status, problem } = problemOf(error, context.req.param('pipeline'));
     if (isUnexpected(problem)) log.error({ err: error }, 'admin request failed');
     return context.json(problem, status);
   };

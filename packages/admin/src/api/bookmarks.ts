@@ -1,4 +1,4 @@
-import type { Bookmark } from '@strandline/core';
+import { advise, strandline, type Bookmark } from '@strandline/core';
 import { AdminError } from '../errors.js';
 import { addChange, addRead, positionText, z, type Api, type ApiDependencies } from './route-helpers.js';
 import { bookmarkSchema } from './schemas.js';
@@ -50,7 +50,7 @@ export function addBookmarks(api: Api, deps: ApiDependencies): void {
       throw new AdminError(
         'ADMIN_NOT_FOUND',
         'No bookmark has that name.',
-        'List the bookmarks with: strandline bookmark list',
+        advise`For the names, see ${strandline('bookmark', 'list')}.`,
       );
     },
   });

@@ -1,5 +1,7 @@
+import type { Remedy } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import {
+  commandsFor,
   errorPattern,
   isSameKey,
   KeyExplainer,
@@ -12,7 +14,7 @@ import {
 import type { Reports } from '../live/reports.js';
 
 /** The console's buttons, which the advice for a key names. */
-const BUTTONS: KeyActions = {
+const BUTTONS: Readonly<Record<keyof KeyActions, string>> = {
   retry: 'press “Retry now”',
   retryStored: 'press “Retry dead letters”',
   skipStored: 'select it under “Dead letters” and press “Skip first dead letter”',
@@ -40,7 +42,22 @@ export async function explainerOf(
     read(async () => (await pipeline.deadLetters?.waitingKeys?.(keys)) ?? null),
     reports.details(pipeline),
   ]);
-  return new KeyExplainer({ details, isStopped: false, controls, stored, now: Date.now() }, () => BUTTONS);
+  return new KeyExplainer(
+    { details, isStopped: false, controls, stored, now: Date.now() },
+    buttonsFor(pipeline.name),
+  );
+}
+
+/** The text names the buttons, and `commands` has the same steps for another client. */
+function buttonsFor(pipeline: string): (key: string, hold: string) => KeyActions {
+  const commandsOf = commandsFor(pipeline);
+  return (key, hold) => {
+    const commands = commandsOf(key, hold);
+    const names = Object.keys(BUTTONS) as (keyof KeyActions)[];
+    return Object.fromEntries(
+      names.map((name) => [name, { ...commands[name], remedy: BUTTONS[name] }]),
+    ) as Record<keyof KeyActions, Remedy>;
+  };
 }
 
 export async function withWaits(

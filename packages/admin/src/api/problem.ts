@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from '@hono/zod-openapi';
+import { pasteable, type RemedyCommand } from '@strandline/core';
 import { HTTPException } from 'hono/http-exception';
+import { remedyFields } from './schemas.js';
 
 /** The body of every error response. */
 export const problemSchema = z
@@ -8,6 +10,7 @@ export const problemSchema = z
     code: z.string().openapi({ description: 'A stable error code' }),
     problem: z.string(),
     remedy: z.string(),
+    ...remedyFields,
   })
   .openapi('Problem');
 
@@ -40,14 +43,28 @@ const CONFLICT =
 /**
  * Converts an error to a response. Strandline's errors are recognised by shape, because a config may import its own
  * copy of the packages. Other errors may contain secrets, so their text is withheld.
+ *
+ * @param pipeline the one that the remedy's commands are for
  */
-export function problemOf(error: unknown): { readonly status: ProblemStatus; readonly problem: Problem } {
+export function problemOf(
+  error: unknown,
+  pipeline?: string,
+): { readonly status: ProblemStatus; readonly problem: Problem } {
   if (error instanceof HTTPException && error.status === 400) return { status: 400, problem: INVALID_JSON };
-  const { code, message, remedy, transient } = (error ?? {}) as Partial<Record<string, unknown>>;
+  const { code, message, remedy, commands, causeCode, transient } = (error ?? {}) as Partial<
+    Record<string, unknown>
+  >;
   if (typeof code !== 'string' || typeof remedy !== 'string' || typeof message !== 'string')
     return { status: 500, problem: UNEXPECTED };
   const problem = message.endsWith(remedy) ? message.slice(0, -remedy.length).trimEnd() : message;
-  return { status: statusOf(code, transient === true), problem: { code, problem, remedy } };
+  const body = {
+    code,
+    problem,
+    remedy,
+    ...(Array.isArray(commands) && { commands: commands as readonly RemedyCommand[] }),
+    ...(typeof causeCode === 'string' && { causeCode }),
+  };
+  return { status: statusOf(code, transient === true), problem: pasteable(body, pipeline) };
 }
 
 function statusOf(code: string, transient: boolean): ProblemStatus {

@@ -38,7 +38,7 @@ export class ReplayList {
       this.#started = this.#started.filter((one) => one !== oldest);
     }
     replay.finished.catch((error: unknown) => {
-      started.error = problemOf(error).problem;
+      started.error = problemOf(error, pipeline).problem;
     });
     return started;
   }

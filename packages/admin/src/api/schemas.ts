@@ -36,7 +36,7 @@ export const remedyFields = {
     )
     .readonly()
     .optional()
-    .describe('The commands in the text. Those of one answer are run in their order'),
+    .describe('The commands that do what the text says. Those of one answer are run in their order'),
   causeCode: text.optional().describe('The code with which a start stops for the same cause'),
 };
 

@@ -82,7 +82,7 @@ export class Reports {
     } as const;
     return {
       details,
-      problems: problemsOf({ ...process, details, ...(details === null && { stores }) }),
+      problems: problemsOf({ ...process, name: pipeline.name, details, ...(details === null && { stores }) }),
       owners: owners.map(({ host, pid }) => `${host} (pid ${String(pid)})`),
     };
   }

@@ -1,8 +1,9 @@
 import type { PipelineResponse } from '@strandline/admin';
+import { advise, pasteable, remedyOf, strandline } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { concernsOf, verdictOf } from '../../page/attention/attention.ts';
 import { withButtons } from '../../page/text/buttons.ts';
-import { PROBLEMS } from '../../../delivery/src/status/problem-codes.js';
+import { PROBLEMS } from '../../../delivery/src/support/problem-codes.js';
 
 function pipeline(
   change: { look?: Partial<PipelineResponse['look']> } & Partial<Omit<PipelineResponse, 'look'>> = {},
@@ -77,7 +78,13 @@ function pipeline(
 type Problem = PipelineResponse['health']['problems'][number];
 
 function having(...problems: [string, Problem['severity']][]): PipelineResponse {
-  const rest = { message: 'it is so', action: 'Run strandline doctor', error: 'E: gone', consequences: [] };
+  const rest = {
+    message: 'it is so',
+    action: 'Run `strandline doctor`',
+    commands: strandline('doctor').commands,
+    error: 'E: gone',
+    consequences: [],
+  };
   const outages = new Set(['BREAKER_OPEN', 'GROUPS_FAILING', 'THROTTLED']);
   return pipeline({
     rootCauses: problems.map(([code, severity]) => ({
@@ -102,22 +109,19 @@ describe('the overview', () => {
   test('names no command in the advice for a problem that it can show', () => {
     const actions = Object.values(PROBLEMS)
       .filter(([, condition]) => !condition.includes('Only in `status`'))
-      .map(([, , action]) => withButtons(action));
+      .map(([, , action]) => remedyOf(action))
+      .map(({ remedy, commands }) => withButtons(remedy, commands));
     expect(actions.filter((action) => action.includes('strandline'))).toEqual([]);
   });
 
   test.each([
-    ['Wait until it is stored, then run strandline dead-letters retry.', 'then press “Retry dead letters”'],
-    [
-      'Use strandline dead-letters retry, skip or discard.',
-      'Retry, skip or discard them under “Dead letters”.',
-    ],
-    ['To give it up, run strandline dead-letters skip.', 'up, press “Skip first dead letter”'],
-    ['strandline dead-letters list --state waiting --older-than 24h', 'open “Dead letters”'],
-    ['Run it again, or abandon it with: strandline keys release replay:a', 'with “Abandon the replay”'],
-  ])('names a button in: %s', (remedy, shown) => {
-    expect(withButtons(remedy)).toContain(shown);
-    expect(withButtons(remedy)).not.toMatch(/strandline|--/);
+    [['dead-letters', 'retry', '--key', "it's `a`"], 'Then press “Retry dead letters” on the key’s page.'],
+    [['keys', 'release', 'replay:a'], 'Then press “Abandon the replay” under “Health and owners”.'],
+    [['verify', '--repair'], "Then run `npx strandline verify --repair --config 'a b.ts' --pipeline shop`."],
+  ])('names the button for %j, if there is one', (args, shown) => {
+    const invocation = { program: 'npx strandline', config: 'a b.ts', hasSeveral: true } as const;
+    const { remedy, commands } = pasteable(advise`Then run ${strandline(...args)}.`, 'shop', invocation);
+    expect(withButtons(remedy, commands)).toBe(shown);
   });
 
   test.each<[PipelineResponse, string, string]>([

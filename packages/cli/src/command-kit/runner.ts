@@ -1,5 +1,5 @@
 import { CHECK_ENVIRONMENT } from '@strandline/delivery/starts';
-import { shellWord, type Pipeline } from '@strandline/pipeline';
+import type { Pipeline } from '@strandline/pipeline';
 import { requireCapability, type Capability } from '../config/capabilities.js';
 import { mustBeConfirmable } from './confirm.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
@@ -30,16 +30,11 @@ export interface CommandContext<Client> {
   readonly streams: Streams;
 }
 
-export interface Invocation {
-  /** The flags, each after a space, with which a printed command reaches this pipeline in this environment. */
-  readonly flagsFor: (pipeline: string) => string;
-}
-
 type Selection = readonly [Pipeline, ...Pipeline[]];
 
 /** The body of a command. It may resolve with an exit code; the default is success. */
 export type Action<Client> = (
-  context: CommandContext<Client> & Invocation,
+  context: CommandContext<Client>,
   pipelines: Selection,
 ) => Promise<ExitCode> | Promise<void>;
 
@@ -88,14 +83,6 @@ export class CommandRunner {
       return;
     }
 
-    const flagsFor = (name: string): string =>
-      Object.entries({
-        config: options.config,
-        dotenv: this.dotenv,
-        pipeline: config.pipelines.length > 1 ? name : undefined,
-      })
-        .map(([flag, value]) => (value === undefined ? '' : ` --${flag} ${shellWord(value)}`))
-        .join('');
     // The pipelines that an error may concern.
     let concerned: Selection = pipelines;
     try {
@@ -106,8 +93,7 @@ export class CommandRunner {
         }
       concerned = pipelines;
       this.exitCode =
-        (await action({ pipeline: pipelines[0].name, client, streams, flagsFor }, pipelines)) ??
-        exitCodes.stopped;
+        (await action({ pipeline: pipelines[0].name, client, streams }, pipelines)) ?? exitCodes.stopped;
     } catch (error) {
       this.exitCode = exitCodes.fault;
       const names = concerned.map(({ name }) => name);

@@ -50,21 +50,13 @@ export function addHistory(program: Command, runner: CommandRunner): void {
     )
     .addHelpText('after', HELP)
     .action((options: HistoryOptions) =>
-      runner.run(options, { needs: 'history' }, async ({ client, streams, flagsFor }, [pipeline]) =>
-        written(
-          streams.stdout,
-          await answer(client, pipeline, await withFullKey(pipeline, options), flagsFor(pipeline.name)),
-        ),
+      runner.run(options, { needs: 'history' }, async ({ client, streams }, [pipeline]) =>
+        written(streams.stdout, await answer(client, pipeline, await withFullKey(pipeline, options))),
       ),
     );
 }
 
-async function answer(
-  history: HistoryClient,
-  pipeline: Pipeline,
-  options: HistoryOptions,
-  flags: string,
-): Promise<string> {
+async function answer(history: HistoryClient, pipeline: Pipeline, options: HistoryOptions): Promise<string> {
   const { name } = pipeline;
   if (options.key === undefined) {
     const coverage = await history.coverage();
@@ -76,7 +68,7 @@ async function answer(
   });
   if (options.json === true) return json({ pipeline: name, ...events });
   const isPending = events.events.some(({ state }) => state === 'pending');
-  return eventsText(name, events) + (await explainKeys(pipeline, flags)([options.key], isPending || 'maybe'));
+  return eventsText(name, events) + (await explainKeys(pipeline)([options.key], isPending || 'maybe'));
 }
 
 function eventsText(pipeline: string, { key, events, more }: KeyEvents): string {

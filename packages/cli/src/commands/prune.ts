@@ -108,7 +108,7 @@ function pruneText(pipeline: string, { outcome, figures, survey }: PruneReport):
   for (const [kind, times] of Object.entries(pauses))
     if (times > 0) lines.push(`paused ${amount(times, 'time')}: ${PAUSES[kind] ?? kind}`);
   if (outcome === 'elsewhere')
-    lines.push('! another process is pruning this outbox: a running pipeline, or another strandline prune');
+    lines.push('! another process is pruning this outbox: a running pipeline, or another prune command');
   if (outcome === 'heldBack' && candidates > 0) lines.push(`! ${amount(candidates, 'old row')} held back`);
   for (const { who, at, why } of heldBack)
     lines.push(`! ${printable(who)}${at === null ? '' : ` is at ${printable(at)}`}: ${printable(why)}`);

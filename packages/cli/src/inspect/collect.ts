@@ -36,6 +36,8 @@ export interface PipelineSnapshot {
   /** Null or absent unless another server has saved the offset. */
   readonly otherServer?: Hazard | null;
   readonly instances: QueryResult<readonly InstanceReport[]>;
+  /** When an operator last changed the offset. Read only if a process has failed. */
+  readonly replacedAt?: string | undefined;
   readonly bookmarks: QueryResult<readonly Bookmark[]>;
   readonly controls: QueryResult<Controls>;
   readonly log: QueryResult<LogState>;
@@ -63,6 +65,8 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
       query(async () => internalsOf(pipeline)?.formerOffset?.()),
       query(async () => internalsOf(pipeline)?.otherServer?.(), OFFSETS_TIMEOUT),
     ]);
+  const hasFailed = valueOf(instances)?.some(({ state }) => state === 'failed') === true;
+  const replaced = hasFailed ? valueOf(await query(() => offsets.replaced(name))) : null;
   const parkedKeys = valueOf(parked) ?? null;
   const stored = valueOf(waiting) ?? null;
   return {
@@ -72,6 +76,7 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
     former: valueOf(former) ?? null,
     otherServer: valueOf(otherServer) ?? null,
     instances,
+    replacedAt: replaced?.replacedAt,
     bookmarks,
     controls,
     log,

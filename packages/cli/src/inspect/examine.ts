@@ -110,8 +110,8 @@ function findingsOf(place: Component, result: QueryResult<readonly Finding[]>): 
       result: 'fail',
       found: `cannot query ${LABELS[place]}${code === null ? '' : `: ${code}`}`,
       why: 'The pipeline depends on it, and its checks could not run.',
-      remedy: message,
       ...more,
+      remedy: message,
     },
   ];
 }

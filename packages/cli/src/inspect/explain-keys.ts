@@ -1,5 +1,5 @@
-import { detailsOf, KeyExplainer, sortInstances, type Pipeline } from '@strandline/pipeline';
-import { commandsFor, waitText } from '../output/key-wait.js';
+import { commandsFor, detailsOf, KeyExplainer, sortInstances, type Pipeline } from '@strandline/pipeline';
+import { waitText } from '../output/key-wait.js';
 import { controlsOf } from './collect.js';
 import { query, valueOf } from './query.js';
 
@@ -13,7 +13,7 @@ const TIMEOUT = 2_000;
  */
 export type ExplainKeys = (keys: readonly string[], arePending?: boolean | 'maybe') => Promise<string>;
 
-export function explainKeys(pipeline: Pipeline, flags = ''): ExplainKeys {
+export function explainKeys(pipeline: Pipeline): ExplainKeys {
   const { name, offsets, deadLetters } = pipeline;
   const read = async <T>(ask: () => Promise<T>): Promise<T | null> => valueOf(await query(ask, TIMEOUT));
   return async (keys, arePending = false) => {
@@ -26,7 +26,7 @@ export function explainKeys(pipeline: Pipeline, flags = ''): ExplainKeys {
     const instances = sortInstances(reports ?? [], null);
     const isStopped = reports?.length === 0;
     const sources = { details: detailsOf(instances), isStopped, controls, stored, now: Date.now() };
-    const explainer = new KeyExplainer(sources, commandsFor(flags));
+    const explainer = new KeyExplainer(sources, commandsFor(name));
     const texts = keys.map((key) => {
       const wait = explainer.of(key, arePending === true ? 'pending' : undefined);
       if (wait !== null) return waitText({ key, ...wait });

@@ -10,6 +10,7 @@ export interface QueryError {
   readonly code: string | null;
   /** With the remedy. */
   readonly message: string;
+  readonly remedy?: string;
   readonly commands?: readonly RemedyCommand[];
   readonly causeCode?: string;
 }
@@ -39,6 +40,12 @@ export function valueOf<T>(result: QueryResult<T>): T | null {
 
 function queryErrorOf(error: unknown): QueryError {
   if (!isStrandlineError(error)) return { code: null, message: firstLineOf(error) };
-  const { code, message, commands, causeCode } = error;
-  return { code, message, ...(commands && { commands }), ...(causeCode !== undefined && { causeCode }) };
+  const { code, message, remedy, commands, causeCode } = error;
+  return {
+    code,
+    message,
+    remedy,
+    ...(commands && { commands }),
+    ...(causeCode !== undefined && { causeCode }),
+  };
 }

@@ -1,5 +1,6 @@
-import { remedyOf, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
+import { pasteable, remedyOf, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
 import {
+  commandsFor,
   detailsOf,
   KeyExplainer,
   problemsOf,
@@ -7,12 +8,13 @@ import {
   sortInstances,
   splitHolds,
   type FormerOffsetView,
+  type Instance,
   type Instances,
   type Problem,
   type ReplayHoldView,
   type StuckKey,
 } from '@strandline/pipeline';
-import { commandsFor, withFlags } from '../output/key-wait.js';
+import { failuresOf } from './failures.js';
 import { lagOf, type Lag } from './lag.js';
 import type { PipelineSnapshot } from './collect.js';
 import { valueOf, type QueryResult, type FailedQuery } from './query.js';
@@ -65,15 +67,17 @@ export interface StatusReport extends Instances {
   readonly problems: readonly string[];
 }
 
-/** @param flags see `Invocation.flagsFor` */
-export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
+export function reportOf(snapshot: PipelineSnapshot): StatusReport {
   const { pipeline, at, former = null } = snapshot;
   const own = former === null ? valueOf(snapshot.offset) : null;
   const offset = own ?? former?.offset ?? null;
   const log = valueOf(snapshot.log);
   const controls = valueOf(snapshot.controls);
   const holds = controls && splitHolds(controls.held);
-  const instances = sortInstances(valueOf(snapshot.instances) ?? [], own?.epoch ?? null);
+  const instances = withOwnFlags(
+    sortInstances(valueOf(snapshot.instances) ?? [], own?.epoch ?? null),
+    pipeline,
+  );
   const details = detailsOf(instances);
   const rest = {
     ...instances,
@@ -105,32 +109,62 @@ export function reportOf(snapshot: PipelineSnapshot, flags = ''): StatusReport {
         key: one.key && shortKey(one.key),
         entry: shortKey(one.entry),
       })) ?? null,
-    unasked: failedQueries(snapshot),
+    unasked: failedQueries(snapshot).map((one) => pasteable(one, pipeline)),
   };
   const waiting = [...instances.standbys, ...instances.others].map((one) => one.details);
+  const opening = (details === null ? waiting : [details]).find(
+    (one) => typeof one?.notOpened === 'string' && one.error === null,
+  );
   // An owner that drains still counts as running, and its report has reached the store.
   const process = {
     state: 'running',
     owned: details?.source !== null,
-    notOpened:
-      (details === null ? waiting : [details]).find((one) => typeof one?.notOpened === 'string')?.notOpened ??
-      null,
+    notOpened: opening?.notOpened ?? null,
+    fault: opening?.fault,
     offsetsReached: true,
   } as const;
   const problemDetails = problemsOf({
     ...process,
+    name: pipeline,
     details,
-    stores: { ...storeFactsOf(rest, log?.isOwned === true), otherServer: snapshot.otherServer },
-  }).map((one) => ({ ...one, action: withFlags(one.action, flags) }));
+    stores: {
+      ...storeFactsOf(rest, log?.isOwned === true, failuresOf(instances.others, snapshot)),
+      otherServer: snapshot.otherServer,
+    },
+  });
   const problems = problemDetails
     .filter(({ severity }) => severity !== 'info')
     .map(({ message, action }) => `${message.replace(/\.$/, '')}. ${action}`);
   const isStopped = problemDetails.some(({ code }) => code === 'NO_OWNER');
   const sources = { details, isStopped, controls, stored: snapshot.stored ?? null, now: at };
-  const stuckKeys = new KeyExplainer(sources, commandsFor(flags))
+  const stuckKeys = new KeyExplainer(sources, commandsFor(pipeline))
     .stuck()
     .map((one) => ({ ...one, key: shortKey(one.key) }));
   return { ...rest, stuckKeys, problemDetails, problems };
+}
+
+/** A process may run on another machine, with other paths in `--config` and `--dotenv`. */
+function withOwnFlags({ owner, owners, standbys, others }: Instances, pipeline: string): Instances {
+  const own = (instance: Instance): Instance => {
+    if (instance.details === null) return instance;
+    const { fault, prune } = instance.details;
+    const details = {
+      ...instance.details,
+      ...(fault && { fault: pasteable(fault, pipeline) }),
+      prune: prune && {
+        ...prune,
+        heldBack: prune.heldBack.map((one) => pasteable(one, pipeline)),
+        error: prune.error && pasteable(prune.error, pipeline),
+      },
+    };
+    return { ...instance, details };
+  };
+  return {
+    owner: owner && own(owner),
+    owners: owners.map(own),
+    standbys: standbys.map(own),
+    others: others.map(own),
+  };
 }
 
 function failedQueries({

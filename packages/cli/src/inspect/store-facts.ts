@@ -1,11 +1,5 @@
 import type { Order } from '@strandline/core';
-import {
-  errorText,
-  type FormerOffsetView,
-  type Instances,
-  type ReplayHoldView,
-  type StoreFacts,
-} from '@strandline/pipeline';
+import type { FormerOffsetView, Instances, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { FailedQuery } from './query.js';
 
@@ -28,15 +22,18 @@ interface ReportFacts extends Instances {
  *
  * @param isOwned the source shows that a process holds its lock, whether or not that process can report
  */
-export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts {
+export function storeFactsOf(
+  report: ReportFacts,
+  isOwned: boolean,
+  failures: StoreFacts['failures'],
+): StoreFacts {
   const { owner, owners, standbys, others, offset, unasked, pausedBy, heldKeys, replayHolds, parkedKeys } =
     report;
   const hasNoOwner = owner === null && !unasked.some(({ place }) => place === 'offsets');
-  const idle = offset === null ? 'never ran' : 'stopped';
+  const idle = offset === null ? 'no offset' : 'stopped';
   const isRepairing = [...standbys, ...others].some(({ details }) => details?.repairing === true);
   const unlocked = standbys.length > 0 ? 'standbys only' : idle;
   const waiting = isOwned ? 'not reporting' : unlocked;
-  const failed = hasNoOwner ? others.filter(({ state }) => state === 'failed') : [];
   return {
     errors: errorsOf(unasked),
     pausedBy: pausedBy && orderText(pausedBy),
@@ -45,10 +42,7 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
     parkedKeys,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
     ...(report.former && { former: report.former }),
-    failures: failed.map(({ host, pid, details }) => ({
-      process: `${host} (pid ${String(pid)})`,
-      error: details?.error ? errorText(details.error) : null,
-    })),
+    failures: hasNoOwner ? failures : [],
     hasUnreadableOwner: owners.some(({ details }) => details === null),
     unownedPartitions: unowned(report),
   };
@@ -59,8 +53,6 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
  * fails for that one reason, and the offset store is not to blame. A guess could show another environment's owner.
  */
 function errorsOf(unasked: readonly FailedQuery[]): StoreFacts['errors'] {
-  const textOf = ({ code, message }: FailedQuery): string =>
-    code === null ? message : `${code}: ${message}`;
   const [source, offsets, letters] = ['source', 'offsets', 'deadLetters'].map((name) =>
     unasked.find(({ place }) => place === name),
   );
@@ -69,12 +61,17 @@ function errorsOf(unasked: readonly FailedQuery[]): StoreFacts['errors'] {
     source.code !== offsets?.code ||
     !/^(PG|MYSQL)_UNREACHABLE$/.test(source.code ?? '')
   )
-    return unasked
-      .filter((one) => !repeats(one, unasked))
-      .map((one) => ({ place: one.place, error: textOf(one) }));
+    return unasked.filter((one) => !repeats(one, unasked)).map(errorOf);
   const store = letters === undefined ? '' : ', and the SQL store cannot be used either';
-  const error = `${textOf(source)} The owner is unknown without the database${store}. A running pipeline reconnects by itself.`;
-  return [{ place: 'source', error }];
+  const found = errorOf(source);
+  const error = `${found.error} The owner is unknown without the database${store}. A running pipeline reconnects by itself.`;
+  return [{ ...found, error }];
+}
+
+function errorOf({ code, message, ...rest }: FailedQuery): StoreFacts['errors'][number] {
+  if (code === null) return { ...rest, error: message };
+  const problem = message.replace(rest.remedy ?? '', '').trim();
+  return { causeCode: code, ...rest, error: `${code}: ${problem}` };
 }
 
 /** The pause and the reports are read through the offset store, but are kept in the SQL store. */

@@ -1,4 +1,4 @@
-import type { Order } from '@strandline/core';
+import { pasteable, strandline, type Order } from '@strandline/core';
 import { REPLAY_PROCESS } from '@strandline/pipeline';
 
 /** Control and bidirectional characters. A key must not be able to move the cursor or reorder text in a terminal. */
@@ -17,6 +17,11 @@ export function visible(name: string): string {
 /** Splits untrusted text into lines and escapes each. */
 export function printableLines(text: string): string[] {
   return text.split(/\r?\n/).map((line) => printable(line.replaceAll('\t', '    ')));
+}
+
+/** A command for this pipeline, ready to be pasted, for a hint in a command's result. */
+export function commandHint(pipeline: string | undefined, ...args: readonly string[]): string {
+  return pasteable(strandline(...args), pipeline).remedy;
 }
 
 export function amount(count: number, one: string, many = `${one}s`): string {

@@ -48,7 +48,7 @@ function at(controls: Partial<Controls> = {}): {
   const stdout = new PassThrough();
   stdout.on('data', (chunk: Buffer) => (wrote.stdout += chunk.toString()));
   const streams = { stdin: new PassThrough(), stdout, stderr: new PassThrough() } as unknown as Streams;
-  return { at: { pipeline: 'orders', client, streams, flagsFor: () => '' }, wrote, asked };
+  return { at: { pipeline: 'orders', client, streams }, wrote, asked };
 }
 
 const held: readonly HeldKey[] = [{ key: '42\u001b[2J', ...order }];
@@ -85,8 +85,8 @@ describe('keys', () => {
       'key 42\\u001b[2J (held)',
       '  Why it waits:       ann has held it since 2026-01-01T00:00:00.000Z: the bank has called',
       '  Resumes by itself:  No',
-      "  What to do:         When it may continue, run strandline keys release '42…876a464201376d84'",
-      'orders: 1 held key. For other stuck keys, see strandline status.',
+      "  What to do:         When it may continue, run `strandline keys release '42…876a464201376d84' --pipeline orders`",
+      'orders: 1 held key. For other stuck keys, see `strandline status --pipeline orders`.',
       'Released key 42\\u001b[2J of pipeline orders. It had been held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
       '',
     ]);
@@ -110,7 +110,7 @@ describe('keys', () => {
     await release(here.at, 'replay:again', {});
     expect(here.wrote.stdout).toMatch(/^all keys \(held\)\n.*The replay again holds it\n/);
     expect(here.wrote.stdout).toMatch(
-      /key 42 \(held\)\n.*The replay fix holds it\n[^]*keys release replay:fix:42\n/,
+      /key 42 \(held\)\n.*The replay fix holds it\n[^]*keys release replay:fix:42 --pipeline orders`. This gives up /,
     );
     expect(here.wrote.stdout).toContain('which abandons the replay again');
     expect(here.wrote.stdout).not.toContain('{');

@@ -2,8 +2,8 @@ import { StrandlineError, type Controls, type HeldKey, type Order } from '@stran
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
 import { editControls, type Edit } from '../state/change-controls.js';
 import { entryKey, NAMED_HANDLERS, replayHolds } from '../state/replay-holds.js';
-import { errorFields } from '../support/error-fields.js';
 import { isSameKey } from '../support/short-key.js';
+import { errorWarning } from '../support/warnings.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, commandOf, withHeld, withoutHeld, type CommandOptions } from './control-limits.js';
 
@@ -88,7 +88,7 @@ export class ControlOperations implements ControlClient {
         throw error;
       const before = await sqlControls.pauseInOffsetStore(name, command);
       log.warn(
-        { err: errorFields(error) },
+        errorWarning(error),
         'Cannot reach the SQL store; the pause is in the offset store, without name and note.',
       );
       return { paused: before ?? command, changed: before === null, here: false };

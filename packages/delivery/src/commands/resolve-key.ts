@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 import { abbreviatedPrefix, isSameKey, printablePrefix } from '../support/short-key.js';
 import type { OperationsContext } from './context.js';
@@ -25,7 +26,7 @@ export async function resolveKey(
   throw new PipelineError(
     'PIPELINE_KEY_UNKNOWN',
     `No key with the abbreviation ${JSON.stringify(text)} has events in this process or in the dead-letter table.`,
-    'Give the whole key. `strandline tail --json` and `strandline dead-letters export` print keys in full.',
+    advise`Give the whole key. ${strandline('tail', '--json')} prints keys in full.`,
   );
 }
 

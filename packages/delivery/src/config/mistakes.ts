@@ -1,4 +1,5 @@
 import type { Logger, Mistake } from '@strandline/core';
+import { problemWarning } from '../support/warnings.js';
 
 /** Each misspelled type counts, so those need a limit. They must not crowd out the first mistake of another code. */
 const MAX_MISTAKES = 16;
@@ -25,7 +26,7 @@ export class Mistakes {
     if (this.#found.has(kind) || (kind !== code && this.#found.size >= MAX_MISTAKES)) return;
     this.#found.set(kind, mistake);
     this.#forward?.(mistake);
-    this.log?.warn({ code, onMistake: this.fails ? 'fail' : 'warn' }, message);
+    this.log?.warn({ ...problemWarning('MISTAKE'), code, onMistake: this.fails ? 'fail' : 'warn' }, message);
   }
 
   list(): Mistake[] {

@@ -1,3 +1,4 @@
+import { problemWarning } from '../support/warnings.js';
 import type { Handler } from './options.js';
 
 /** The handler that `init` writes, without the whitespace and punctuation that formatters and compilers change. */
@@ -17,8 +18,8 @@ export function warnIfStub(handler: Handler): Handler {
     if (performance.now() >= dueAt) {
       dueAt = performance.now() + INTERVAL;
       ctx.log.warn(
-        {},
-        'the handler is still the stub that init wrote: it only logs events, and they are not delivered again. Put your code in handle',
+        problemWarning('MISTAKE', 'Put your code in handle.'),
+        'the handler is still the stub that init wrote: it only logs events, and they are not delivered again',
       );
     }
     return handler(event, ctx);

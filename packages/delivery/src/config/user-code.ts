@@ -1,4 +1,11 @@
-import { invariant, readThrown, withoutCredentials, type HandlerParts, type Logger } from '@strandline/core';
+import {
+  invariant,
+  readThrown,
+  warning,
+  withoutCredentials,
+  type HandlerParts,
+  type Logger,
+} from '@strandline/core';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import { within } from '@strandline/core/timing';
@@ -84,7 +91,10 @@ export class UserCode {
         throw error;
       });
     const slow = setTimeout(() => {
-      request.log.warn({}, 'still waiting for the function load; no event is delivered until it returns');
+      request.log.warn(
+        warning('PIPELINE_LOAD', 'If this lasts, look for a call in load that never returns.'),
+        'still waiting for the function load; no event is delivered until it returns',
+      );
     }, SLOW);
     await raceWithAbort(request.signal, this.#loading).finally(() => {
       clearTimeout(slow);

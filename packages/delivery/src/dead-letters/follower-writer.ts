@@ -1,6 +1,7 @@
 import type { NewDeadLetter, ParkedStrand, Strand } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import type { Tasks } from '../support/promises.js';
+import { problemWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { RELEASED, type StoredKeys } from './stored-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
@@ -152,9 +153,9 @@ export class FollowerWriter {
     } else if (result === 'full' && !executor.parked.retrySmaller(strand) && !this.#full.has(key)) {
       this.#full.add(key);
       log.error(
-        { key, position: strand.oldest?.position },
+        { key, position: strand.oldest?.position, ...problemWarning('DEAD_LETTERS_FULL') },
         'the dead-letter table is full or rejected the next event of a parked key, which now holds back ' +
-          'the offset; other keys continue. Retry or discard dead letters, or raise parking.limits',
+          'the offset; other keys continue',
       );
     }
     this.#context.advance();

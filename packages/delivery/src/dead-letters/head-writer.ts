@@ -9,6 +9,7 @@ import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import type { Tasks } from '../support/promises.js';
+import { problemWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
 import { isCrash } from './crash-detector.js';
@@ -226,7 +227,14 @@ export class HeadWriter {
     if (reason === 'overflow') return;
     if (reason === 'operator') log.warn(fields, `operator command: ${text}`);
     else if (reason !== 'undeliverable')
-      log.error({ ...fields, err: errorFields(strand.lastError) }, `handler failed permanently: ${text}`);
+      log.error(
+        {
+          ...fields,
+          ...(outcome === 'parked' && problemWarning('KEYS_PARKED')),
+          err: errorFields(strand.lastError),
+        },
+        `handler failed permanently: ${text}`,
+      );
     happenings.addHead(strand, outcome);
   }
 

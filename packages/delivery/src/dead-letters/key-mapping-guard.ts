@@ -1,15 +1,19 @@
 import { createHash } from 'node:crypto';
 import {
+  advise,
   OwnershipLostError,
+  question,
+  strandline,
   StrandlineError,
+  warning,
   type DeadLetter,
   type KeyMapping,
   type Logger,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
-import { errorFields } from '../support/error-fields.js';
 import { PipelineError } from '../support/errors.js';
 import { UNKNOWN_KEY } from '../support/undeliverable.js';
+import { errorWarning } from '../support/warnings.js';
 import { recomputeKeys, type RecomputeRequest } from './recompute-keys.js';
 import type { ClaimedTable } from './table.js';
 import { UndeliverableLetters } from './undeliverable-letters.js';
@@ -94,7 +98,14 @@ async function compare(mapping: KeyMapping, recorded: string | null, request: Ma
   }
   if (recorded === null && unverified > 0) {
     request.log.warn(
-      { unverified, mapping: mapping.description },
+      {
+        ...warning(
+          'PIPELINE_KEY_MAPPING',
+          advise`If it has changed, go back to the previous mapping, and run ${strandline('retry-all')}.`,
+        ),
+        unverified,
+        mapping: mapping.description,
+      },
       'cannot confirm the key mapping of dead letters whose outbox rows are gone: if it has changed, new events can overtake them',
     );
   }
@@ -114,7 +125,17 @@ function refusal(
   return new PipelineError(
     'PIPELINE_KEY_MAPPING',
     `${change} while dead letters wait (parked keys: ${String(parkedKeys)}). ${evidence}, so new events could overtake it.`,
-    `Start with the previous mapping, run strandline dead-letters retry (or discard --key KEY) until dead-letters list --state waiting is empty, then change the mapping. If the keys are the same, or their order does not matter, set parking: { acceptKeyMapping: '${idOf(mapping)}' } instead.`,
+    question(
+      'Must new events wait for these dead letters?',
+      [
+        'their order matters',
+        advise`start the pipeline with the previous mapping, and run ${strandline('retry-all')}. Change the mapping when no key is parked.`,
+      ],
+      [
+        'the keys are the same, or their order does not matter',
+        `set parking: { acceptKeyMapping: '${idOf(mapping)}' }.`,
+      ],
+    ),
   );
 }
 
@@ -127,7 +148,7 @@ function idOf({ description }: KeyMapping): string {
 function unlessMissing(log: Logger): (error: unknown) => undefined {
   return (error) => {
     if (!(error instanceof StrandlineError) || error.code !== 'LETTERS_SCHEMA') throw error;
-    log.info({ err: errorFields(error) }, 'the key mapping is not recorded: run strandline migrate');
+    log.info(errorWarning(error), 'the key mapping is not recorded');
     return undefined;
   };
 }

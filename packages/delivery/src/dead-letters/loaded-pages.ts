@@ -4,6 +4,7 @@ import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import type { Tasks } from '../support/promises.js';
 import { precedesLog } from '../support/position.js';
+import { problemWarning } from '../support/warnings.js';
 import type { CrashDetector } from './crash-detector.js';
 import { failureOf, joinFailures, scheduleRetry } from './failure.js';
 import { HandledBuffer } from './handled-buffer.js';
@@ -248,7 +249,7 @@ export class LoadedPages {
     } else {
       if (isStored)
         log.error(
-          { ...fields, retryAt },
+          { ...fields, ...problemWarning('KEYS_PARKED'), retryAt },
           `${wasCalled ? 'handler failed permanently' : 'the event is still undeliverable'}: the key is parked at this dead letter`,
         );
       executor.strands.unload(strand);

@@ -18,6 +18,7 @@ import type { SessionContext } from '../engine/session-context.js';
 import type { CompleteStore } from '../support/complete-ports.js';
 import { errorFields } from '../support/error-fields.js';
 import { parkedError, UNKNOWN_KEY } from '../support/undeliverable.js';
+import { errorWarning, problemWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import type { StoredReason } from '../telemetry/counters.js';
 import { EARLIER_LOG, precedesLog } from '../support/position.js';
@@ -108,7 +109,7 @@ export class DeadLetterTable {
         }
         if (this.available)
           log.warn(
-            { err: errorFields(error) },
+            errorWarning(error),
             `the dead-letter table ${error.code === 'LETTERS_CONFIG' ? 'refuses the login' : 'is unreachable'}; keys that need it wait, and other keys continue`,
           );
         this.available = false;
@@ -175,7 +176,14 @@ export class DeadLetterTable {
     if (first === undefined) return;
     const { id, position } = first;
     this.#context.log.error(
-      { key, id, position, count: undeliverable.length, err: errorFields(parkedError(first)) },
+      {
+        key,
+        id,
+        position,
+        count: undeliverable.length,
+        ...problemWarning('KEYS_PARKED'),
+        err: errorFields(parkedError(first)),
+      },
       'an undeliverable event is stored in the dead-letter table; later events of its key wait, and other keys continue',
     );
   }

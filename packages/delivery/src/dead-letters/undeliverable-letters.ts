@@ -21,7 +21,7 @@ const RETRY_DELAY = 1_000;
 /** A move leaves the number of dead letters as it was. */
 const NO_LIMITS = { perKey: Number.MAX_SAFE_INTEGER, inAll: Number.MAX_SAFE_INTEGER };
 const NOT_READ_AGAIN =
-  'The last retry could not read its row: the source has no table, or the row is deleted, unreadable, or has another key or type now. Run strandline dead-letters show for what was kept, and dead-letters skip to give it up.';
+  'The last retry could not read its row: the source has no table, or the row is deleted, unreadable, or has another key or type now.';
 
 interface UndeliverableLettersOptions {
   readonly config: PipelineConfig;
@@ -160,7 +160,7 @@ function withDistinctIds(letters: readonly NewDeadLetter[]): readonly (readonly 
 function eventFor({ event, failure }: DeadLetter, row: OutboxEvent | null): OutboxEvent {
   if (row !== null) return isUndeliverable(row) ? withFields(row, { id: event.id, key: event.key }) : row;
   const { code = null, message = '' } = failure?.error ?? {};
-  const problem = message.replace(NOT_READ_AGAIN, '').trimEnd();
+  const problem = message.split(NOT_READ_AGAIN, 1).join().trimEnd();
   return withError(
     event,
     () => new StrandlineError(code ?? 'PIPELINE_UNDELIVERABLE', problem, NOT_READ_AGAIN),

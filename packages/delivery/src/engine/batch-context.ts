@@ -3,6 +3,7 @@ import {
   isPermanent,
   originalOf,
   readThrown,
+  warning,
   withoutEventText,
   type BatchContext,
   type Duration,
@@ -78,8 +79,12 @@ export class BatchCallContext extends CallContext implements BatchContext {
     }
     if (this.hasEnded)
       this.#scope.log.error(
-        { key: member.key, position: member.position },
-        'ctx.fail was called after the handler had ended, and has no effect. Await all work before returning',
+        {
+          key: member.key,
+          position: member.position,
+          ...warning('PIPELINE_BATCH', 'Await all work before returning.'),
+        },
+        'ctx.fail was called after the handler had ended, and has no effect',
       );
     else if (!this.#errors.has(member)) {
       this.#errors.set(member, this.#withoutOthersText(member, error));

@@ -7,8 +7,8 @@ import {
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import { storedAs } from '../config/config.js';
-import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
+import { errorWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { ownerIdentity, recordsOf, type Records } from '../support/progress.js';
 import type { SessionContext } from './session-context.js';
@@ -318,7 +318,7 @@ export class Committer {
       (error instanceof OwnershipLostError ? signals.lost : signals.failed)(error);
       return;
     }
-    const fields = { err: errorFields(error) };
+    const fields = errorWarning(error);
     if (this.#stopped)
       log.warn(
         fields,

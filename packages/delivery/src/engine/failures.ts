@@ -1,6 +1,7 @@
-import { callRecordOf, type OutboxEvent, type Strand } from '@strandline/core';
+import { callRecordOf, warning, type OutboxEvent, type Strand } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { HandlerTimeoutError } from '../support/errors.js';
+import { problemWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { hungAfter } from '../telemetry/hung-calls.js';
 import type { CallContext } from './handler-context.js';
@@ -20,17 +21,24 @@ export function timeOut(context: SessionContext, event: OutboxEvent, ctx: CallCo
   reportTimeoutBegin(context, event, ctx, runningFor);
   if (handlerTimeout === Infinity) {
     context.log.warn(
-      { ...call, runningFor },
-      'handler appears to be hung: its key waits and it counts against concurrency. Set handlerTimeout to abort such calls',
+      {
+        ...call,
+        runningFor,
+        ...problemWarning(
+          'HANDLERS_HUNG',
+          'Restart the process if it does not return. Set handlerTimeout to abort such calls.',
+        ),
+      },
+      'handler appears to be hung: its key waits and it counts against concurrency',
     );
     context.gate.hung(ctx);
     return;
   }
+  const error = new HandlerTimeoutError(handlerTimeout);
   context.log.warn(
-    { ...call, handlerTimeout },
+    { ...call, handlerTimeout, ...warning(error.code, error) },
     'handler exceeded handlerTimeout; its signal is aborted, and its key waits until the call ends',
   );
-  const error = new HandlerTimeoutError(handlerTimeout);
   // A batch that has made progress is too long, and its destination works.
   if (callRecordOf(ctx)?.hasProgress !== true) context.gate.timedOut(event, ctx, error);
   ctx.abort(error);

@@ -1,5 +1,6 @@
 import type { Strand } from '@strandline/core';
 import { slowRetryDelay } from '../config/recovery.js';
+import { problemWarning } from '../support/warnings.js';
 import { failureFields } from './failures.js';
 import { mayRecover } from './refusals.js';
 import type { SessionContext } from './session-context.js';
@@ -41,13 +42,9 @@ export class HaltedKeys {
     // The retry is deferred, because the breaker closes while another call's outcome is being applied.
     gate.refundAfterOutage(strand.group, error, () => setImmediate(retry));
     const retryIn = this.#schedule(strand, error, retry);
-    const remedy =
-      retryIn === null
-        ? 'Fix the cause, then retry the key from the console or restart the pipeline'
-        : 'It will be retried';
     log.error(
-      { ...failureFields(strand, error), retryIn },
-      `${problem}: the key is halted and holds back the offset; other keys continue. ${remedy}`,
+      { ...failureFields(strand, error), ...problemWarning('KEYS_HALTED'), retryIn },
+      `${problem}: the key is halted and holds back the offset; other keys continue${retryIn === null ? '' : '. It will be retried'}`,
     );
   }
 

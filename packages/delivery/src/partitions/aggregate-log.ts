@@ -1,18 +1,20 @@
-import type {
-  DiagnosisRequest,
-  Finding,
-  JoinRequest,
-  LogReader,
-  LogReaderRequest,
-  LogStart,
-  LogState,
-  PartitionedSource,
-  Position,
-  ReadOptions,
-  Source,
-  SourceBatch,
-  SourceIdentity,
-  SourceStream,
+import {
+  advise,
+  strandline,
+  type DiagnosisRequest,
+  type Finding,
+  type JoinRequest,
+  type LogReader,
+  type LogReaderRequest,
+  type LogStart,
+  type LogState,
+  type PartitionedSource,
+  type Position,
+  type ReadOptions,
+  type Source,
+  type SourceBatch,
+  type SourceIdentity,
+  type SourceStream,
 } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 import { sumOrNull } from '../support/sums.js';
@@ -164,6 +166,6 @@ function unknownPartition(partition: number): Error {
   return new PipelineError(
     'PIPELINE_POSITION',
     `The log has no partition ${String(partition)}, or the position does not name it.`,
-    'Correct the position. strandline offsets show lists the partitions.',
+    advise`Correct the position. ${strandline('offsets', 'show')} lists the partitions.`,
   );
 }

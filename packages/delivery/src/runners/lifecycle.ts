@@ -1,7 +1,7 @@
 import { makePasteable, type Logger } from '@strandline/core';
-import { errorFields } from '../support/error-fields.js';
 import { PipelineError } from '../support/errors.js';
 import { withResolvers } from '../support/promises.js';
+import { errorWarning } from '../support/warnings.js';
 import type { PipelineState } from '../telemetry/states.js';
 
 interface LifecycleOptions {
@@ -89,7 +89,7 @@ export class Lifecycle {
       makePasteable(error, name);
       this.failure = error;
       this.#setState('failed');
-      log.error({ err: errorFields(error) }, 'the pipeline was stopped by an error');
+      log.error(errorWarning(error), 'the pipeline was stopped by an error');
       throw error;
     } finally {
       await close?.();

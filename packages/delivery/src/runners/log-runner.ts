@@ -1,6 +1,7 @@
 import {
   OwnershipLostError,
   StrandlineError,
+  warning,
   type OffsetStore,
   type OpenRequest,
   type SourceStream,
@@ -21,8 +22,10 @@ import { Background } from '../session/background.js';
 import { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
+import { faultOf } from '../status/reported-error.js';
 import { statusOf, type RunnerStatus } from '../status/status.js';
 import { errorFields } from '../support/error-fields.js';
+import { errorWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
 import type { Lifecycle } from './lifecycle.js';
@@ -58,8 +61,8 @@ export class LogRunner implements Runner {
   #owned = false;
   /** Aborts when the current attempt to open has ended. Each attempt is one operation. */
   #attempt = AbortSignal.abort();
-  /** The error code of the last attempt to open, while it is being retried. */
-  #notOpened: string | null = null;
+  /** The error of the last attempt to open, while it is being retried. */
+  #notOpened: StrandlineError | null = null;
 
   constructor(options: LogRunnerOptions) {
     const { lifecycle, log, recovery } = options;
@@ -108,18 +111,20 @@ export class LogRunner implements Runner {
 
   status(): RunnerStatus {
     const { config, lifecycle } = this.#options;
-    const own = { state: lifecycle.state, owned: this.#owned, notOpened: this.#notOpened };
+    const own = { state: lifecycle.state, owned: this.#owned, notOpened: this.#notOpened?.code ?? null };
     return statusOf(config, { ...own, ...this.#recovery.status(this.#session) }, this.#session);
   }
 
   details(): InstanceDetails {
     const [session = null] = this.sessions();
     const { prune, ...recovery } = this.#recovery.status(this.#session);
-    const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, prune ?? undefined);
+    const { failure } = this.#options.lifecycle;
+    const details = this.#observer.snapshot(session, failure, prune ?? undefined);
     const [notOpened, restarts] = [this.#notOpened, this.#restarts.count];
     return {
       ...details,
-      ...(notOpened !== null && { notOpened }),
+      ...faultOf(failure ?? notOpened),
+      ...(notOpened !== null && { notOpened: notOpened.code }),
       ...(restarts !== undefined && { restarts }),
       ...recovery,
     };
@@ -145,9 +150,9 @@ export class LogRunner implements Runner {
         if (lifecycle.signal.aborted) return null;
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
         if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
-        this.#notOpened = error.code;
+        this.#notOpened = error;
         const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
-        log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
+        log.warn({ ...errorWarning(error), delay }, 'cannot open the pipeline; retrying');
         await pause(delay, lifecycle.signal);
       } finally {
         ended.abort();
@@ -219,7 +224,7 @@ export class LogRunner implements Runner {
         claim.server = server;
         // The claim removes the records that show this.
         const hazard = unknownLetters(config, claim.progress.saved);
-        if (hazard !== null) log.warn({ remedy: hazard.remedy }, hazard.problem);
+        if (hazard !== null) log.warn(warning('PIPELINE_CONFIG', hazard), hazard.problem);
         return claim.claim(seed);
       },
       standby: (owner) => {

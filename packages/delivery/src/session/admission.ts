@@ -1,9 +1,13 @@
 import {
+  advise,
+  givingUp,
   isUndeliverable,
-  readPart,
+  question,
+  strandline,
   type OutboxEvent,
-  type Position,
   type SourceBatch,
+  type StrandlineError,
+  type UndeliverableEvent,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
@@ -117,7 +121,7 @@ export class Admission {
       if (known === 'new') {
         if (!parks && isUndeliverable(event)) {
           signals.dispatch();
-          throw event.undeliverable(skipAdvice(config, event.position));
+          throw stoppedAt(event, config);
         }
         isFiltered = config.filter?.rejects(event) === true;
         // With groups no limit on ready keys interrupts a long batch, so this lets fast handlers keep up with it.
@@ -166,14 +170,24 @@ export class Admission {
   }
 }
 
-/** The commands that take a pipeline past one undeliverable event, quoted for a POSIX shell. */
-function skipAdvice(
-  { name, deadLetters }: Pick<PipelineConfig, 'name' | 'deadLetters'>,
-  position: Position,
-): string {
-  const quoted = `'${position.replaceAll("'", String.raw`'\''`)}'`;
-  const command = `strandline offsets skip ${quoted} --pipeline ${readPart(name)?.pipeline ?? name}`;
-  const skip = `\nTo skip only this event, run this and start the pipeline again:\n${command} --yes`;
-  if (deadLetters === undefined) return skip;
-  return `\nTo park such events and let other keys continue, set onUndeliverable: 'park'.\nTo keep only this event as a dead letter, run this and start the pipeline again:\n${command} --dead-letter --yes${skip}`;
+/** The source's error, with the way past this one event. */
+function stoppedAt(
+  event: UndeliverableEvent,
+  { deadLetters }: Pick<PipelineConfig, 'deadLetters'>,
+): StrandlineError {
+  const skip = strandline('offsets', 'skip', event.position, ...(deadLetters ? ['--dead-letter'] : []));
+  const skipping = givingUp(advise`run ${skip}, and start the pipeline again.`, 1);
+  const { remedy, commands } =
+    deadLetters === undefined
+      ? advise`If this event cannot be corrected, ${skipping}`
+      : question(
+          'May the later events of its key be delivered without it?',
+          [
+            'they must wait for it',
+            "set onUndeliverable: 'park', and start the pipeline again. Other keys then continue.",
+          ],
+          ['they may go ahead', advise`${skipping} The dead-letter table keeps a copy.`],
+        );
+  // The port takes a text, and a user's own source implements it too.
+  return Object.assign(event.undeliverable(`\n${remedy}`), { commands });
 }

@@ -2,6 +2,7 @@ import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import type { WindowShare } from '../engine/shared-window.js';
+import { problemWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import type { PauseReason } from '../telemetry/states.js';
 
@@ -167,13 +168,13 @@ export class Backpressure {
     const { unsaved } = this.#committer;
     if (this.#limit === 'offsets')
       log.warn(
-        { unsaved },
+        { unsaved, ...problemWarning('OFFSETS_UNREACHABLE') },
         'paused: the offset store is unreachable, and the limit of unsaved events is reached',
       );
     else if (halted > 0 || held > 0)
       log.warn(
-        { halted, held, unsettled, bytes },
-        'paused: the window is full, and halted or held keys occupy part of it. Retry or release them',
+        { halted, held, unsettled, bytes, ...problemWarning(halted > 0 ? 'KEYS_HALTED' : 'KEYS_HELD') },
+        'paused: the window is full, and halted or held keys occupy part of it',
       );
   };
 }

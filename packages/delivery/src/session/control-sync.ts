@@ -5,9 +5,9 @@ import { changeControls, type Edit } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
 import type { Rebuilt } from '../engine/recorder.js';
 import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
-import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import { UNKNOWN_KEY } from '../support/undeliverable.js';
+import { errorWarning, problemWarning } from '../support/warnings.js';
 import type { Backpressure } from './backpressure.js';
 
 /** Milliseconds between polls for commands given in other processes. */
@@ -118,7 +118,7 @@ export class ControlSync {
       if (!isRetryable(error)) signals.failed(error);
       else if (!this.#unreachable) {
         this.#unreachable = true;
-        log.warn({ err: errorFields(error) }, 'cannot read pause and hold state; using the last known state');
+        log.warn(errorWarning(error), 'cannot read pause and hold state; using the last known state');
       }
     }
   }
@@ -194,7 +194,10 @@ export class ControlSync {
     }
     if (controls.paused !== null && !wasPaused) {
       const { by, note } = controls.paused;
-      log.warn({ by, note }, 'an operator paused the pipeline; no handler starts until it is resumed');
+      log.warn(
+        { by, note, ...problemWarning('PAUSED') },
+        'an operator paused the pipeline; no handler starts until it is resumed',
+      );
     }
     if (controls.paused === null && wasPaused) log.info({}, 'the pipeline was resumed by an operator');
     this.#context.advance();

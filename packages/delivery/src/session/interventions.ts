@@ -1,7 +1,9 @@
 import {
+  advise,
   requireDuration,
-  type Duration,
   type DeadLetterResult,
+  type Duration,
+  type RemedyLike,
   type Strand,
   type StrandState,
 } from '@strandline/core';
@@ -10,6 +12,7 @@ import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { HeadWriter } from '../dead-letters/head-writer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { PipelineError } from '../support/errors.js';
+import { deadLettersCommand } from '../support/key-commands.js';
 import { Condition } from '../support/promises.js';
 import type { ControlSync } from './control-sync.js';
 
@@ -46,10 +49,7 @@ const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, r
     'has a handler that timed out and is still running',
     'Wait for the handler to end, and make sure that it observes ctx.signal.',
   ],
-  exhausted: [
-    'is being stored in the dead-letter table',
-    'Wait until it is stored, then run strandline dead-letters retry.',
-  ],
+  exhausted: ['is being stored in the dead-letter table', 'Wait until it is stored.'],
   held: ['is held', 'Release the key, which retries its first event immediately.'],
 };
 
@@ -169,7 +169,7 @@ export class Interventions {
       throw wrongState(
         key,
         'is parked',
-        'Its events are in the dead-letter table. Use strandline dead-letters retry, skip or discard.',
+        advise`Its events are in the dead-letter table. To deliver them, run ${deadLettersCommand('retry', key)}.`,
       );
     if (strand === undefined || (position !== undefined && strand.head.event.position !== position))
       throw unknownEvent(key, position);
@@ -195,12 +195,14 @@ export function unknownEvent(key: string, position?: string): PipelineError {
   );
 }
 
-function wrongState(key: string, problem: string, remedy: string): PipelineError {
+function wrongState(key: string, problem: string, remedy: RemedyLike): PipelineError {
   return new PipelineError('PIPELINE_KEY_STATE', `${named(key)} ${problem}.`, remedy, { key });
 }
 
 function notRetried(key: string, state: keyof typeof NOT_RETRIED): PipelineError {
-  const [problem, remedy] = NOT_RETRIED[state];
+  const [problem, first] = NOT_RETRIED[state];
+  const remedy =
+    state === 'exhausted' ? advise`${first} Then run ${deadLettersCommand('retry', key)}.` : first;
   return wrongState(key, problem, remedy);
 }
 

@@ -6,6 +6,7 @@ import type { Dispatcher } from '../engine/dispatcher.js';
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { withResolvers } from '../support/promises.js';
+import { problemWarning } from '../support/warnings.js';
 import type { Background } from './background.js';
 import type { Backpressure } from './backpressure.js';
 import type { ControlSync } from './control-sync.js';
@@ -173,6 +174,9 @@ export class Shutdown {
   }
 
   #warn(message: string): void {
-    this.#context.log.warn({ keys: this.#components.dispatcher.inFlight.keys().slice(0, 10) }, message);
+    const keys = this.#components.dispatcher.inFlight.keys().slice(0, 10);
+    const remedy =
+      'Pass ctx.signal to the operations that the handler awaits. Restart the process if it does not return.';
+    this.#context.log.warn({ keys, ...problemWarning('HANDLERS_HUNG', remedy) }, message);
   }
 }

@@ -1,7 +1,7 @@
 import type { InstanceStore, InstanceReport, Logger, RenewingInstanceStore } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
+import { errorWarning, problemWarning } from '../support/warnings.js';
 import { LEFT_OUT, redacted } from './redact.js';
 import { aged, changeOf } from './report-changes.js';
 import type { StateTables } from './state-tables.js';
@@ -152,7 +152,7 @@ export class SqlInstances implements InstanceStore {
     if (this.isWritable) this.#log.info({}, 'The SQL store accepts writes again.');
     else
       this.#log.warn(
-        this.#error === null ? {} : { err: errorFields(this.#error) },
+        { ...problemWarning('SQL_STORE_UNWRITABLE'), ...(this.#error !== null && errorWarning(this.#error)) },
         'Cannot write to the SQL store; reporting the status of this process in the offset store meanwhile.',
       );
   }

@@ -1,4 +1,12 @@
-import { StrandlineError, type InstanceReport, type Logger, type StateStore } from '@strandline/core';
+import {
+  advise,
+  strandline,
+  StrandlineError,
+  warning,
+  type InstanceReport,
+  type Logger,
+  type StateStore,
+} from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 
 /** Milliseconds between checks for tables that were missing. */
@@ -67,8 +75,14 @@ export class StateTables {
       } else if (create) {
         this.#state = 'cannot-create';
         this.#log.warn(
-          { err: errorFields(problem) },
-          'Cannot use the state tables; keeping pause, holds and status in the offset store. Run the SQL that strandline migrate prints.',
+          {
+            ...warning(
+              'LETTERS_SCHEMA',
+              advise`As a privileged user, run the SQL that ${strandline('migrate')} prints.`,
+            ),
+            err: errorFields(problem),
+          },
+          'Cannot use the state tables; keeping pause, holds and status in the offset store.',
         );
       } else if (!wasRefused) this.#state = 'missing';
     } catch (error) {

@@ -64,6 +64,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   if (all.length <= 1) return all[0] ?? NO_DETAILS;
   const common = commonFields(all);
   const partitions = known(all, 'partitions');
+  const failed = all.filter(({ error }) => error !== null).slice(0, 1);
   const mistakes = known(all, 'mistakes').flat();
   return {
     ...common,
@@ -93,6 +94,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     prune: known(all, 'prune')[0] ?? null,
     partitions: partitions.length === 0 ? null : partitions.flat().sort((a, b) => a - b),
     error: known(all, 'error')[0] ?? null,
+    ...firstOf(failed.length > 0 ? failed : all, ['fault']),
   } satisfies EveryField<InstanceDetails>;
 }
 
@@ -150,7 +152,7 @@ function mergeSources<State>(all: readonly Reported<State>[]): Required<SourceSt
     lagBytes: sumOrNull(all.map(({ lagBytes }) => lagBytes)),
     lagEvents: sumOrNull(all.map(({ lagEvents }) => lagEvents)),
     reconnects: sum(known(all, 'reconnects')),
-    ...firstOf(all, ['failure', 'hazard', 'readOnly', 'withheld', 'retention']),
+    ...firstOf(all, ['failure', 'failureRemedy', 'hazard', 'readOnly', 'withheld', 'retention']),
   };
 }
 

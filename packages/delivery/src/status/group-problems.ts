@@ -1,5 +1,5 @@
 import type { InstanceDetails } from './instance-details.js';
-import { FIX_IN_TIME, type Problem } from './problem-codes.js';
+import { FIX_IN_TIME, type Problem } from '../support/problem-codes.js';
 import { count, problem } from './problem-text.js';
 import { STARVES_AFTER } from './starving-groups.js';
 

@@ -10,7 +10,20 @@ const text = z.string();
 
 const errorSchema = z.object({ name: text, code: text.nullable(), message: text });
 
-const hazardSchema = z.object({ problem: text, remedy: text });
+const commandsSchema = z
+  .array(
+    z.object({
+      args: z.array(text).readonly(),
+      when: text.nullable(),
+      givesUp: z.union([number, z.literal('unknown')]),
+    }),
+  )
+  .readonly();
+
+/** Never truncated; see reported-error.ts. Absent from the report of an older version. */
+const remedyFields = { remedy: text.exactOptional(), commands: commandsSchema.exactOptional() };
+
+const hazardSchema = z.object({ problem: text, remedy: text, commands: commandsSchema.exactOptional() });
 
 const pruneSchema = z.object({
   /** Null until the pruner has found its table. */
@@ -24,11 +37,13 @@ const pruneSchema = z.object({
   oldest: text.nullable(),
   finishedAt: text.nullable(),
   /** Up to ten of the readers that block deletion. */
-  heldBack: z.array(z.object({ who: text, why: text })),
+  heldBack: z.array(z.object({ who: text, why: text, commands: commandsSchema.exactOptional() })),
   /** Why pruning is paused. */
   paused: text.nullable(),
   /** The error of the last round. */
-  error: z.object({ code: text.nullable(), message: text }).nullable(),
+  error: z
+    .object({ code: text.nullable(), message: text, causeCode: text.exactOptional(), ...remedyFields })
+    .nullable(),
 });
 
 /** For how long each condition has held, or 0. The process measures them once, for all readers. */
@@ -80,6 +95,7 @@ const detailsSchema = z.object({
       /** See `SourceStatus`. */
       withheld: text.optional(),
       failure: text.optional(),
+      failureRemedy: z.object({ remedy: text, commands: commandsSchema.exactOptional() }).optional(),
       hazard: hazardSchema.optional(),
     })
     .nullable(),
@@ -235,6 +251,8 @@ const detailsSchema = z.object({
     .optional(),
   /** The error that stopped the pipeline. */
   error: errorSchema.nullable(),
+  /** That error or, without one, the error behind `notOpened`, if it is one of Strandline's. `message` does not include the remedy. */
+  fault: z.object({ code: text, causeCode: text, message: text, ...remedyFields }).optional(),
 });
 
 export type InstanceDetails = Readonly<z.infer<typeof detailsSchema>>;

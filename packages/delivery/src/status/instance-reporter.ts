@@ -4,6 +4,7 @@ import type { InstanceStore, InstanceReport, Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { SqlInstances } from '../state/sql-instances.js';
 import { errorFields } from '../support/error-fields.js';
+import { errorWarning } from '../support/warnings.js';
 
 /** Milliseconds. */
 const REPORT_INTERVAL = 1_000;
@@ -131,7 +132,7 @@ export class InstanceReporter {
       this.#arrived = false;
       this.#failures += 1;
       log[this.#failures === WARN_AFTER ? 'warn' : 'debug'](
-        { err: errorFields(error) },
+        errorWarning(error),
         "cannot write this process's status report to the offset store",
       );
     }

@@ -1,6 +1,23 @@
-import { durationText, isRouteRefusal, type Order, type ShortError } from '@strandline/core';
+import {
+  advise,
+  durationText,
+  givingUp,
+  isRouteRefusal,
+  question,
+  type Order,
+  type Remedy,
+  type RemedyCommand,
+  type RemedyLike,
+  type ShortError,
+} from '@strandline/core';
 import { errorText } from './error-text.js';
-import { FIX_IN_TIME, NO_ACTION_HERE, RESTART_FOR_PASSWORD, type OutageCode } from './problem-codes.js';
+import {
+  FIX_IN_TIME,
+  NO_ACTION_HERE,
+  RESTART_FOR_PASSWORD,
+  type OutageCode,
+} from '../support/problem-codes.js';
+import { actionOf } from './problem-text.js';
 
 /** A key's first event in the owner's memory. Durations are in seconds. */
 export interface LiveFacts {
@@ -46,7 +63,7 @@ export interface KeyFacts {
 
 /** How the reader does each thing: a clause that names a command or a button, such as `press “Release”`. */
 export type KeyActions = Readonly<
-  Record<'retry' | 'retryStored' | 'skipStored' | 'release' | 'abandon' | 'resume' | 'start', string>
+  Record<'retry' | 'retryStored' | 'skipStored' | 'release' | 'abandon' | 'resume' | 'start', RemedyLike>
 >;
 
 /** The three answers about a key that is not being delivered. The texts may change between releases. */
@@ -57,8 +74,12 @@ export interface KeyWait {
   readonly resumesByItself: boolean;
   /** The same in words, with the time or the condition. */
   readonly resumes: string;
-  /** A command ends its line, so that it can be copied. */
+  /** A question and each of its answers have a line of their own. */
   readonly action: string;
+  /** Present if the action is done with commands. */
+  readonly commands?: readonly RemedyCommand[];
+  /** Present for an undeliverable event: the code with which it stops a pipeline that does not park it. */
+  readonly causeCode?: string;
 }
 
 export const QUESTIONS = { why: 'Why it waits', resumes: 'Resumes by itself', action: 'What to do' } as const;
@@ -78,9 +99,28 @@ const PARKED_BECAUSE: Readonly<Record<string, string>> = {
 };
 
 const DEPLOY_ROUTE =
-  'Deploy a route that accepts the event. With defaults, the next owner retries it. Otherwise';
+  'deploy a route that accepts the event. With defaults, the next owner retries it. Otherwise';
 const NOTHING = 'Nothing';
 const FIX_IF_LASTING = 'Nothing, if the error is temporary. Otherwise fix its cause';
+
+/**
+ * The way out of a replay's hold.
+ *
+ * @param hasStopped it is known to have ended unfinished. Otherwise it may still be running.
+ */
+export function startOrAbandon(abandon: RemedyLike, hasStopped: boolean): Remedy {
+  const finish = hasStopped
+    ? 'start the same replay or rebuild again.'
+    : 'wait for it. Start it again once its process has been gone for a minute.';
+  return question(
+    'Should the replay finish?',
+    ['it should finish', finish],
+    [
+      'it is no longer wanted',
+      givingUp(advise`${abandon}.`, 'the rest of the replay, even if a projection is half rebuilt'),
+    ],
+  );
+}
 
 /**
  * Says why a key waits, whether it resumes by itself, and what to do. Null if nothing is in its way. The console, the
@@ -97,15 +137,19 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
     state: string,
     why: string,
     when: string | null,
-    action: string,
+    steps: RemedyLike,
     cause = error,
-  ): KeyWait => ({
-    state,
-    why: cause === null ? why : `${why}. Last error: ${errorText(cause)}`,
-    resumesByItself: when !== null,
-    resumes: when === null ? 'No' : `Yes, ${when}`,
-    action: action.charAt(0).toUpperCase() + action.slice(1),
-  });
+  ): KeyWait => {
+    const { action, ...commands } = actionOf(steps);
+    return {
+      state,
+      why: cause === null ? why : `${why}. Last error: ${errorText(cause)}`,
+      resumesByItself: when !== null,
+      resumes: when === null ? 'No' : `Yes, ${when}`,
+      action: action.charAt(0).toUpperCase() + action.slice(1),
+      ...commands,
+    };
+  };
   const retryIn = (seconds: number | null): string =>
     `it is retried ${seconds === null || seconds < 1 ? 'now' : `in ${durationText(Math.round(seconds))}`}`;
   const parked = (): KeyWait => {
@@ -113,20 +157,30 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
     const isCrash = letter?.error?.code === 'HANDLER_CRASH';
     const because = PARKED_BECAUSE[isCrash ? 'crash' : reason] ?? 'Its handler failed';
     const full = facts.isFull === true ? ', and the dead-letter table is full' : '';
-    const fix = reason === 'undeliverable' ? 'Correct the row or the mapping' : 'Fix the cause';
+    const fix = reason === 'undeliverable' ? 'correct the row or the mapping' : 'fix the cause';
     const isRefused = reason !== 'operator' && error !== null && isRouteRefusal(error);
     const action =
       releaseIn === null
-        ? `${isRefused ? DEPLOY_ROUTE : `${fix}, then`} ${actions.retryStored}\nTo give the event up, ${actions.skipStored}`
-        : `${FIX_IF_LASTING}, then ${actions.retryStored}`;
-    return answer('parked', because + full, releaseIn === null ? null : retryIn(releaseIn), action);
+        ? question(
+            'Should its first event still be delivered?',
+            [
+              'it should be delivered',
+              advise`${isRefused ? DEPLOY_ROUTE : `${fix}, then`} ${actions.retryStored}.`,
+            ],
+            ['it can never succeed', givingUp(advise`${actions.skipStored}.`, 1)],
+          )
+        : advise`${FIX_IF_LASTING}, then ${actions.retryStored}`;
+    return {
+      ...answer('parked', because + full, releaseIn === null ? null : retryIn(releaseIn), action),
+      ...(reason === 'undeliverable' && typeof error?.code === 'string' && { causeCode: error.code }),
+    };
   };
   const halted = (seconds: number | null): KeyWait =>
     answer(
       'halted',
       'Its handler failed, and it holds back the offset',
       seconds === null ? null : retryIn(seconds),
-      `${seconds === null ? 'Fix the cause' : FIX_IF_LASTING}, then ${actions.retry}`,
+      advise`${seconds === null ? 'Fix the cause' : FIX_IF_LASTING}, then ${actions.retry}`,
     );
 
   if (typeof live?.hungFor === 'number') {
@@ -141,7 +195,12 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   if (held !== undefined) {
     const who = held === 'unknown' ? 'An operator or a replay' : held.by;
     const detail = held === 'unknown' ? '' : ` since ${held.at}${held.note === '' ? '' : `: ${held.note}`}`;
-    return answer('held', `${who} has held it${detail}`, null, `When it may continue, ${actions.release}`);
+    return answer(
+      'held',
+      `${who} has held it${detail}`,
+      null,
+      advise`When it may continue, ${actions.release}`,
+    );
   }
   if (stored === 'unknown' || live?.state === 'exhausted') {
     const why = 'It needs the dead-letter table, which has not answered';
@@ -153,8 +212,7 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   }
   if (replay !== undefined && facts.hasReplayStopped === true) {
     const why = `The replay or rebuild ${replay} has stopped before it finished`;
-    const action = `Start the same replay or rebuild again\nTo abandon it, even half rebuilt, ${actions.abandon}`;
-    return answer('held', why, null, action);
+    return answer('held', why, null, startOrAbandon(actions.abandon, true));
   }
   if (live?.state === 'halted' && live.nextTryIn === null) return halted(null);
   if (letter?.releaseIn === null && live === undefined) return parked();
@@ -162,7 +220,7 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   if (facts.isPaused === true)
     return answer('paused', 'An operator paused the pipeline', null, actions.resume);
   if (replay !== undefined) {
-    const action = `Nothing while the replay runs. If its process is gone for over a minute, start it again\nTo abandon it, ${actions.abandon}`;
+    const action = startOrAbandon(actions.abandon, false);
     return answer('held', `The replay ${replay} holds it`, 'when the replay has finished', action);
   }
   if (facts.isStopped === true)
@@ -182,7 +240,7 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   if (live !== undefined && live.error !== null) {
     const why = `Its handler failed ${live.attempt === 1 ? 'once' : `${String(live.attempt)} times`}`;
     const fix = facts.isLimited === true ? 'Fix the cause soon, before its retries run out' : FIX_IF_LASTING;
-    return answer('retrying', why, retryIn(live.nextTryIn), `${fix}, then ${actions.retry}`);
+    return answer('retrying', why, retryIn(live.nextTryIn), advise`${fix}, then ${actions.retry}`);
   }
   if (live?.state === 'backoff')
     return answer('deferred', 'Its handler asked to wait', retryIn(live.nextTryIn), NOTHING);

@@ -1,7 +1,8 @@
-import { cut, shortError } from '@strandline/core';
+import { cut, shortError, type HeldBack, type RemedyCommand } from '@strandline/core';
 import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
 import type { RunningCall } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
+import { problemOf } from '../support/errors.js';
 import { canonicalKey } from '../support/short-key.js';
 import { NO_OUTCOMES } from '../telemetry/counters.js';
 import { groupsOf, isThrottled } from './group-status.js';
@@ -15,6 +16,7 @@ import {
 import { LISTED_KEYS, MAX_SCANNED, notableKeys, seconds, type FailureNotes } from './notable-keys.js';
 import type { PruneStatus } from './prune-status.js';
 import { RateMeter } from './rates.js';
+import { MAX_REMEDY, wholeRemedy } from './reported-error.js';
 import { NO_COUNTS, NO_DEAD_LETTERS, NO_REPAIRS } from './status.js';
 
 export const NO_DETAILS: InstanceDetails = {
@@ -86,6 +88,7 @@ export class Observer {
       readOnly,
       withheld,
       failure,
+      failureRemedy,
       hazard,
     } = session.stream.status();
     const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
@@ -115,6 +118,7 @@ export class Observer {
         ...(readOnly && { readOnly }),
         ...(withheld !== undefined && { withheld }),
         ...(failure !== undefined && { failure }),
+        ...(failureRemedy && 'remedy' in wholeRemedy(failureRemedy, MAX_REMEDY) && { failureRemedy }),
         ...(hazard && { hazard }),
       },
       ...(gate.awaitsInbox && { inboxUnavailable: true }),
@@ -218,14 +222,36 @@ export function pruneDetailsOf(status: PruneStatus): InstanceDetails['prune'] {
     oldest,
     finishedAt: status.finishedAt,
     outbox: outbox === null ? null : cut(outbox, MAX_ID_LENGTH),
-    heldBack: heldBack
-      .slice(0, LISTED_KEYS)
-      .map(({ who, why }) => ({ who: cut(who, MAX_KEY_LENGTH), why: cut(why, MAX_REASON_LENGTH) })),
+    heldBack: heldBack.slice(0, LISTED_KEYS).map(blockerOf),
     paused: paused === null ? null : cut(paused.why, MAX_REASON_LENGTH),
-    error:
-      status.error === null
-        ? null
-        : { code: status.error.code, message: cut(status.error.message, MAX_REASON_LENGTH) },
+    error: status.error && pruneErrorOf(status.error),
+  };
+}
+
+type PruneDetails = NonNullable<InstanceDetails['prune']>;
+
+/** A reason can end with a remedy, so only one that no real names produce is cut. It then names no command. */
+function blockerOf({
+  who,
+  why,
+  commands,
+}: HeldBack & { readonly commands?: readonly RemedyCommand[] }): PruneDetails['heldBack'][number] {
+  const { remedy, ...rest } = wholeRemedy({ remedy: why, ...(commands && { commands }) }, MAX_REMEDY / 4);
+  return {
+    who: cut(who, MAX_KEY_LENGTH),
+    why: remedy ?? cut(why.split('`', 1).join(), MAX_REASON_LENGTH),
+    ...rest,
+  };
+}
+
+function pruneErrorOf(error: NonNullable<PruneStatus['error']>): PruneDetails['error'] {
+  const { code, causeCode, message, remedy } = error;
+  if (remedy === undefined) return { code, message: cut(message, MAX_REASON_LENGTH) };
+  return {
+    code,
+    message: cut(problemOf({ message, remedy }), 2 * MAX_REASON_LENGTH),
+    ...(causeCode !== undefined && { causeCode }),
+    ...wholeRemedy({ ...error, remedy }, MAX_REMEDY),
   };
 }
 

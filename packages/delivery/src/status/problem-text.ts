@@ -1,5 +1,5 @@
 import { remedyOf, type RemedyLike } from '@strandline/core';
-import { PROBLEMS, type Problem, type ProblemCode } from './problem-codes.js';
+import { PROBLEMS, type Problem, type ProblemCode } from '../support/problem-codes.js';
 
 export interface Found extends Problem {
   /** Its possible causes, where the code alone does not tell them. */

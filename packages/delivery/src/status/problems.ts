@@ -1,9 +1,9 @@
-import { type Hazard, type Remedy } from '@strandline/core';
+import { advise, pasteable, strandline, type Hazard, type Remedy } from '@strandline/core';
 import { byReplay, entryKey } from '../state/replay-holds.js';
-import { keyArgument } from '../support/shell-word.js';
+import { releaseCommand } from '../support/key-commands.js';
 import { groupProblems } from './group-problems.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
-import type { KeyFacts } from './key-wait.js';
+import { startOrAbandon, type KeyFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
 import {
   AWAITS_SOURCE,
@@ -13,20 +13,27 @@ import {
   NO_ACTION_HERE,
   SQL_STORE,
   type Problem,
-} from './problem-codes.js';
+} from '../support/problem-codes.js';
 import { count, problem, span, type Found, type Overrides } from './problem-text.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
 interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'offsetsReached'> {
+  /** The pipeline that the commands are for. */
+  readonly name?: string;
+  /** Without `details`: the error behind `notOpened`. */
+  readonly fault?: InstanceDetails['fault'];
   /** The report of this process or, with `stores`, of the owners; null if there is none. */
   readonly details: InstanceDetails | null;
   readonly stores?: StoreFacts;
 }
 
+/** What is known of an error beside its text. Other errors than Strandline's have none of it, nor has the report of an older release. */
+type Remedied = Partial<Remedy> & { readonly causeCode?: string };
+
 /** The facts that a command has read from the stores and the source. They take precedence over a report. */
 export interface StoreFacts {
-  readonly errors: readonly { readonly place: keyof typeof PLACES; readonly error: string }[];
+  readonly errors: readonly (Remedied & { readonly place: keyof typeof PLACES; readonly error: string })[];
   /** The author, time and note of the pause. */
   readonly pausedBy: string | null;
   readonly heldKeys: number | null;
@@ -38,12 +45,18 @@ export interface StoreFacts {
   }[];
   readonly parkedKeys: number | null;
   /** Null if there is an owner, or the reports cannot be read. */
-  readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
+  readonly noOwner: 'no offset' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
   /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
   readonly former?: Remedy & { readonly name: string; readonly hasCheckpoint: boolean };
   /** The offset was saved from another server, of which this one may be a physical copy. */
   readonly otherServer?: Hazard | null | undefined;
-  readonly failures: readonly { readonly process: string; readonly error: string | null }[];
+  /** The latest first. */
+  readonly failures: readonly (Remedied & {
+    readonly process: string;
+    readonly error: string | null;
+    /** The offset has been saved or changed since, as by the remedy. */
+    readonly isOutdated?: boolean;
+  })[];
   readonly hasUnreadableOwner: boolean;
   /** Such as `partitions 2-3`. */
   readonly unownedPartitions: string | null;
@@ -63,7 +76,8 @@ const REPAIR_SHOWN_FOR = 86_400_000;
 const REPAIRING = 'the log has a gap, or the server has changed; comparing the outbox with the history';
 
 const NO_OWNER = {
-  'never ran': 'no process is running the pipeline, and none ever has',
+  // It may never have run, or its offset may be lost.
+  'no offset': 'no process is running the pipeline, and it has no saved offset',
   stopped: 'no process is running the pipeline',
   'standbys only': 'there are standbys but no owner is reporting',
 };
@@ -81,7 +95,7 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
   const keys = [...keyProblems(facts)];
   const problems: Found[] = [
     ...(stores === undefined ? [] : storeProblems(stores)),
-    ...(details === null ? cannotOpen(facts.notOpened) : readinessProblems(details, facts)),
+    ...(details === null ? cannotOpen(facts.notOpened, facts.fault) : readinessProblems(details, facts)),
     ...(details === null
       ? []
       : deliveryProblems(
@@ -97,7 +111,7 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
   return problems.sort(bySeverity).map((one) => {
     const { follows: _, ...fields } = one;
     const root = rootOf(one, problems);
-    return { ...fields, ...(root !== one && { causedBy: root.code }) };
+    return pasteable({ ...fields, ...(root !== one && { causedBy: root.code }) }, facts.name);
   });
 }
 
@@ -144,12 +158,11 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
 
 function* storeProblems(stores: StoreFacts): Generator<Found> {
   const { errors, failures, noOwner, former, otherServer, hasUnreadableOwner, unownedPartitions } = stores;
-  for (const { place, error } of errors) {
+  for (const { place, error, ...remedied } of errors) {
     const [name, follows] = PLACES[place];
-    yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows });
+    yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows, ...adviceFor(remedied) });
   }
-  for (const { process, error } of failures)
-    yield problem('FAILED', `the pipeline failed on ${process}${error === null ? '' : `: ${error}`}`);
+  yield* failures.map(failed);
   if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
   else if (noOwner === 'not reporting')
     yield problem(
@@ -181,6 +194,28 @@ function awaitsConfirmation(former: NonNullable<StoreFacts['former']>): Found {
   );
 }
 
+/** A failed process is reported for a minute. Its remedy may have been followed meanwhile, and must not be offered again. */
+function failed(failure: StoreFacts['failures'][number], index: number): Found {
+  const { process, error, isOutdated = false, causeCode } = failure;
+  const cause = error === null ? '' : `: ${error}`;
+  if (index > 0)
+    return problem('FAILED', `the pipeline failed earlier on ${process}${cause}`, {
+      action: 'See the latest failure',
+      causeCode,
+      follows: ['FAILED'],
+    });
+  if (!isOutdated) return problem('FAILED', `the pipeline failed on ${process}${cause}`, adviceFor(failure));
+  return problem('FAILED', `the pipeline failed on ${process}, before its offset was last changed${cause}`, {
+    action: advise`That may be resolved. Start it with ${strandline('run')}, which checks again`,
+    causeCode,
+  });
+}
+
+/** An error's remedy replaces the usual action of its problem. */
+function adviceFor({ remedy, commands = [], causeCode }: Remedied = {}): Overrides {
+  return { causeCode, ...(remedy !== undefined && { action: { remedy, commands } }) };
+}
+
 function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Found> {
   const { state, owned, notOpened, offsetsReached } = facts;
   const { source, error } = details;
@@ -195,10 +230,13 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
   if (state !== 'running' && state !== 'standby') {
     // Only the code: an error's message may contain a key.
     const code = typeof error?.code === 'string' ? ` (${error.code})` : '';
-    yield problem(state === 'failed' ? 'FAILED' : 'NOT_RUNNING', `the pipeline is ${state}${code}`);
+    const message = `the pipeline is ${state}${code}`;
+    yield state === 'failed'
+      ? problem('FAILED', message, adviceFor(details.fault))
+      : problem('NOT_RUNNING', message);
     return;
   }
-  if (notOpened !== null) yield* cannotOpen(notOpened);
+  if (notOpened !== null) yield* cannotOpen(notOpened, details.fault);
   else if (details.restarts !== undefined)
     yield problem(
       'REOPENING',
@@ -210,13 +248,13 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     );
   else if (state === 'running' && !owned)
     yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
-  if (source?.state === 'reconnecting') yield reconnecting(source.failure);
+  if (source?.state === 'reconnecting') yield reconnecting(source.failure, source.failureRemedy);
   else if (source?.readOnly === true)
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
   else if (source?.withheld !== undefined)
     yield problem('SOURCE_WITHHOLDING', `the database withholds all events: ${source.withheld}`);
   for (const hazard of [source?.hazard, details.storeHazard])
-    if (hazard !== undefined) yield problem('SOURCE_UNSAFE', hazard.problem, { action: hazard.remedy });
+    if (hazard !== undefined) yield problem('SOURCE_UNSAFE', hazard.problem, { action: hazard });
   if (awaitsInbox(details))
     yield problem('INBOX_UNAVAILABLE', 'an inbox cannot write to its database: its events wait');
   if (!details.offsetsAvailable || !offsetsReached) yield offsetsProblem(details, facts);
@@ -231,19 +269,23 @@ function offsetsProblem(details: InstanceDetails, { notOpened, offsetsReached }:
   return problem('OFFSETS_UNREACHABLE', message, awaitsCheckpoint ? { action, follows: SQL_STORE } : {});
 }
 
-function cannotOpen(code: string | null): Problem[] {
+function cannotOpen(code: string | null, fault: InstanceDetails['fault']): Problem[] {
   if (code === null) return [];
-  const advice = code.endsWith('_UNREACHABLE') ? { action: AWAITS_SOURCE } : {};
+  const advice = {
+    ...adviceFor(fault ?? { causeCode: code }),
+    ...(code.endsWith('_UNREACHABLE') && { action: AWAITS_SOURCE }),
+  };
   return [problem('REOPENING', `the pipeline failed to open (${code}); retrying`, advice)];
 }
 
 /** A server that answers is not called unreachable. */
-function reconnecting(code: string | undefined): Problem {
+function reconnecting(code: string | undefined, remedy: Remedy | undefined): Problem {
   if (code === undefined || code.endsWith('_UNREACHABLE'))
-    return problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting');
+    return problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting', { causeCode: code });
   const why = code.endsWith('_AUTHENTICATION') ? 'refuses the login' : 'cannot be read';
   return problem('SOURCE_UNREACHABLE', `the source ${why} (${code}); reconnecting`, {
-    action: 'Check its server, the network and the credentials',
+    action: remedy ?? 'Check its server, the network and the credentials',
+    causeCode: code,
   });
 }
 
@@ -335,8 +377,8 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
     const keys =
       others.length > 0 ? count(others.length + 1, 'key') : key === null ? 'all keys' : `key ${key}`;
     const message = `the replay ${replay} has held ${keys} since ${at}: live events wait until it has finished`;
-    const action = `If it has stopped, start it again, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : keyArgument(entry)}`;
-    yield problem('REPLAY_HOLD', message, { action });
+    const release = releaseCommand(others.length > 0 ? entryKey(replay, undefined) : entry);
+    yield problem('REPLAY_HOLD', message, { action: startOrAbandon(advise`run ${release}`, false) });
   }
   if (stores === undefined && details?.paused === 'replay')
     yield problem('REPLAY_HOLD', 'a replay holds all keys: live events wait until it has finished');

@@ -1,4 +1,4 @@
-import type { HeldBack } from '@strandline/core';
+import type { HeldBack, Remedy } from '@strandline/core';
 
 /** Why pruning pauses: `replicas` lag, the server is `busy`, or rows or the table are `locked`. */
 export type PauseKind = 'replicas' | 'busy' | 'locked';
@@ -37,8 +37,14 @@ export interface PruneStatus {
   readonly paused: PrunePause | null;
   /** The number of pauses, by reason. */
   readonly pauses: Readonly<Record<PauseKind, number>>;
-  /** The error of the last round. */
-  readonly error: { readonly code: string | null; readonly message: string } | null;
+  /** The error of the last round. One of Strandline's also has its remedy, with which its message ends. */
+  readonly error:
+    | (Partial<Remedy> & {
+        readonly code: string | null;
+        readonly message: string;
+        readonly causeCode?: string;
+      })
+    | null;
   /** When the last round completed, ISO 8601 UTC by this process's clock. */
   readonly finishedAt: string | null;
 }

@@ -1,7 +1,13 @@
 import type { ShortError } from '@strandline/core';
 import { errorText } from './error-text.js';
 import type { InstanceDetails } from './instance-details.js';
-import { AWAITS_SOURCE, bySeverity, SQL_STORE, type Problem, type ProblemCode } from './problem-codes.js';
+import {
+  AWAITS_OUTAGE,
+  bySeverity,
+  SQL_STORE,
+  type Problem,
+  type ProblemCode,
+} from '../support/problem-codes.js';
 import { awaitsBroker, outageOf } from './problems.js';
 
 /** A problem as a person reads it. Unlike a `Problem` it may quote a handler's error, so it is not for health output. */
@@ -32,16 +38,25 @@ export function rootCausesOf(problems: readonly Problem[], details: InstanceDeta
       const errors = details === null ? [] : errorsBehind(problem.code, details);
       const query = consequences.find(({ code }) => code === 'QUERY_FAILED');
       const codes = consequences.map(({ code }) => code);
+      const isOutage = OUTAGES.includes(problem.code) || problem.action.startsWith(AWAITS_OUTAGE);
       return {
-        ...problem,
+        ...(isOutage ? problem : withRemedyOf(query, problem)),
         message: `${problem.message}${otherServers(codes)}`,
         severity: worst.severity,
         error: errors.length === 0 ? (query?.message ?? null) : errors.join('; '),
         consequences: codes,
-        isOutage: OUTAGES.includes(problem.code) || problem.action === AWAITS_SOURCE,
+        isOutage,
       };
     })
     .sort(bySeverity);
+}
+
+/** The owner reports only that a store fails. The reader's own query of that store has met the error, which has the remedy. */
+function withRemedyOf(query: Problem | undefined, problem: Problem): Problem {
+  if (query?.causeCode === undefined || problem.causeCode !== undefined) return problem;
+  const { commands: _, ...fields } = problem;
+  const { action, commands, causeCode } = query;
+  return { ...fields, action, causeCode, ...(commands && { commands }) };
 }
 
 /** These may be on servers of their own, so their outage must not go unmentioned. */
@@ -63,7 +78,9 @@ function errorsBehind(code: ProblemCode, details: InstanceDetails): readonly str
 }
 
 function errorBehind(code: ProblemCode, details: InstanceDetails): ShortError | null {
-  if (code === 'FAILED') return details.error;
+  const { error, fault } = details;
+  // The short form ends with the beginning of the remedy.
+  if (code === 'FAILED') return error && { ...error, message: fault?.message ?? error.message };
   const outage = outageOf(details);
   if (code === outage?.code) return outage.error;
   if (code !== 'NOTHING_SUCCEEDS' && !(code === 'KEYS_FAILING' && awaitsBroker(details))) return null;

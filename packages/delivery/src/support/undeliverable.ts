@@ -33,13 +33,14 @@ export function withError(
   return Object.assign(event, { undeliverable: error });
 }
 
-const RETRY = 'Then run strandline dead-letters retry, which maps it again.';
-
-/** The error that is stored with the event's dead letter. */
+/** The error that is stored with the event's dead letter. It names no command: the key's advice does, with the reader's flags. */
 export function parkedError(event: UndeliverableEvent): StrandlineError {
   const alternative =
     event.id === event.position
-      ? 'Without an id, a retry cannot find a corrected row. To replace it, write the event again, delete the row, and run strandline dead-letters skip.'
-      : 'You may also correct the row itself first. To give it up, run strandline dead-letters skip.';
-  return event.undeliverable(`\n${RETRY} ${alternative}`, 'No handler was given it.');
+      ? 'Without an id, a retry cannot find a corrected row. To replace it, write the event again, delete the row, and skip the dead letter.'
+      : 'You may also correct the row itself first.';
+  return event.undeliverable(
+    `\nThen retry the dead letter, which maps it again. ${alternative}`,
+    'No handler was given it.',
+  );
 }

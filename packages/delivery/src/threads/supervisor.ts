@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import { warning, type Logger } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { threadEndedError, threadModuleError } from '../support/errors.js';
 import { withResolvers, type PromiseWithResolvers } from '../support/promises.js';
@@ -183,8 +183,10 @@ export class Supervisor {
     this.#setState('backoff');
     const delay = this.#backoff.next();
     const { begun, exitCode } = end;
+    const cause = why === 'not-loaded' ? threadModuleError('', end) : threadEndedError({ ...end, why });
     log.warn(
       {
+        ...warning(cause.code, cause),
         thread: number,
         why,
         exitCode,

@@ -1,4 +1,5 @@
 import {
+  remedyOf,
   StrandlineError,
   withoutCredentials,
   type HistoryStore,
@@ -200,5 +201,7 @@ export interface PruneSurvey {
 
 function errorSummary(error: unknown): NonNullable<PruneStatus['error']> {
   const message = withoutCredentials(error instanceof Error ? error.message : String(error));
-  return { code: error instanceof StrandlineError ? String(error.code) : null, message };
+  if (!(error instanceof StrandlineError)) return { code: null, message };
+  const code = String(error.code);
+  return { code, message: error.message, causeCode: error.causeCode ?? code, ...remedyOf(error) };
 }

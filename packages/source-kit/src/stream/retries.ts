@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { StrandlineError, type Logger, type SourceStatus } from '@strandline/core';
+import { remedyOf, StrandlineError, type Logger, type SourceStatus } from '@strandline/core';
 import type { ReaderConfig } from '../options/reader-options.js';
 
 /** Milliseconds before opening starts over. */
@@ -31,7 +31,7 @@ export class Reconnector {
   #connectedAt = 0;
   #count = 0;
   #isActive = false;
-  #code: string | undefined;
+  #failure: Pick<SourceStatus, 'failure' | 'failureRemedy'> = {};
 
   constructor(options: ReconnectorOptions) {
     this.#options = options;
@@ -41,8 +41,8 @@ export class Reconnector {
     return this.#isActive;
   }
 
-  get status(): Pick<SourceStatus, 'reconnects' | 'failure'> {
-    return { reconnects: this.#count, ...(this.#code !== undefined && { failure: this.#code }) };
+  get status(): Pick<SourceStatus, 'reconnects' | 'failure' | 'failureRemedy'> {
+    return { reconnects: this.#count, ...this.#failure };
   }
 
   delivered(): void {
@@ -57,7 +57,7 @@ export class Reconnector {
     for (let error = failure; ;) {
       const explained = await this.#options.explain(error);
       if (!(explained instanceof StrandlineError && explained.transient)) throw explained;
-      this.#code = String(explained.code);
+      this.#failure = { failure: String(explained.code), failureRemedy: remedyOf(explained) };
       const longest = Math.min(delays.maxDelay, delays.initialDelay * 2 ** this.#attempt);
       const delay = longest * (0.5 + Math.random() / 2);
       const reason = error instanceof Error ? error.message : String(error);
@@ -69,7 +69,7 @@ export class Reconnector {
         this.#connectedAt = performance.now();
         this.#count += 1;
         this.#isActive = false;
-        this.#code = undefined;
+        this.#failure = {};
         return connected;
       } catch (next) {
         if (closing.aborted) return null;

@@ -1,4 +1,4 @@
-import { bytesText, durationText } from '@strandline/core';
+import { advise, bytesText, durationText, strandline } from '@strandline/core';
 import type { BookmarkClient, BookmarkView } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
@@ -126,6 +126,6 @@ function noBookmark(pipeline: string, name: string): CliError {
   return new CliError(
     'CLI_NOTHING_FOUND',
     `Pipeline ${pipeline} has no bookmark named ${printable(name)}.`,
-    'List the bookmarks with: strandline bookmark list',
+    advise`For the names, see ${strandline('bookmark', 'list')}.`,
   );
 }

@@ -1,19 +1,24 @@
 import { hostname, userInfo } from 'node:os';
+import { advise, question, strandline } from '@strandline/core';
 import {
+  commandsFor,
+  deadLettersCommand,
   KeyExplainer,
+  releaseCommand,
   shortKey,
   splitHolds,
-  type ControlClient,
+  startOrAbandon,
   type CommandOptions,
+  type ControlClient,
 } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
-import type { CommandContext, Invocation } from '../../command-kit/runner.js';
-import { commandsFor, waitText } from '../../output/key-wait.js';
+import type { CommandContext } from '../../command-kit/runner.js';
+import { waitText } from '../../output/key-wait.js';
 import { written, type Streams } from '../../output/streams.js';
-import { amount, json, printable, orderText } from '../../output/text.js';
+import { amount, commandHint, json, orderText, printable } from '../../output/text.js';
 
-export type ControlContext = CommandContext<ControlClient> & Invocation;
+export type ControlContext = CommandContext<ControlClient>;
 
 export interface AttributionOptions extends PipelineOptions {
   readonly by?: string;
@@ -93,17 +98,21 @@ async function notHeldError(
     replay === undefined
       ? [
           `${name} is not held.`,
-          'List held keys with strandline keys list. To release a parked key, use strandline dead-letters retry.',
+          question(
+            'Is the key parked, or is its name wrong?',
+            ['it is parked', advise`run ${deadLettersCommand('retry', key)}.`],
+            ['its name is wrong', advise`list the held keys with ${strandline('keys', 'list')}.`],
+          ),
         ]
       : [
           `${name} is held by the replay ${replay}, and by no operator.`,
-          `Let the replay finish, or abandon it with: strandline keys release replay:${replay}`,
+          startOrAbandon(advise`run ${releaseCommand(`replay:${replay}`)}`, false),
         ];
   return new CliError('CLI_NOTHING_FOUND', problem, remedy);
 }
 
 export async function list(
-  { pipeline, client, streams, flagsFor }: ControlContext,
+  { pipeline, client, streams }: ControlContext,
   options: PipelineOptions,
 ): Promise<void> {
   const controls = await client.controls();
@@ -112,7 +121,7 @@ export async function list(
   const { operators, replays } = splitHolds(whole);
   const explainer = new KeyExplainer(
     { controls, details: null, stored: null, isStopped: false, now: Date.now() },
-    commandsFor(flagsFor(pipeline)),
+    commandsFor(pipeline),
   );
   const explained = (key: string | null): string => {
     const wait = explainer.of(key ?? '');
@@ -129,7 +138,7 @@ export async function list(
     ...(paused === null ? [] : [`Pipeline ${pipeline} was paused ${orderText(paused)}\n`]),
     ...[...new Set([...operators, ...shown].map(({ key }) => key))].map(explained),
     omitted === 0 ? '' : `Replays hold ${amount(omitted, 'further key')}, which --json lists.\n`,
-    `${pipeline}: ${amount(held.length, 'held key')}. For other stuck keys, see strandline status.`,
+    `${pipeline}: ${amount(held.length, 'held key')}. For other stuck keys, see ${commandHint(pipeline, 'status')}.`,
   ].join('');
   await answer(streams, options, { pipeline, paused, held }, text);
 }

@@ -3,7 +3,7 @@ import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { written } from '../../output/streams.js';
-import { amount, json } from '../../output/text.js';
+import { amount, commandHint, json } from '../../output/text.js';
 
 const HELP = `
 Parked keys are released, halted keys get a full set of attempts, keys in backoff run at once, and an open circuit breaker
@@ -29,7 +29,9 @@ export function addRetryAll(program: Command, runner: CommandRunner): void {
           options.json === true ? json({ pipeline: name, parked, live, complete }) : text,
         );
         if (!complete)
-          streams.stderr.write('A process with failing keys did not reply. See strandline status.\n');
+          streams.stderr.write(
+            `A process with failing keys did not reply. See ${commandHint(name, 'status')}.\n`,
+          );
         return complete ? exitCodes.stopped : exitCodes.fault;
       }),
     );

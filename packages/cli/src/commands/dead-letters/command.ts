@@ -49,7 +49,7 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
             `Pipeline ${pipeline.name} has no groups, or its config imports an older release. Nothing was changed.`,
             'Select the dead letters with --key.',
           );
-        const explain = explainKeys(pipeline, context.flagsFor(pipeline.name));
+        const explain = explainKeys(pipeline);
         await command({ ...context, explain }, await withFullKey(pipeline, options));
       },
     );

@@ -1,4 +1,4 @@
-import type { FailureHistory } from '@strandline/core';
+import { advise, strandline, type FailureHistory } from '@strandline/core';
 import { errorText, letterRecord, shortKey, type LetterRecord } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
@@ -17,7 +17,7 @@ export async function show(
     throw new CliError(
       'CLI_NOTHING_FOUND',
       `No dead letter has the number ${id}.`,
-      'List the numbers with strandline dead-letters list. Handled and discarded ones are deleted after a while.',
+      advise`List the numbers with ${strandline('dead-letters', 'list')}. Handled and discarded ones are deleted after a while.`,
     );
   }
   const letter = letterRecord(found);

@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import { shortKey } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
@@ -43,7 +44,7 @@ function noDeadLetter(subject: string): CliError {
   return new CliError(
     'CLI_NOTHING_FOUND',
     `${subject.charAt(0).toUpperCase()}${subject.slice(1)} has no matching dead letter. Nothing was changed.`,
-    'List the keys with strandline dead-letters list. Events that are still in memory are not dead letters yet; strandline status shows those.',
+    advise`List the keys with ${strandline('dead-letters', 'list')}. Events that are still in memory are not dead letters yet; ${strandline('status')} shows those.`,
   );
 }
 

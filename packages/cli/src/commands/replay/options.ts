@@ -1,5 +1,6 @@
 import { readThrown } from '@strandline/core';
 import { readTextFile, refuseInvalidText } from '@strandline/core/files';
+import { currentInvocation } from '@strandline/core/remedy';
 import { shellWord, type LogTarget, type Pipeline, type RebuildOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
 import { withFullKey, type PipelineOptions } from '../../command-kit/options.js';
@@ -119,7 +120,8 @@ export function commandOf(options: AnyCommandOptions): string {
     ['--yes', yes],
   ];
   return [
-    from === undefined ? 'strandline rebuild' : 'strandline replay',
+    currentInvocation().program,
+    from === undefined ? 'rebuild' : 'replay',
     ...values.flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${quoted(value)}`])),
     ...flags.flatMap(([name, is]) => (is === true ? [name] : [])),
   ].join(' ');

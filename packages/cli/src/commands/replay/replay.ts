@@ -3,7 +3,7 @@ import type { Pipeline, Replay, ReplayOptions, ReplaySummary } from '@strandline
 import { confirm } from '../../command-kit/confirm.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
-import { json } from '../../output/text.js';
+import { commandHint, json } from '../../output/text.js';
 import {
   commandOf,
   selectionOf,
@@ -158,7 +158,7 @@ function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): vo
   // A dry run saves no progress to resume from.
   if (options.dryRun === true) return;
   stderr.write(
-    'While an unfinished replay holds keys, their live events wait. strandline keys list shows its holds.\n',
+    `While an unfinished replay holds keys, their live events wait. ${commandHint(options.pipeline, 'keys', 'list')} shows its holds.\n`,
   );
   stderr.write(`The replay is not finished. To resume it, run:\n  ${commandOf(options)}\n`);
 }

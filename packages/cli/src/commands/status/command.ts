@@ -2,7 +2,7 @@ import type { Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
-import type { CommandContext, CommandRunner, Invocation } from '../../command-kit/runner.js';
+import type { CommandContext, CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
@@ -40,18 +40,16 @@ export function addStatus(program: Command, runner: CommandRunner): void {
 async function status(
   pipelines: readonly Pipeline[],
   options: StatusOptions,
-  { streams: { stdout }, flagsFor }: CommandContext<unknown> & Invocation,
+  { streams: { stdout } }: CommandContext<unknown>,
 ): Promise<ExitCode> {
   const isTerminal = stdout.isTTY === true;
   const colors = colorsFor(stdout);
   const refresh = (): Promise<StatusReport[]> =>
-    Promise.all(
-      pipelines.map(async (pipeline) => reportOf(await collectState(pipeline), flagsFor(pipeline.name))),
-    );
+    Promise.all(pipelines.map(async (pipeline) => reportOf(await collectState(pipeline))));
   const text = (reports: readonly StatusReport[]): string =>
     options.json === true
       ? json({ pipelines: reports })
-      : reports.map((report) => statusText(report, colors, flagsFor(report.pipeline))).join('\n');
+      : reports.map((report) => statusText(report, colors)).join('\n');
 
   let reports: StatusReport[];
   if (options.watch === true) {

@@ -10,7 +10,7 @@ import {
 } from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
 import { waitText } from '../../output/key-wait.js';
-import { amount, printable, table, visible } from '../../output/text.js';
+import { amount, commandHint, printable, printableLines, table, visible } from '../../output/text.js';
 import type { StatusReport } from '../../inspect/report.js';
 import { partitionsText } from '../../inspect/store-facts.js';
 
@@ -33,7 +33,7 @@ const PRUNING: Readonly<Record<string, string>> = {
   failed: 'will retry in the next round',
 };
 
-export function statusText(report: StatusReport, colors: Ansis, flags = ''): string {
+export function statusText(report: StatusReport, colors: Ansis): string {
   const { pipeline, owners, standbys, others, bookmarks, stuckKeys, problemDetails } = report;
   const details = detailsOf(report);
   const facts: (readonly [string, string])[] = [
@@ -61,8 +61,9 @@ export function statusText(report: StatusReport, colors: Ansis, flags = ''): str
     ...groupsOf(details),
     ...(details === null ? [] : busyKeys(details)),
     ...section('held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
+    ...section('to resume pruning', pruneRemedyOf(details), (line) => [line]),
     ...stuckKeys.map((one) => waitText(one, '  ')),
-    ...moreKeys(report, flags),
+    ...moreKeys(report),
     ...rootCausesOf(problemDetails, details).flatMap((problem) => problemLines(problem, colors)),
   ].join('');
 }
@@ -244,6 +245,11 @@ function pruneOf(details: InstanceDetails | null): (readonly [string, string])[]
   return [['prune', text]];
 }
 
+function pruneRemedyOf(details: InstanceDetails | null): string[] {
+  const remedy = details?.prune?.error?.remedy;
+  return remedy === undefined ? [] : printableLines(remedy);
+}
+
 /**
  * In an outage every key is slow and has a backlog, so these lists would only name its victims. While the SQL store is
  * away, the report has no names.
@@ -263,27 +269,26 @@ function busyKeys({ turns, hot, partial, outageError }: InstanceDetails): string
 }
 
 /** Each list of the report ends at ten keys. The problems have the true numbers. */
-function moreKeys({ stuckKeys, heldKeys, parkedKeys }: StatusReport, flags: string): string[] {
+function moreKeys({ pipeline, stuckKeys, heldKeys, parkedKeys }: StatusReport): string[] {
   const more = (count: number, state: string, command: string): string[] => {
     const rest = count - stuckKeys.filter((one) => one.state === state).length;
     return count > LISTED_KEYS && rest > 0
-      ? [`  (and ${amount(rest, `more ${state} key`)}: ${command}${flags})\n`]
+      ? [`  (and ${amount(rest, `more ${state} key`)}: ${commandHint(pipeline, command, 'list')})\n`]
       : [];
   };
-  return [
-    ...more(parkedKeys ?? 0, 'parked', 'strandline dead-letters list'),
-    ...more(heldKeys?.count ?? 0, 'held', 'strandline keys list'),
-  ];
+  return [...more(parkedKeys ?? 0, 'parked', 'dead-letters'), ...more(heldKeys?.count ?? 0, 'held', 'keys')];
 }
 
 /** A rate limit or a mistake is no reason to exit with 1, but it is the reason why nothing arrives. */
 function problemLines({ code, severity, message, action, error }: RootCause, colors: Ansis): string[] {
   if (severity === 'info' && !['THROTTLED', 'GROUPS_THROTTLED', 'MISTAKE'].includes(code)) return [];
-  const lines = [message.replace(/\.$/, ''), ...(error === null ? [] : [`Cause: ${error}`]), action].map(
-    printable,
-  );
+  // The message of another problem can name a key, whose line feed must not begin a line.
+  const isOfError = code === 'FAILED' || code === 'QUERY_FAILED';
+  const what = printableLines((isOfError ? message : printable(message)).replace(/\.$/, ''));
+  const cause = error === null ? [] : [`Cause: ${printable(error)}`];
+  const lines = [...what, ...cause, ...printableLines(action)];
   return [
-    `  ${severity === 'info' ? ' ' : colors.red('!')} ${lines.join(error === null ? '. ' : '\n    ')}\n`,
+    `  ${severity === 'info' ? ' ' : colors.red('!')} ${lines.join(lines.length === 2 ? '. ' : '\n    ')}\n`,
   ];
 }
 

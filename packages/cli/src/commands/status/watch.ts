@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
 import { writtenToReader, type Output } from '../../output/streams.js';
 import type { StatusReport } from '../../inspect/report.js';
+import { fitted } from './fit.js';
 
 /** Milliseconds between refreshes. */
 const REFRESH_INTERVAL = 1_000;
@@ -9,7 +10,7 @@ const REFRESH_INTERVAL = 1_000;
 interface Display {
   /** Resolves with false if the reader has closed the pipe. */
   show(text: string, reports: readonly StatusReport[]): Promise<boolean>;
-  /** Leaves the last frame on the screen. */
+  /** Leaves the last status on the screen, whole. */
   done(): void;
 }
 
@@ -21,21 +22,20 @@ export function createDisplay(output: Output, redraws: boolean): Display {
 function terminalDisplay(output: Output): Display {
   // An output with `isTTY` is a real terminal stream.
   const redraw = createLogUpdate(output as unknown as NodeJS.WriteStream);
+  let last = '';
   return {
     show(text) {
-      redraw(firstLines(text, output.rows ?? Infinity));
+      last = text;
+      redraw(fitted(text, output.rows ?? Infinity, output.columns ?? Infinity));
       return Promise.resolve(true);
     },
     done: () => {
+      // A frame may lack lines, and has line breaks where the terminal would wrap, also inside a command.
+      redraw.clear();
       redraw.done();
+      output.write(last);
     },
   };
-}
-
-/** Cuts the text to the terminal's height. Otherwise the first lines, which name the owner, would scroll away. */
-function firstLines(text: string, rows: number): string {
-  const lines = text.trimEnd().split('\n');
-  return lines.length < rows ? lines.join('\n') : [...lines.slice(0, Math.max(1, rows - 2)), '…'].join('\n');
 }
 
 function appendingDisplay(output: Output): Display {
@@ -67,7 +67,7 @@ const TIME_FIELDS = new Set([
 
 function withoutTime(report: StatusReport): unknown {
   // Messages contain durations.
-  const problemDetails = report.problemDetails.map(({ code, severity }) => [code, severity]);
+  const problemDetails = report.problemDetails.map(({ code, severity, action }) => [code, severity, action]);
   return JSON.parse(
     JSON.stringify({ ...report, problemDetails }, (name, value: unknown) =>
       TIME_FIELDS.has(name) ? undefined : value,

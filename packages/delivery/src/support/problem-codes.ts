@@ -1,4 +1,4 @@
-import type { RemedyCommand } from '@strandline/core';
+import { advise, strandline, type RemedyCommand, type RemedyLike } from '@strandline/core';
 
 /** `critical` fails `/healthz`. `warning` sets its `degraded`. Both make `strandline status` exit with 1; `info` does not. */
 export type Severity = 'critical' | 'warning' | 'info';
@@ -33,12 +33,15 @@ export const NO_ACTION_HERE = 'No action needed here';
 export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
 /** An inbox's pool is the application's, and never reads its credentials again. */
 export const RESTART_FOR_PASSWORD = 'If its pool has an old password, restart the process';
-/** For a source that does not answer, as opposed to one that refuses. */
-export const AWAITS_SOURCE = `${NO_ACTION_HERE}: delivery resumes by itself when the outage ends. If every server is up, run strandline doctor`;
+export const AWAITS_OUTAGE = `${NO_ACTION_HERE}: delivery resumes by itself when the outage ends`;
 
 const NO_ACTION = 'No action needed';
-const RETRY_ALL = 'Fix the cause. For keys that do not resume by themselves, run strandline retry-all';
-const DOCTOR = 'Run strandline doctor';
+const DOCTOR = strandline('doctor');
+const KEYS_LIST = strandline('keys', 'list');
+const RETRY_ALL = advise`Fix the cause. For keys that do not resume by themselves, run ${strandline('retry-all')}`;
+
+/** For a source that does not answer, as opposed to one that refuses. */
+export const AWAITS_SOURCE = advise`${AWAITS_OUTAGE}. If every server is up, run ${DOCTOR}`;
 
 /**
  * Each code's highest severity, its condition in Markdown, and its usual action. docs/reference/problems.md is generated
@@ -47,7 +50,7 @@ const DOCTOR = 'Run strandline doctor';
 export const PROBLEMS = {
   FAILED: [
     'critical',
-    'The pipeline stopped with an error.',
+    "The pipeline stopped with an error. The action is that error's remedy, if the process could report it.",
     'Follow the remedy in its log, then restart it',
   ],
   NOT_RUNNING: [
@@ -57,8 +60,8 @@ export const PROBLEMS = {
   ],
   REOPENING: [
     'critical',
-    'The process lost ownership, cannot open the pipeline, or keeps starting over.',
-    'If this lasts, run strandline doctor',
+    "The process lost ownership, cannot open the pipeline, or keeps starting over. If a server answers with an error, the action is that error's remedy.",
+    advise`If this lasts, run ${DOCTOR}`,
   ],
   REPAIRING: [
     'critical',
@@ -67,7 +70,7 @@ export const PROBLEMS = {
   ],
   SOURCE_UNREACHABLE: [
     'critical',
-    'The source is reconnecting. If its server answers with an error, the message has the code, and the advice differs.',
+    "The source is reconnecting. If its server answers with an error, the action is that error's remedy.",
     AWAITS_SOURCE,
   ],
   SOURCE_READ_ONLY: [
@@ -83,7 +86,7 @@ export const PROBLEMS = {
   SOURCE_WITHHOLDING: [
     'critical',
     'Postgres waits for a standby: `synchronized_standby_slots` lists a slot without a reader, or `synchronous_standby_names` has `*` and no standby is connected. Or its WAL sender is busy, but silent for longer than `silenceTimeout`: a large transaction passes by itself, and a session that blocks the sender must be ended.',
-    'Start a missing standby, or run strandline doctor for the setting to correct. For a silent WAL sender, see its wait_event in pg_stat_activity',
+    advise`Start a missing standby, or run ${DOCTOR} for the setting to correct. For a silent WAL sender, see its wait_event in pg_stat_activity`,
   ],
   BREAKER_OPEN: [
     'critical',
@@ -108,7 +111,7 @@ export const PROBLEMS = {
   NO_OWNER: [
     'critical',
     'No process holds the pipeline or reports that it does. Only in `status` and the console.',
-    'Start it with strandline run',
+    advise`Start it with ${strandline('run')}`,
   ],
   OWNER_NOT_REPORTING: [
     'critical',
@@ -122,8 +125,8 @@ export const PROBLEMS = {
   ],
   QUERY_FAILED: [
     'warning',
-    'The command cannot query a store or the source. Only in `status` and the console.',
-    DOCTOR,
+    "The command cannot query a store or the source. The action is the error's remedy, if it has one. Only in `status` and the console.",
+    advise`Run ${DOCTOR}`,
   ],
   REPORT_UNREADABLE: [
     'warning',
@@ -133,7 +136,7 @@ export const PROBLEMS = {
   SOURCE_UNSAFE: [
     'warning',
     'Events arrive through a pooler or a replica that reorders commits, or the address of the source or the SQL store is balanced over several servers.',
-    DOCTOR,
+    advise`Run ${DOCTOR}`,
   ],
   INBOX_UNAVAILABLE: [
     'warning',
@@ -150,11 +153,11 @@ export const PROBLEMS = {
     'Groups that do not fail have had no handler slot, or no connection for an inbox, for 10 seconds, while calls of other groups fail or take over 5 seconds. Or waiting groups fill the window, and cannot overflow.',
     'If it outlasts their first timeouts, shorten the timeout of the calls, set groups.concurrency, or raise concurrency and the pool size of any inbox',
   ],
-  PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
+  PAUSED: ['warning', 'An operator paused the pipeline.', advise`To resume it, run ${strandline('resume')}`],
   REPLAY_HOLD: [
     'warning',
     'A replay holds live events. Health reports the hold of a single key as `KEYS_HELD`.',
-    'If it has stopped, start it again. To find its hold and abandon it, see strandline keys list',
+    advise`If it has stopped, start it again. For its hold and how to abandon it, see ${KEYS_LIST}`,
   ],
   CATCHING_UP: [
     'warning',
@@ -164,7 +167,7 @@ export const PROBLEMS = {
   KEYS_HELD: [
     'warning',
     'Keys are held. Health counts only those with events.',
-    'For who holds each key and how to release it, see strandline keys list',
+    advise`For who holds each key and how to release it, see ${KEYS_LIST}`,
   ],
   KEYS_PARKED: [
     'warning',
@@ -185,13 +188,13 @@ export const PROBLEMS = {
   DEAD_LETTERS_FULL: [
     'warning',
     'Keys have reached `parking.limits`, and hold back the offset.',
-    'Fix the cause, then run strandline retry-all. Or discard dead letters, or raise parking.limits',
+    advise`Fix the cause, then run ${strandline('retry-all')}. To store more dead letters meanwhile, raise parking.limits`,
   ],
   DEAD_LETTERS_UNREACHABLE: ['warning', 'The owner cannot use the dead-letter table.', 'Check its database'],
   SQL_STORE_UNWRITABLE: [
     'warning',
     'A checkpoint, or three status reports in a row, did not reach the SQL store. Reports go to the offset store meanwhile, without keys and error messages.',
-    'See the error in the log, then run strandline doctor',
+    advise`See the error in the log, then run ${DOCTOR}`,
   ],
   GAP_REPAIRED: [
     'info',
@@ -221,7 +224,7 @@ export const PROBLEMS = {
     'Released or overflowing keys are being delivered from the dead-letter table.',
     NO_ACTION,
   ],
-} as const satisfies Record<string, readonly [Severity, string, string]>;
+} as const satisfies Record<string, readonly [Severity, string, RemedyLike]>;
 
 const BACKLOG: readonly ProblemCode[] = ['STALLED', 'BACKLOG_GROWING', 'READING_PAUSED', 'KEYS_CATCHING_UP'];
 const FAILURES: readonly ProblemCode[] = [...BACKLOG, 'KEYS_FAILING'];

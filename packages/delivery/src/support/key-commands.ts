@@ -1,0 +1,15 @@
+import { strandline, type Remedy } from '@strandline/core';
+import { printableKey } from './short-key.js';
+
+// In both commands, a key such as --version must not be taken for an option.
+
+/** @param key a key, or the entry of a replay's hold */
+export function releaseCommand(key: string): Remedy {
+  return strandline('keys', 'release', ...(key.startsWith('-') ? ['--'] : []), printableKey(key));
+}
+
+export function deadLettersCommand(action: 'retry' | 'skip', key: string): Remedy {
+  const state = action === 'retry' ? ['--state', 'waiting'] : [];
+  const ofKey = key.startsWith('-') ? [`--key=${printableKey(key)}`] : ['--key', printableKey(key)];
+  return strandline('dead-letters', action, ...state, ...ofKey);
+}
