@@ -134,7 +134,8 @@ export class SqlInstances implements InstanceStore {
     const at = performance.now();
     for (const [id, written] of this.#written) if (at - written.at > REMEMBERED) this.#written.delete(id);
     const last = this.#written.get(report.id);
-    const change = last === undefined ? 'other' : changeOf(last.report, report);
+    // A failure must outlast its process, and a renewed report lasts only as long as that process's heartbeat.
+    const change = last === undefined || report.state === 'failed' ? 'other' : changeOf(last.report, report);
     if (change === 'progress' && at - (last?.at ?? 0) < PROGRESS_DELAY) return;
     // After a failure it is unknown which report the store has.
     this.#written.delete(report.id);
