@@ -45,6 +45,8 @@ export class MysqlClient {
   #endpoint: Endpoint | null = null;
   readonly #listeners = new Set<(error: unknown) => void>();
   #hasState = false;
+  /** `end` was called. The socket stays open until the server has answered. */
+  #isEnding = false;
   #isInTransaction = false;
   /** Set by `connect`. */
   session!: Session;
@@ -123,6 +125,7 @@ export class MysqlClient {
 
   /** Whether it is idle, and as it was after the login, so that another user can have it. */
   get isReusable(): boolean {
+    if (this.#isEnding) return false;
     return this.#sent.size === 0 && this.#listeners.size === 0 && !this.#hasState && !this.#isInTransaction;
   }
 
@@ -223,6 +226,7 @@ export class MysqlClient {
    * connection that ends without it. A running statement is not waited for.
    */
   async end(): Promise<void> {
+    this.#isEnding = true;
     if (!this.#socket.destroyed && this.#sent.size === 0) {
       const closed = new Promise((resolve) => this.#socket.once('close', resolve));
       this.#connection.end(() => undefined);
