@@ -148,7 +148,7 @@ async function checkEnvironment(
   { signal, log }: DoctorRequest,
 ): Promise<Verdict | null> {
   const objection = (await new IdentityGuard(config, { signal, log }).objections('start')).at(-1);
-  return objection ? (objection.refuses ? fail : warn)(objection.problem, objection.remedy) : null;
+  return objection ? (objection.refuses ? fail : warn)(objection.problem, objection) : null;
 }
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
@@ -161,7 +161,7 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
     await new RepairPlan(lists, config.name, repair.plan).size(repair);
   }
   const hazard = unknownLetters(config, saved);
-  if (hazard !== null) return warn(hazard.problem, hazard.remedy);
+  if (hazard !== null) return warn(hazard.problem, hazard);
   if (owner === null) return null;
   if (former?.isUnconfirmed === true)
     return warn(
