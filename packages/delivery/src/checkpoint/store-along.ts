@@ -22,7 +22,8 @@ export function bringStoreAlong(
   former: SourceIdentity,
   neighbours: readonly string[] = [],
 ): Remedy {
-  const then = advise`Then run ${strandline('setup')} for the grants, ${AS_ADMINISTRATOR}, and ${strandline('verify', '--repair')}.`;
+  const repair = strandline('verify', '--repair');
+  const then = advise`Then run ${strandline('setup')} for the grants, ${AS_ADMINISTRATOR}, and ${repair}.`;
   const database = databaseOf(source);
   const here = database?.settings().database ?? null;
   if (environment?.isStoreImplied !== true || database?.storeSchema === undefined || here === null)
@@ -38,5 +39,7 @@ export function bringStoreAlong(
     neighbours.length === 0
       ? ''
       : `stop ${neighbours.join(' and ')} once no dead letter waits, because all that is stored here will be discarded. The next start says how to go on. Then `;
-  return advise`${before}bring the SQL store along: replace ${copy}. ${then}`;
+  // MySQL keeps the grants on a database that is dropped and created again.
+  const after = database.kind === 'postgres' ? then : advise`Then run ${repair}.`;
+  return advise`${before}bring the SQL store along: replace ${copy}. ${after}`;
 }
