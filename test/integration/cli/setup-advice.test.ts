@@ -155,7 +155,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     const from = new URL(server.url('behind')).host;
     expect(stdout).toContain(
       kind === 'postgres'
-        ? `replace the schema strandline here with a dump of that schema from the database behind at ${from}.`
+        ? `replace the schema strandline here with a dump of that schema from the database behind at ${from}, including its owners and grants.`
         : `replace the database strandline_behind here with a dump of the database strandline_behind at ${from}.`,
     );
 

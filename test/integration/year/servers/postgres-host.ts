@@ -77,16 +77,19 @@ export class PostgresHost extends DatabaseHost {
     await this.sql(undefined, endSessions(`datname = '${from}'`), `alter database ${from} rename to ${to}`);
   }
 
-  /** Owners and grants are kept on the same server. Another one may lack the roles, so the application gets everything there. */
+  /**
+   * Owners and grants are kept on the same server. Another one may lack the roles, so the application gets everything there,
+   * except for a SQL store that is brought along after the set-up.
+   */
   async restore(database: string, from: Place, contents: DumpContents): Promise<void> {
     const tools = from.host instanceof PostgresHost ? from.host : this;
-    const [file, isLocal] = [this.#folder.path('dump.sql'), from.host === this];
-    const flags = [...DUMP_FLAGS[contents], ...(isLocal ? [] : ['--no-owner', '--no-privileges'])];
+    const [file, keepsOwners] = [this.#folder.path('dump.sql'), from.host === this || contents === 'store'];
+    const flags = [...DUMP_FLAGS[contents], ...(keepsOwners ? [] : ['--no-owner', '--no-privileges'])];
     const dump = await tools.#tool('pg_dump', ...flags, from.host.adminUrl(from.database));
     // Version 16 does not know this setting of a later one's dump.
     await writeFile(
       file,
-      (isLocal ? '' : `set role ${APP.username};\n`) + dump.replace('SET transaction_timeout = 0;', ''),
+      (keepsOwners ? '' : `set role ${APP.username};\n`) + dump.replace('SET transaction_timeout = 0;', ''),
     );
     if (contents === 'store') await this.sql(database, 'drop schema if exists strandline cascade');
     await tools.#tool(
