@@ -3,7 +3,7 @@ import type { Fact } from '../team/environment.js';
 
 const SAME_EVENTS: Fact[] = ['moved', 'renamed', 'restored', 'upgraded', 'failed over', 'new container'];
 
-/** An "If …" is true if one of its phrases describes something that the team has done, and false if it has only other ones. */
+/** An "If …" is true if one of its phrases describes something that the team has done. */
 export const CONDITIONS: readonly (readonly [RegExp, readonly Fact[]])[] = [
   [/\bmoved\b|\breplace[sd]\b/, SAME_EVENTS],
   [/\brenamed\b/, ['renamed']],
@@ -20,6 +20,8 @@ export const CONDITIONS: readonly (readonly [RegExp, readonly Fact[]])[] = [
 
 export const PHRASES = {
   condition: /^(?:- )?(?:Only if|If) (.*?)(?::|, (?=then|run|set|bring|stop|start|restart|correct|give))/,
+  /** The team wants every event. */
+  wish: /\bshould be delivered\b/,
   otherwise: /^(?:- )?Otherwise\b/,
   /** A sentence that goes on with the remedy of the one before it. */
   continues: /^(?:Then|Afterwards|After that|This gives up)\b/,

@@ -33,12 +33,12 @@ export function readMessage(message: string, facts: ReadonlySet<Fact>): Instruct
   return null;
 }
 
-/** The sentences of the one true answer. */
+/** The sentences of the one answer that describes what the team has done. */
 function answer(following: readonly string[], facts: ReadonlySet<Fact>): string[] | null {
   const end = following.findIndex((line) => !line.startsWith('- '));
   const answers = following.slice(0, end === -1 ? undefined : end);
   if (answers.length === 0) return null;
-  const holding = answers.filter((line) => !PHRASES.otherwise.test(line) && holds(line, facts));
+  const holding = answers.filter((line) => !PHRASES.otherwise.test(line) && holds(line, facts) === true);
   const [chosen, other] =
     holding.length > 0 ? holding : answers.filter((line) => PHRASES.otherwise.test(line));
   if (chosen === undefined || other !== undefined)
@@ -51,17 +51,23 @@ function answer(following: readonly string[], facts: ReadonlySet<Fact>): string[
 
 function firstRemedy(line: string, facts: ReadonlySet<Fact>): string[] | null {
   const sentences = sentencesOf(line);
-  const first = sentences.findIndex((sentence) => actionsOf(sentence).length > 0 && holds(sentence, facts));
-  if (first === -1) return null;
+  const first = sentences.findIndex(
+    (sentence) => actionsOf(sentence).length > 0 && holds(sentence, facts) !== false,
+  );
+  const remedy = sentences[first];
+  if (remedy === undefined) return null;
+  if (holds(remedy, facts) === null)
+    throw new Failure(CANNOT_FOLLOW, `it cannot know whether this applies: ${remedy}`);
   const end = sentences.findIndex((sentence, index) => index > first && !PHRASES.continues.test(sentence));
   return sentences.slice(first, end === -1 ? undefined : end);
 }
 
-function holds(sentence: string, facts: ReadonlySet<Fact>): boolean {
+/** Null if the operator does not recognize the condition. */
+function holds(sentence: string, facts: ReadonlySet<Fact>): boolean | null {
   const condition = PHRASES.condition.exec(sentence)?.[1];
-  if (condition === undefined) return true;
+  if (condition === undefined || PHRASES.wish.test(condition)) return true;
   const known = CONDITIONS.filter(([phrase]) => phrase.test(condition));
-  if (known.length === 0) throw new Failure(CANNOT_FOLLOW, `it cannot know whether ${condition}`);
+  if (known.length === 0) return null;
   return known.some(([, causes]) => causes.some((fact) => facts.has(fact)));
 }
 
