@@ -31,7 +31,7 @@ export const PHRASES = {
   imperative: /\b(?:[Rr]un|with)\b[^`]*`/,
   sql: /`((?:alter|create|drop|grant|rename|select|set global|set persist) [^`]+)`/gi,
   variable:
-    /\b(?:[Ss]et|[Cc]orrect|[Pp]oint|[Uu]pdate)\b[^.`]*?`?\b([A-Z]+(?:_[A-Z]+)+)\b`?(?: to `([^`]+)`)?/g,
+    /\b(?:[Ss]et|[Cc]orrect|[Pp]oint|[Uu]pdate)\b[^.`]*?`?(?<!')\b([A-Z]+(?:_[A-Z]+)+)\b`?(?: to `([^`]+)`)?/g,
   store: /\b[Bb]ring the SQL store along\b(?=.*\b(?:schema|database) `?strandline)/g,
   stop: /\b[Ss]top (?:the pipeline|its process|(?:all|every|any) (?:of its )?process)/g,
   restart: /\b[Rr]estart (?:the|its) (?:pipeline|process)/g,

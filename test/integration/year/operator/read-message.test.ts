@@ -25,6 +25,7 @@ test('without a question it takes only the first remedy', () => {
     'Run `grant usage on schema a.b to c`. Then run `strandline setup`. To skip it, run `strandline destroy`.';
   expect(actionsOf(message)).toEqual(['grant usage on schema a.b to c', 'strandline setup']);
   expect(actionsOf('Check the connection.')).toBeUndefined();
+  expect(actionsOf("set persist gtid_mode = 'OFF_PERMISSIVE';")).toBeUndefined();
 });
 
 test.each([
