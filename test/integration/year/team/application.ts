@@ -4,7 +4,7 @@ import type { Effect, Written } from '../oracle.js';
 export const KEYS = ['101', '102', '103'] as const;
 
 /** Milliseconds between two events. */
-const PACE = 500;
+const PACE = 1_000;
 
 /** Creates the outbox of docs/first-steps.md, and the handler's table. */
 export async function migrate(kind: DatabaseKind, url: string): Promise<void> {
