@@ -67,7 +67,7 @@ describe.each([
     error: Error,
     isConnecting = false,
   ): { readonly code: string; readonly transient: boolean } =>
-    explain('db', kindOf(error), error, [], isConnecting);
+    explain('db', kindOf(error), error, { ddl: [] }, isConnecting);
   const reactions = (code: Codes[number]): object => {
     const error = driverError(code);
     return {

@@ -27,6 +27,8 @@ export interface CallRecord {
   readonly outboxServer?: string | null;
   /** The `CheckpointStore.instance` of this session, and then those that this process has known before, one on each line. */
   readonly storeServers?: string | null;
+  /** The live pipeline's name, also in a replay. */
+  readonly eventsOf?: string;
   /** The pipeline has the option `groups`. */
   readonly hasGroups?: boolean;
   /** Set if the pipeline forms its calls for this inbox. */

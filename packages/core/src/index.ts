@@ -69,6 +69,7 @@ export {
   advise,
   AS_ADMINISTRATOR,
   COPY,
+  forPipeline,
   givingUp,
   joined,
   makePasteable,

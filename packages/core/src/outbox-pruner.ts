@@ -1,3 +1,4 @@
+import type { RemedyCommand } from './remedy/remedy.js';
 import type { LogReaderRequest } from './log-reader.js';
 import type { RegisteredPipeline } from './offset.js';
 import type { Position } from './position.js';
@@ -50,6 +51,8 @@ export interface HeldBack {
   /** Its position; null if that is not meaningful. */
   readonly at: Position | null;
   readonly why: string;
+  /** Present if `why` names commands. */
+  readonly commands?: readonly RemedyCommand[];
 }
 
 /** A partition that can be dropped. */

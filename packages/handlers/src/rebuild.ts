@@ -1,4 +1,11 @@
-import type { HandlerContext } from '@strandline/core';
+import {
+  advise,
+  pasteable,
+  strandline,
+  warning,
+  type HandlerContext,
+  type RemedyLike,
+} from '@strandline/core';
 
 export type ReplayContext = Partial<Pick<HandlerContext, 'replay' | 'replayRun'>>;
 
@@ -35,14 +42,23 @@ export class RebuildWarnings {
       this.#warnOnce(
         ctx,
         'This replay has called onReplayStart, but its messages are not marked as a rebuild. A destination that deduplicates by idempotencyKey drops it, and its cleared keys stay empty.',
-        'Run strandline rebuild for the same keys.',
+        advise`Run ${strandline('rebuild')}. To limit it to the same keys, add this replay's options for them.`,
       );
     }
   }
 
-  #warnOnce(ctx: HandlerContext, problem: string, remedy: string): void {
+  #warnOnce(ctx: HandlerContext, problem: string, remedy: RemedyLike): void {
     if (this.#logged.has(problem)) return;
     this.#logged.add(problem);
-    ctx.log.warn({ remedy }, problem);
+    const fields = warning(
+      /**
+       * A warning: an inbox, broker or receiver may drop the events of a replay as duplicates, or apply them after newer ones. Follow its
+       * `remedy`.
+       */
+      'REPLAY_DESTINATION',
+      remedy,
+    );
+    // In a replay, `ctx.pipeline` is the replay's name.
+    ctx.log.warn(pasteable(fields, ctx.replayRun?.rebuilds ?? undefined), problem);
   }
 }

@@ -103,7 +103,7 @@ describe('whether a pipeline has settled everything before the end', () => {
     const offset = { identity: { ...identity, server: B }, watermark: at(WHOLE, `${B}:2`, `${B}:1`, B) };
     const now = point(`${A}:1-12`);
     expect(notSettled(now, offset, onMysql, now, false)).toBeNull();
-    expect(notSettled(now, offset, onMysql, now, true)).toMatch(
+    expect(notSettled(now, offset, onMysql, now, true).remedy).toMatch(
       /another replication topology.*verify --repair/,
     );
   });

@@ -1,4 +1,5 @@
-import type { Logger } from '@strandline/core';
+import { logWarning } from './replay/replay-warning.js';
+import { makePasteable, warning, type Logger } from '@strandline/core';
 import {
   inOperation,
   openHandlers,
@@ -61,7 +62,15 @@ export class Replays {
       (await this.#start(request, true)).finished.then(
         ({ incompleteKeys = [] }) => {
           for (const { key, reason } of incompleteKeys)
-            log.warn({ replay: request.name, key, reason }, 'The history of this key is incomplete.');
+            log.warn(
+              {
+                replay: request.name,
+                key,
+                reason,
+                ...warning('REPLAY_INCOMPLETE', 'Correct what the reason names, and rebuild the key.'),
+              },
+              'The history of this key is incomplete.',
+            );
         },
         () => undefined,
       );
@@ -127,6 +136,7 @@ export class Replays {
       return replay;
     } catch (error) {
       forget();
+      makePasteable(error, this.#config.name);
       throw this.#isClosing() ? this.#closed() : error;
     }
   }
@@ -178,7 +188,7 @@ export class Replays {
     await this.#live.checkIdentity(request.dryRun);
     if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
     const warnings = warningsOf(request, this.#config);
-    for (const warning of warnings) log.warn({}, warning);
+    for (const one of warnings) logWarning(log, one);
     const replay = {
       config: this.#configFor(request, log, ended),
       live: this.#live,

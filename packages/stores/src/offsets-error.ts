@@ -1,4 +1,11 @@
-import { StrandlineError, type ErrorDetails } from '@strandline/core';
+import {
+  advise,
+  strandline,
+  StrandlineError,
+  type ErrorDetails,
+  type Remedy,
+  type RemedyLike,
+} from '@strandline/core';
 
 /** The error codes of the offset stores. The first two are transient. */
 export type OffsetsErrorCode =
@@ -24,7 +31,7 @@ const transientCodes: ReadonlySet<OffsetsErrorCode> = new Set(['OFFSETS_UNAVAILA
 export class OffsetsError extends StrandlineError<OffsetsErrorCode> {
   override readonly name = 'OffsetsError';
 
-  constructor(code: OffsetsErrorCode, problem: string, remedy: string, details: ErrorDetails = {}) {
+  constructor(code: OffsetsErrorCode, problem: string, remedy: RemedyLike, details: ErrorDetails = {}) {
     super(code, problem, remedy, { transient: transientCodes.has(code), ...details });
   }
 }
@@ -43,3 +50,6 @@ export function checkName(pipeline: string): void {
     'Give the pipeline another name.',
   );
 }
+
+/** What follows the deletion of a damaged offset. Only the operator knows up to where the events were handled. */
+export const AFTER_DELETING: Remedy = advise`A pipeline with a SQL store then continues from its checkpoint. For any other, set the offset to a point in the range that ${strandline('offsets', 'show')} prints.`;

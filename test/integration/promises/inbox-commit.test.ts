@@ -106,7 +106,7 @@ describe.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
       await Promise.all([1, 2, 3].map(() => handle(event, context({ log }))));
       expect(await db.counter('sum')).toBe(11);
       expect(JSON.stringify(log.lines).match(/two steps/g)).toHaveLength(1);
-      expect(log.count('writesAtCommit: false')).toBe(1);
+      expect(log.count('so on MySQL it commits in two steps')).toBe(1);
     });
 
     test("with an enclosed connection, it does not warn, and the driver's methods stay as they are", async () => {

@@ -51,7 +51,7 @@ describe.each(['startFrom', 'snapshot'] as const)('a pipeline with an inbox and 
     await using app = await project(start);
     const built = async (): Promise<unknown[]> =>
       (await app.sql('select id from built order by k, n')).map(({ id }) => id);
-    const warnings = (): number => app.log.count('strandline rebuild');
+    const warnings = (): number => app.log.count('an emptied table is not filled again');
     const deliver = async (id: number): Promise<void> => {
       await app.start();
       await app.insert([id], 'a');

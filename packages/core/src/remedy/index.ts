@@ -2,6 +2,7 @@ export { shellWord, type Program } from './command-text.js';
 export {
   amendInvocation,
   currentInvocation,
+  forPipeline,
   makePasteable,
   pasteable,
   setInvocation,

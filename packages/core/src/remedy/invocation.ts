@@ -1,5 +1,5 @@
 import { commandText, PROGRAMS, type Program } from './command-text.js';
-import type { RemedyCommand } from './remedy.js';
+import { remedyOf, type Remedy, type RemedyCommand } from './remedy.js';
 
 /** How the operator has called the command, and so how a printed command reaches the same config and environment. */
 export interface Invocation {
@@ -62,6 +62,11 @@ export function pasteable<Holder extends { readonly commands?: readonly RemedyCo
   };
 }
 
+/** For advice about another pipeline than the one at fault. Its commands name that one, so they never get this one's name. */
+export function forPipeline(remedy: Remedy, pipeline: string): Remedy {
+  return pasteable(remedyOf(remedy), pipeline, EMBEDDED);
+}
+
 /** Like `pasteable`, but in place, so that the error keeps its class. Anything without commands is left alone. */
 export function makePasteable(error: unknown, pipeline: string | undefined): void {
   if (!(error instanceof Error)) return;
@@ -78,7 +83,8 @@ function withFlags(
   pipeline: string | undefined,
   { config, dotenv, hasSeveral, hasOneDatabase }: Invocation,
 ): readonly string[] {
-  if (args[0] === 'init') return args;
+  // These load no config.
+  if (args[0] === 'init' || args[0] === 'health') return args;
   // What follows `--` is no option, such as a key that begins with a hyphen.
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const options = args.slice(0, end);

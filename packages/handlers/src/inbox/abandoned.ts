@@ -1,4 +1,4 @@
-import { inboxWait, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { inboxWait, warning, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { pause, withDeadline, within } from '@strandline/core/timing';
 import type { AbortWatch } from './abort-watch.js';
 import { nameOf } from './allowances.js';
@@ -19,7 +19,8 @@ const LATER = 500;
 const MAX_EVENTS = 10_000;
 
 const STILL_OPEN =
-  'A transaction that the inbox has given up is still open on the server, and its events wait for it. They go on when its statement ends. ' +
+  'A transaction that the inbox has given up is still open on the server, and its events wait for it. They go on when its statement ends.';
+const FREE_CONNECTION =
   'To end such a statement, the inbox needs a free connection: with an ORM, check the option connections.';
 
 export interface Abandoned {
@@ -112,9 +113,9 @@ class Watch {
   }
 
   deferral({ log }: HandlerContext): Error {
-    if (!this.#hasWarned) log.warn({}, STILL_OPEN);
+    if (!this.#hasWarned) log.warn(warning('INBOX_POOL_EXHAUSTED', FREE_CONNECTION), STILL_OPEN);
     this.#hasWarned = true;
-    return inboxWait(LATER, new Error(STILL_OPEN));
+    return inboxWait(LATER, new Error(`${STILL_OPEN} ${FREE_CONNECTION}`));
   }
 
   /** Without an answer, the word of the pool or ORM counts. An event then meets the failure itself. */

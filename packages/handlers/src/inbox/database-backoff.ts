@@ -1,4 +1,4 @@
-import { inboxWait, type DeferError, type HandlerContext } from '@strandline/core';
+import { inboxWait, warning, type DeferError, type HandlerContext } from '@strandline/core';
 import { isContention, isRefusedLogin, mayPass, messageOf, type SqlErrorKind } from '@strandline/sql';
 import { errorKind } from './driver-errors.js';
 
@@ -40,7 +40,11 @@ export class DatabaseBackoff {
     const state = stateOf(errorKind(cause));
     if (this.#refusals === 0 || state !== this.#state)
       ctx.log.warn(
-        { reason: messageOf(cause) },
+        {
+          reason: messageOf(cause),
+          ...(isRefusedLogin(errorKind(cause)) &&
+            warning('INBOX_CONFIG', "If the password has changed, give the inbox's pool the new one.")),
+        },
         `The database of the inbox ${state}. Events wait until its pool reaches a writable server.`,
       );
     this.#state = state;

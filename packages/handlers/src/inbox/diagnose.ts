@@ -76,7 +76,7 @@ const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
     check: 'inbox-driver',
     why: 'A statement that the driver sends on another connection commits without the record of its event.',
     judge: ({ usesPostgresJs3 }: InboxFacts): Verdict | null =>
-      usesPostgresJs3 === true ? warn(POSTGRES_JS_3.found, POSTGRES_JS_3.remedy) : null,
+      usesPostgresJs3 === true ? warn(POSTGRES_JS_3.problem, POSTGRES_JS_3.remedy) : null,
   },
 ];
 

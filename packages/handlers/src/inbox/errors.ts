@@ -95,9 +95,11 @@ export function givenBatchError(): InboxError {
 }
 
 /** `setup` reaches only the outbox's database. */
-export function setUpOr(byHand: string): Remedy {
+function setUpOr(byHand: string): Remedy {
   return advise`${RUN_SETUP} If the inbox is not in the database of an outbox, ${byHand}`;
 }
+
+export const MISSING_GRANTS: Remedy = setUpOr('grant its user select, insert and delete on the table.');
 
 /** @param ddl the statements that create the table */
 export function missingTableError(problem: string, ddl: readonly string[], cause?: unknown): InboxError {

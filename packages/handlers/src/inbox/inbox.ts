@@ -1,7 +1,9 @@
 import {
+  advise,
   callRecordOf,
   makePasteable,
   pasteable,
+  strandline,
   warning,
   type HandlerContext,
   type OutboxEvent,
@@ -20,7 +22,7 @@ import {
 import { DatabaseBackoff } from './database-backoff.js';
 import { digestsOf, sortedDistinct } from './digests.js';
 import { errorKind } from './driver-errors.js';
-import { InboxEndedError, poolExhaustedError, setUpOr } from './errors.js';
+import { InboxEndedError, MISSING_GRANTS, poolExhaustedError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { isRefusedCommit } from './postgres-guard.js';
@@ -240,7 +242,7 @@ export class Inbox<Tx> {
     }
     turn.leaveMore(size);
     const error = poolExhaustedError();
-    ctx.log.warn({ code: error.code, connections: size, waiting }, error.message);
+    ctx.log.warn({ ...warning(error.code, error), connections: size, waiting }, error.message);
     return error;
   }
 
@@ -271,9 +273,8 @@ export class Inbox<Tx> {
   #warnOfGrants(error: unknown, { log }: HandlerContext): void {
     if (this.#hasWarnedOfGrants) return;
     this.#hasWarnedOfGrants = true;
-    const remedy = setUpOr('grant its user select, insert and delete on the table.');
     log.warn(
-      { reason: messageOf(error), ...pasteable(warning('INBOX_SCHEMA', remedy), undefined) },
+      { reason: messageOf(error), ...pasteable(warning('INBOX_SCHEMA', MISSING_GRANTS), undefined) },
       'The inbox may not use its table, so every event fails.',
     );
   }
@@ -319,8 +320,15 @@ export class Inbox<Tx> {
     if (existing.length === 0 && !records.hasRepeats) return { fresh: events, passed, unrecordFrom };
     const onDoubt = ({ table, id }: OutboxEvent): void => {
       ctx.log.warn(
-        { table, id },
-        "Skipped an event that is newer than an earlier release's record of its id. Either the inbox's clock is behind, or the ids have started over: then rebuild the event's key.",
+        {
+          table,
+          id,
+          ...warning(
+            'INBOX_CONFIG',
+            "If the ids have started over, rebuild the event's key. Otherwise correct the clock of the inbox's server.",
+          ),
+        },
+        "Skipped an event that is newer than an earlier release's record of its id. Either the inbox's clock is behind, or the ids have started over.",
       );
     };
     const fresh = unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
@@ -337,9 +345,10 @@ export class Inbox<Tx> {
     const run = ctx.replayRun ?? null;
     if (this.#name === null || run === null || run.isRebuild === true || this.#warnedRunId === run.id) return;
     this.#warnedRunId = run.id;
+    const remedy = advise`To apply them again, run ${strandline('rebuild')}, with this replay's options for the handler and the keys.`;
     ctx.log.warn(
-      { inbox: this.#name },
-      'This inbox has a name, so the replay skips events that it has recorded. To apply them again, use strandline rebuild.',
+      { inbox: this.#name, ...pasteable(warning('REPLAY_DESTINATION', remedy), callRecordOf(ctx)?.eventsOf) },
+      'This inbox has a name, so the replay skips events that it has recorded.',
     );
   }
 

@@ -1,3 +1,4 @@
+import type { Hazard } from '@strandline/core';
 import type { Found, Records } from './database.js';
 import { twoTablesError } from './errors.js';
 import { inboxGrants } from './needs.js';
@@ -11,7 +12,7 @@ export interface OrmDialect {
   readonly kind: 'postgres' | 'mysql';
   readonly table: TableDialect;
   /** Logged once, at the first event. */
-  readonly warning?: string;
+  readonly warning?: Hazard;
   schemas(sql: Sql, table: TableName): Promise<Schemas>;
   move(from: TableName, to: TableName): string;
   session(transaction: OrmTransaction<unknown>, table: string): OrmSession;

@@ -12,10 +12,13 @@ import type { Sql } from './sql.js';
 
 const IN_TRANSACTION = 1568;
 
-const TWO_STEPS =
-  "The inbox does not recognize this adapter's transaction, so on MySQL it commits in two steps. A failure or crash between them stops the event with INBOX_ENDED. " +
-  "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property. " +
-  'Or, if the adapter writes nothing between the end of work() and its COMMIT, add writesAtCommit: false to it.';
+const TWO_STEPS = {
+  problem:
+    "The inbox does not recognize this adapter's transaction, so on MySQL it commits in two steps. A failure or crash between them stops the event with INBOX_ENDED.",
+  remedy:
+    "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property. " +
+    'Or, if the adapter writes nothing between the end of work() and its COMMIT, add writesAtCommit: false to it.',
+};
 
 export function isInMysqlTransaction(sql: Sql): Promise<boolean> {
   return sql('SET TRANSACTION READ WRITE').then(

@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import { warning, type Hazard, type Logger } from '@strandline/core';
 import type { Library } from './adapter.js';
 import type { Database, InboxConnection, Records } from './database.js';
 import { configError } from './errors.js';
@@ -23,7 +23,7 @@ export class OrmDatabase<Tx> implements Database<Tx> {
   /** Of an adapter, this is known only after its first transaction. */
   usesPostgresJs3 = false;
   /** Those that have not been logged yet. */
-  readonly #warnings = new Set<string>();
+  readonly #warnings = new Set<Hazard>();
   readonly #library: Library<Tx>;
   readonly #options: ValidOptions;
   readonly #address: OrmAddress | null;
@@ -41,7 +41,7 @@ export class OrmDatabase<Tx> implements Database<Tx> {
   /** Called at the pipeline's start, and by each event, because a wrapper around the inbox hides the start from it. */
   readonly warn = ({ log }: { readonly log: Logger }): void => {
     if (this.#warnings.size === 0) return;
-    for (const warning of this.#warnings) log.warn({}, warning);
+    for (const hazard of this.#warnings) log.warn(warning('INBOX_CONFIG', hazard), hazard.problem);
     this.#warnings.clear();
   };
 
@@ -103,7 +103,7 @@ export class OrmDatabase<Tx> implements Database<Tx> {
   #checkDriver(clientOrTx: unknown): void {
     if (this.usesPostgresJs3 || !usesPostgresJs3(clientOrTx)) return;
     this.usesPostgresJs3 = true;
-    this.#warnings.add(`${POSTGRES_JS_3.found}. ${POSTGRES_JS_3.remedy}`);
+    this.#warnings.add(POSTGRES_JS_3);
   }
 
   /** Also tries the adapter. One whose statements miss its transaction would commit records without their effects. */

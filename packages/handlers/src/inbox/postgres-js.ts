@@ -1,7 +1,7 @@
 import { has } from './pools.js';
 
 export const POSTGRES_JS_3 = {
-  found:
+  problem:
     "The inbox's client uses Postgres.js 3, which can apply an effect twice, or end the process, if it loses the connection of a transaction",
   remedy: 'Upgrade the package postgres to version 4, or use the driver pg.',
 };

@@ -1,4 +1,6 @@
-import type { HandlerContext } from '@strandline/core';
+import { MISSING_GRANTS } from './errors.js';
+import { errorKind } from './driver-errors.js';
+import { pasteable, warning, type HandlerContext } from '@strandline/core';
 import type { InboxConnection } from './database.js';
 
 /** Milliseconds between checks for expired records. */
@@ -38,7 +40,12 @@ export class Pruner {
     try {
       deleted = await connection.prune({ inbox, settledBefore, keep: this.#keep, limit });
     } catch (error) {
-      ctx.log.warn({ reason: String(error) }, 'Cannot delete expired inbox records; will try again later.');
+      const grants =
+        errorKind(error) === 'privilege' && pasteable(warning('INBOX_SCHEMA', MISSING_GRANTS), undefined);
+      ctx.log.warn(
+        { reason: String(error), ...grants },
+        'Cannot delete expired inbox records; will try again later.',
+      );
       throw error;
     } finally {
       // After a full chunk, the next handler call continues.

@@ -1,4 +1,4 @@
-import { callRecordOf, type HandlerContext } from '@strandline/core';
+import { callRecordOf, warning, type HandlerContext } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import type { EventEmitter } from 'node:events';
 import { SIDE_TIMEOUT, sideTimedOut, type PooledConnection } from './database.js';
@@ -100,8 +100,14 @@ export class ServerWatch {
     if (session.server === null && server !== null && this.isApartFromStore(ctx, server)) {
       session.server = CHANGED;
       ctx.log.warn(
-        { inbox: server },
-        'The inbox and the SQL store were on one server, and only one of them has followed a failover. Events wait until both addresses lead to the primary. If they were separated on purpose, restart the process.',
+        {
+          inbox: server,
+          ...warning(
+            'INBOX_SERVER_CHANGED',
+            'Make both addresses lead to the primary. If they were separated on purpose, restart the process.',
+          ),
+        },
+        'The inbox and the SQL store were on one server, and only one of them has followed a failover. Events wait until both addresses lead to the primary.',
       );
     }
     const first = (session.server ??= server);
@@ -109,7 +115,14 @@ export class ServerWatch {
     if (server === null || server === first) return;
     session.server = CHANGED;
     ctx.log.warn(
-      { before: first, now: server },
+      {
+        before: first,
+        now: server,
+        ...warning(
+          'INBOX_SERVER_CHANGED',
+          'If the inbox is on another server than deadLetters, and that has lost commits, replay from before the failover.',
+        ),
+      },
       'The database of the inbox has failed over or restarted. Recent effects may have been lost, unless the inbox is on ' +
         'the server of deadLetters: only then does the pipeline deliver their events again.',
     );

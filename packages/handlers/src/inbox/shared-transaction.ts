@@ -1,6 +1,6 @@
-import type { HandlerContext, OutboxEvent, SharedCall } from '@strandline/core';
+import { pasteable, type HandlerContext, type OutboxEvent, type SharedCall } from '@strandline/core';
 import type { OpenTransaction } from './database.js';
-import { InboxEndedError } from './errors.js';
+import { InboxEndedError, MISSING_GRANTS } from './errors.js';
 import { isRefusedCommit } from './postgres-guard.js';
 import { timeLimits, type Pace } from './shared-pace.js';
 
@@ -33,7 +33,7 @@ export class SharedTransaction<Tx> {
     if (!(await open.connection.share(longest))) {
       this.#pace.stopSharing();
       throw new Error(
-        'shareTransactions is off until a restart, because the user lacks DELETE on the inbox table. strandline doctor prints the grant.',
+        `shareTransactions is off until a restart, because the user lacks DELETE on the inbox table. ${pasteable(MISSING_GRANTS, undefined).remedy}`,
       );
     }
     open.abort.throwIfAborted();

@@ -3,6 +3,7 @@ import {
   DeferError,
   deferralOf,
   isInboxWait,
+  warning,
   type HandlerContext,
   type OutboxEvent,
   type SharedCall,
@@ -13,8 +14,10 @@ import type { Inbox } from './inbox.js';
 import { Pace } from './shared-pace.js';
 import { SharedTransaction, type SingleEffect } from './shared-transaction.js';
 
-const NOT_SHARED =
-  'shareTransactions has no effect here. The inbox itself must be the handler, not inside a function or route(), in a pipeline without threads or a rateLimit.';
+const NOT_SHARED = warning(
+  'INBOX_CONFIG',
+  'The inbox itself must be the handler, not inside a function or route(), in a pipeline without threads or a rateLimit.',
+);
 /** An event that is rebuilt or discarded never comes again, and would be remembered for ever. */
 const MAX_IN_DOUBT = 10_000;
 const ENDED_FOR_ALL =
@@ -52,7 +55,7 @@ export class SharingInbox<Tx> {
     }
     if (!this.#hasWarned && record !== undefined && ctx.sessionId !== undefined) {
       this.#hasWarned = true;
-      ctx.log.warn({}, NOT_SHARED);
+      ctx.log.warn(NOT_SHARED, 'shareTransactions has no effect here.');
     }
     return null;
   }
@@ -159,7 +162,14 @@ export class SharingInbox<Tx> {
     const doubt = events.length > 1 ? new InboxEndedError(error, ENDED_FOR_ALL) : error;
     for (const event of events) this.#inDoubt.set(nameOf(event, ctx), doubt);
     for (const oldest of [...this.#inDoubt.keys()].slice(0, -MAX_IN_DOUBT)) this.#inDoubt.delete(oldest);
-    if (doubt !== error) ctx.log.error({ code: doubt.code, ids: events.map(({ id }) => id) }, doubt.message);
+    if (doubt !== error)
+      ctx.log.error(
+        {
+          ...warning(doubt.code, "Correct the effect, and rebuild these events' keys before you retry them."),
+          ids: events.map(({ id }) => id),
+        },
+        doubt.message,
+      );
   }
 
   #doubtOf(event: OutboxEvent, ctx: HandlerContext): InboxEndedError | undefined {

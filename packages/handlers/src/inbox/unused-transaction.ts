@@ -1,4 +1,4 @@
-import { callRecordOf, type CallRecord, type HandlerContext } from '@strandline/core';
+import { callRecordOf, warning, type CallRecord, type HandlerContext } from '@strandline/core';
 import { beforeCall } from './before-call.js';
 import { watchUse, type UseWatch } from './transaction-use.js';
 
@@ -6,7 +6,8 @@ const EFFECTS = 100;
 
 const SENT_NOTHING =
   `The first ${String(EFFECTS)} effects of this inbox have sent nothing through its transaction. ` +
-  'A query on the client, a pool or an injected repository commits by itself, and a retry repeats it. ' +
+  'A query on the client, a pool or an injected repository commits by itself, and a retry repeats it.';
+const USE_TX =
   'Run every query on tx, or use the adapter for your library in docs/guides/orms.md. Ignore this if those events needed no SQL.';
 
 /**
@@ -40,7 +41,7 @@ export function warningIfUnused<Tx, Input, Context extends HandlerContext>(
       if (hasUsed()) isUsed = true;
       running -= 1;
       // A slow effect may still send its first statement after a hundred quick ones have ended.
-      if (!isUsed && left <= 0 && running === 0) ctx.log.warn({}, SENT_NOTHING);
+      if (!isUsed && left <= 0 && running === 0) ctx.log.warn(warning('INBOX_CONFIG', USE_TX), SENT_NOTHING);
     }
   };
   return (tx, input, ctx) => {

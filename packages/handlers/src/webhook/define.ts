@@ -1,5 +1,6 @@
 import {
   eventsIn,
+  warning,
   type HandlerContext,
   type HandlerParts,
   type Logger,
@@ -82,7 +83,7 @@ function lifecycleOf(valid: ValidOptions, sender: Sender): WebhookParts {
     open: (request) => {
       if (notice !== null && !WARNED.has(request.log)) {
         WARNED.add(request.log);
-        request.log.warn({ remedy: notice.remedy }, notice.problem);
+        request.log.warn(warning('WEBHOOK_CONFIG', notice.remedy), notice.problem);
       }
       notice = null;
       return sender.open();

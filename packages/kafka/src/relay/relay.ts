@@ -2,6 +2,7 @@ import {
   callRecordOf,
   isKnownOutage,
   originalOf,
+  warning,
   type BatchContext,
   type HandlerContext,
   type HandlerParts,
@@ -60,7 +61,10 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     if (replayRun?.isRebuild === true && !hasWarned) {
       hasWarned = true;
       ctx.log.warn(
-        { remedy: "Have onReplayStart delete the consumer's records of those ids too, and rebuild again." },
+        warning(
+          'REPLAY_DESTINATION',
+          "Have onReplayStart delete the consumer's records of those ids too, and rebuild again.",
+        ),
         'This rebuild only reaches Kafka. A consumer that deduplicates by the header id drops it, and its cleared keys stay empty.',
       );
     }

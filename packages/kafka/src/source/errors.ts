@@ -11,8 +11,8 @@ export type KafkaSourceErrorCode =
   /** The topic was recreated, or the offset belongs to another cluster. Correct the brokers or topic, or run `strandline offsets reset`. */
   | 'KAFKA_OFFSET_FOREIGN'
   /**
-   * Records were deleted before they were handled. Raise the topic's retention, republish them, and run
-   * `strandline offsets set earliest`.
+   * Records were deleted before they were handled. Raise the topic's retention, republish them, and set the offset
+   * as the message describes.
    */
   | 'KAFKA_HISTORY_GONE'
   /**

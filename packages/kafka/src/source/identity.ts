@@ -1,4 +1,4 @@
-import type { Offset, SourceIdentity } from '@strandline/core';
+import { advise, givingUp, question, strandline, type Offset, type SourceIdentity } from '@strandline/core';
 import { KafkaSourceError } from './errors.js';
 
 /** Identifies a partition's log. The topic id distinguishes a recreated topic from the original. */
@@ -26,7 +26,10 @@ export function topicReplaced(topic: string): KafkaSourceError {
   return new KafkaSourceError(
     'KAFKA_OFFSET_FOREIGN',
     `The topic ${topic} was deleted and recreated, and the saved offsets belong to the old topic.`,
-    'Its unhandled records are lost. To read the new topic from the beginning, run `strandline offsets reset`.',
+    givingUp(
+      advise`Run ${strandline('offsets', 'reset')}, and the pipeline reads the new topic as at its first start.`,
+      'the unhandled records of the old topic',
+    ),
   );
 }
 
@@ -35,6 +38,13 @@ function anotherLog(topic: string, differs: readonly string[]): KafkaSourceError
   return new KafkaSourceError(
     'KAFKA_OFFSET_FOREIGN',
     `The saved offset does not belong to the topic ${topic} on this cluster (different: ${differs.join(', ')}).`,
-    'Correct the brokers or the topic. To switch to this topic, run `strandline offsets reset`.',
+    question(
+      'Is the pipeline meant to switch to this topic?',
+      ['it is not', 'correct the brokers or the topic.'],
+      [
+        'it is',
+        givingUp(advise`run ${strandline('offsets', 'reset')}.`, 'the unhandled records of the former topic'),
+      ],
+    ),
   );
 }

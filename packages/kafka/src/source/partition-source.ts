@@ -161,7 +161,7 @@ export class PartitionSource implements Source {
   /** Throws if `next` is outside the log. */
   async #check(next: number): Promise<void> {
     const { topic, config } = this.#context;
-    const reason = await whyUnreadable(topic, config.topic, this.#partition, next);
+    const reason = await whyUnreadable(topic, config.topic, this.#partition, next, true);
     if (reason !== null) throw reason;
   }
 }

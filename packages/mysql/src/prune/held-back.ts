@@ -1,8 +1,12 @@
 import {
+  advise,
+  givingUp,
   relationToOutbox,
+  strandline,
   type Offset,
   type Position,
   type Relation,
+  type RemedyLike,
   type SourceIdentity,
 } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
@@ -50,7 +54,7 @@ export function notSettled(
   here: OutboxIdentity,
   now: LogPoint,
   named: boolean,
-): string | null {
+): RemedyLike | null {
   const position = parseLogPosition(watermark);
   if (position === null) return 'its start snapshot is not finished';
   const settled = settledBy(position);
@@ -68,10 +72,10 @@ export function notSettled(
   return `it has not reached ${end.at.file}:${String(end.at.offset)} yet`;
 }
 
-const FOREIGN =
-  'its offset belongs to another replication topology: ' +
-  'this server has executed none of its transactions. If it reads this outbox, ' +
-  'point it at this server and run strandline verify --repair for it, or retire it with strandline destroy';
+const FOREIGN = givingUp(
+  advise`its offset belongs to another replication topology: this server has executed none of its transactions. If it reads this outbox, point it at this server and run ${strandline('verify', '--repair')}. If it is retired, run ${strandline('destroy')}, with a config that defines it.`,
+  'its undelivered events and dead letters',
+);
 const AHEAD =
   'its offset is past the end of the binlog, so it belongs to another server or predates a binlog reset';
 

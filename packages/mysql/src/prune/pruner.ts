@@ -1,14 +1,16 @@
-import type {
-  HeldBack,
-  Offset,
-  OldPartition,
-  OutboxPruner,
-  Position,
-  PrunerRequest,
-  RegisteredPipeline,
-  Relation,
-  ServerLoad,
-  SourceIdentity,
+import {
+  remedyOf,
+  type HeldBack,
+  type Offset,
+  type OldPartition,
+  type OutboxPruner,
+  type Position,
+  type PrunerRequest,
+  type RegisteredPipeline,
+  type Relation,
+  type RemedyLike,
+  type ServerLoad,
+  type SourceIdentity,
 } from '@strandline/core';
 import {
   combinePruning,
@@ -146,7 +148,9 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
         relation === 'unknown'
           ? 'its offset does not name its table'
           : await this.#whyHeld(wanted, offset, now, named.includes(pipeline));
-      if (why !== null) heldBack.push({ who: `pipeline ${pipeline}`, at: offset.watermark, why });
+      if (why === null) continue;
+      const { remedy, ...commands } = remedyOf(why);
+      heldBack.push({ who: `pipeline ${pipeline}`, at: offset.watermark, why: remedy, ...commands });
     }
     return heldBack;
   }
@@ -167,18 +171,23 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     return Promise.resolve();
   }
 
-  async #whyHeld(end: LogPoint, saved: Offset, now: LogPoint, named: boolean): Promise<string | null> {
+  async #whyHeld(end: LogPoint, saved: Offset, now: LogPoint, named: boolean): Promise<RemedyLike | null> {
     try {
       const { watermark } = await resumePoint(this.#options, saved);
       return await this.#notSettled(end, { ...saved, watermark }, now, named);
     } catch (error) {
       if (error instanceof MysqlSourceError && (!error.transient || error.code === 'MYSQL_POSITION_AHEAD'))
-        return `${error.code}: ${error.message}`;
+        return { ...remedyOf(error), remedy: `${error.code}: ${error.message}` };
       throw error;
     }
   }
 
-  async #notSettled(end: LogPoint, offset: Offset, now: LogPoint, named: boolean): Promise<string | null> {
+  async #notSettled(
+    end: LogPoint,
+    offset: Offset,
+    now: LogPoint,
+    named: boolean,
+  ): Promise<RemedyLike | null> {
     const why = notSettled(end, offset, this.#identity, now, named);
     if (why !== null) {
       this.#begun.clear();

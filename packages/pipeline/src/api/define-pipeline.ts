@@ -1,5 +1,6 @@
 import {
   inboxNeedsOf,
+  warning,
   type Bookmark,
   type DiagnosisRequest,
   type Finding,
@@ -173,7 +174,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
   #warnOfPruning(): void {
     if (this.#hasWarnedOfPruning || !rebuildsNeedRows(this.#config)) return;
     this.#hasWarnedOfPruning = true;
-    this.log.warn({ remedy: PRUNED_REBUILDS.remedy }, PRUNED_REBUILDS.problem);
+    this.log.warn(warning('PIPELINE_CONFIG', PRUNED_REBUILDS), PRUNED_REBUILDS.problem);
   }
 
   destroy(options: DestroyOptions = {}): Promise<readonly DestroyItem[]> {
@@ -221,7 +222,10 @@ class PipelineFacade extends LivePipeline implements Pipeline {
 
   protected override starting(): void {
     if (this.#config.onGap === 'repair' && this.#config.history === undefined)
-      this.log.warn({}, "onGap: 'repair' has no effect without history: a gap will stop the pipeline");
+      this.log.warn(
+        warning('PIPELINE_CONFIG', 'Add history: {} beside deadLetters, or remove onGap.'),
+        "onGap: 'repair' has no effect without history: a gap will stop the pipeline",
+      );
     if (this.#config.prune !== undefined) this.#warnOfPruning();
     this.#replays.recover();
   }

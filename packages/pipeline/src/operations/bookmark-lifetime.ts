@@ -1,7 +1,11 @@
 import {
+  advise,
   durationText,
   findingsOf,
+  joined,
   pass,
+  question,
+  strandline,
   warn,
   type Bookmark,
   type Check,
@@ -78,11 +82,22 @@ const CHECKS: readonly Check<BookmarkFacts>[] = [
       const found = `a new bookmark stays usable ${durationOf(facts)}`;
       const gone = facts.bookmarks.filter(({ reachable }) => reachable === false).map(({ name }) => name);
       if (gone.length > 0) {
-        const longer =
-          facts.history === undefined ? TURN_ON : 'Raise history.retention to keep new ones longer.';
+        const named = gone.slice(0, 10);
+        const deletions = joined(
+          named.map((name) =>
+            strandline('bookmark', 'delete', ...(name.startsWith('-') ? ['--'] : []), name),
+          ),
+          ', ',
+        );
         return warn(
-          `${found}; no longer usable: ${gone.slice(0, 10).join(', ')}`,
-          `If the log has a gap or the server was replaced, run strandline verify --repair first. Otherwise remove each with strandline bookmark delete <name>. ${longer}`,
+          `${found}; no longer usable: ${named.join(', ')}`,
+          facts.history === undefined
+            ? advise`Run ${deletions}. ${TURN_ON}`
+            : question(
+                'Does the log have a gap, or was the server replaced?',
+                ['so', advise`run ${strandline('verify', '--repair')}.`],
+                ['not', advise`run ${deletions}. Raise history.retention to keep new ones longer.`],
+              ),
         );
       }
       const [first] = facts.bookmarks

@@ -1,4 +1,4 @@
-import type { Bookmark, Finding, IdListStore, LogState } from '@strandline/core';
+import { warning, type Bookmark, type Finding, type IdListStore, type LogState } from '@strandline/core';
 import {
   errorFields,
   isDiscarded,
@@ -106,7 +106,14 @@ export class BookmarkOperations implements BookmarkClient {
       if (lists !== undefined) await saveBacklog(config, lists, bookmark, at, signal);
     } catch (error) {
       log.warn(
-        { bookmark: bookmark.name, err: errorFields(error) },
+        {
+          bookmark: bookmark.name,
+          err: errorFields(error),
+          ...warning(
+            'REPLAY_INCOMPLETE',
+            'Note the keys that are held, retrying or parked now, and name them in a file if you rebuild from this bookmark.',
+          ),
+        },
         'The bookmark was created, but the unhandled events could not be noted. The keys changed since it may lack those that are now held, retrying or parked.',
       );
     }

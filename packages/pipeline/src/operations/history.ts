@@ -1,4 +1,13 @@
-import type { HistoryEntry, DeadLetter, DeadLetterState, OutboxEvent, Position } from '@strandline/core';
+import {
+  advise,
+  strandline,
+  type DeadLetter,
+  type DeadLetterState,
+  type HistoryEntry,
+  type OutboxEvent,
+  type Position,
+  type RemedyLike,
+} from '@strandline/core';
 import {
   discardedAmong,
   identifyLetter,
@@ -82,10 +91,10 @@ const querySchema = z.strictObject({
 const SEARCHED_FOR_PAYLOAD = 1_000;
 
 const KEEP_PAYLOADS = 'To keep the payloads of later events, set history: { payloads: true }.';
-const MISSING: Readonly<Record<MissingContent, readonly [problem: string, remedy: string]>> = {
+const MISSING: Readonly<Record<MissingContent, readonly [problem: string, remedy: RemedyLike]>> = {
   deleted: ['The outbox no longer has the row of that event.', KEEP_PAYLOADS],
   changed: ['The row of that event has changed since it was read.', KEEP_PAYLOADS],
-  unreadable: ['The row of that event cannot be read.', 'Run strandline doctor.'],
+  unreadable: ['The row of that event cannot be read.', advise`Run ${strandline('doctor')}.`],
 };
 
 const STATES: Readonly<Record<DeadLetterState, RecordedEvent['state']>> = {

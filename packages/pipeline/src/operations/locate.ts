@@ -1,4 +1,12 @@
-import type { LogReaderRequest, LogState, Position, SourceIdentity } from '@strandline/core';
+import {
+  advise,
+  strandline,
+  type LogReaderRequest,
+  type LogState,
+  type Position,
+  type RemedyLike,
+  type SourceIdentity,
+} from '@strandline/core';
 import { PipelineError, repairOf, type OperationsContext } from '@strandline/delivery';
 import { checkTarget, requireTime, resolveTarget, TIME_EXAMPLES, type LogTarget } from '@strandline/recovery';
 
@@ -79,7 +87,7 @@ function earliest({ earliest: position, head }: LogState): Position {
   throw unreachable(
     head,
     'is the end of the log, and no earlier position can be read',
-    'Run strandline doctor to check the server.',
+    advise`Run ${strandline('doctor')} to check the server.`,
   );
 }
 
@@ -87,7 +95,7 @@ function opening({ name, signal, log }: Omit<OperationsContext, 'source'>): Omit
   return { pipeline: name, signal, log };
 }
 
-function unreachable(position: Position, problem: string, remedy: string): Error {
+function unreachable(position: Position, problem: string, remedy: RemedyLike): Error {
   return new PipelineError('PIPELINE_POSITION', `The position ${position} ${problem}.`, remedy, { position });
 }
 

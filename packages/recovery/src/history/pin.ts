@@ -75,6 +75,22 @@ export async function isPinned(
   return pins.some((holder) => holder !== HELD) || hasReplayHolds(controls, pipeline);
 }
 
+/** The replays that pin the history, as far as they can be named: a pin has only a hash, so the name must be the default or hold keys. */
+export async function pinningReplays(
+  store: HistoryStore,
+  pipeline: string,
+  controls?: ControlStore,
+): Promise<string[]> {
+  const usual = `${pipeline}-replay`;
+  const isUsual =
+    (await store.holders?.(pipeline))?.some((holder) => holder.startsWith(prefixOf(usual))) === true;
+  const names = new Set(isUsual ? [usual] : []);
+  if (controls !== undefined)
+    for (const name of [pipeline, pipeline + NAMED_HANDLERS])
+      for (const { replay } of replayHolds(await controls.load(name))) names.add(replay);
+  return [...names];
+}
+
 /** Announces a deletion of outbox rows to the replays of these pipelines. `work` must look for pins before it deletes. */
 export async function whileDeleting<T>(
   store: HistoryStore,

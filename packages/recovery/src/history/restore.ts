@@ -1,11 +1,14 @@
 import {
+  advise,
   isUndeliverable,
   NO_COLUMNS,
   restoreEvent,
+  strandline,
   type EventContent,
   type HistoryEntry,
   type LogReaderRequest,
   type OutboxEvent,
+  type Remedy,
 } from '@strandline/core';
 import {
   currentRows,
@@ -23,8 +26,7 @@ import {
 import { contentOf, wasUndeliverable, withAccepted } from './entries.js';
 
 /** The advice for a row that does not have its checksum. */
-export const REFORMATTED =
-  "If only the payload column's type has changed, as from json to jsonb, run strandline verify --accept-reformatted and try again.";
+export const REFORMATTED: Remedy = advise`If only the payload column's type has changed, as from json to jsonb, run ${strandline('verify', '--accept-reformatted')} and try again.`;
 
 const NO_CONTENT: EventContent = {
   type: null,

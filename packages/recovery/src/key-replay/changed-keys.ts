@@ -1,4 +1,4 @@
-import type { LogReader, LogStart, Position } from '@strandline/core';
+import { warning, type LogReader, type LogStart, type Position } from '@strandline/core';
 import { isLogPosition, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
 import { Restorer } from '../history/restore.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
@@ -14,8 +14,8 @@ import { timelinePosition } from '../replay/replay-start.js';
 import type { Backlog } from './backlog.js';
 
 const NOT_NOTED =
-  'Nothing records which keys were held, retrying or parked at that time, so such a key may be missed unless it has a later event. ' +
-  'Name those keys in a file. A bookmark that is created before a deploy records them.';
+  'Nothing records which keys were held, retrying or parked at that time, so such a key may be missed unless it has a later event.';
+const NAME_THEM = 'Name those keys in a file. A bookmark that is created before a deploy records them.';
 
 /** A point in the commits, and the earlier events that were not handled by then. */
 export interface ChangePoint {
@@ -33,7 +33,11 @@ export async function* changedKeys(
   omissions: Omissions,
 ): AsyncGenerator<readonly string[]> {
   const { request } = timeline;
-  if (point.backlog.since !== null) request.opening.log.warn({ since: point.backlog.since }, NOT_NOTED);
+  if (point.backlog.since !== null)
+    request.opening.log.warn(
+      { since: point.backlog.since, ...warning('REPLAY_INCOMPLETE', NAME_THEM) },
+      NOT_NOTED,
+    );
   try {
     yield* keysAfter(timeline, point, omissions, null);
   } catch (error) {
@@ -66,7 +70,7 @@ async function* keysAfter(
   for (const omission of await uncheckedAmong(timeline, stretches)) omissions.judge(omission);
   for (const stretch of stretches) {
     if (stretch.step !== null) yield* inHistory(timeline, stretch);
-    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions.mode));
+    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions));
   }
 }
 

@@ -1,4 +1,5 @@
-import type { Offset, OffsetSeed, Position } from '@strandline/core';
+import { releaseOf, splitAdvice } from '../replay/advice.js';
+import { advise, joined, type Offset, type OffsetSeed, type Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, isRetryable, PipelineError, type AnyHandler } from '@strandline/delivery';
 import { DryRunWork } from '../replay/dry-run-work.js';
@@ -154,20 +155,24 @@ export class KeyGroup implements Unit {
   #report(key: string, reason: string, isLeftOut: boolean): void {
     const { request, plan, inherited } = this.#options;
     if (isLeftOut) this.#wanted.delete(key);
-    if (isLeftOut && inherited.has(key) && isStrict(request.mode))
+    if (isLeftOut && inherited.has(key) && isStrict(request.mode)) {
+      const { problem, advice } = splitAdvice(reason, { replay: request.name, key });
+      const giveUp = request.isLive
+        ? advise`run ${releaseOf(request.name)}.`
+        : 'use another name (--as) from now on.';
       this.#stuck.set(
         key,
         new PipelineError(
           'REPLAY_INCOMPLETE',
-          `The replay ${request.name} cannot finish one of its keys, which stays held. ${reason} ${HALF_REBUILT}`,
-          'Restore what the key lacks, and run strandline rebuild --restart with the same keys and name. To give the key up as it is, ' +
-            (request.isLive
-              ? 'see strandline keys list, then strandline keys release.'
-              : 'use another name (--as) from now on.'),
+          `The replay ${request.name} cannot finish one of its keys, which stays held. ${problem} ${HALF_REBUILT}`,
+          joined([
+            advise`Restore what the key lacks, and repeat this command with --restart. To leave the unfinished keys as they are, ${giveUp}`,
+            advice,
+          ]),
           { key },
         ),
       );
-    else plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
+    } else plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
   }
 
   get #selection(): EventSelection {

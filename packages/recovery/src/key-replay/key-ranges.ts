@@ -1,3 +1,4 @@
+import { lastResort, sentenceFrom } from '../replay/advice.js';
 import type { LogReader, OutboxEvent, Position } from '@strandline/core';
 import {
   decodePosition,
@@ -8,7 +9,7 @@ import {
   type PipelineError,
 } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
-import { isMissing, LAST_RESORT, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
+import { isMissing, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
 import { isStrict } from '../replay/mode.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
 import { isEvent, referencesAt } from '../replay/range-start.js';
@@ -81,11 +82,14 @@ export class KeyRanges {
 
   /** Why the key is incomplete, as far as that is known before its range is opened. */
   problemOf(key: string): string | null {
-    const { mode, allowIncomplete } = this.#replay.request;
+    const { mode, name, allowIncomplete } = this.#replay.request;
     const known = this.#omissionsOf(key).filter((omission) => isMissing(omission, mode));
     if (known.length === 0) return null;
     if (known.every(({ cause }) => cause === 'rows left out')) return HAS_OLDER_ROWS;
-    return [...known.map(sentenceOf), ...(isStrict(mode) && !allowIncomplete ? [LAST_RESORT] : [])].join(' ');
+    return [
+      ...known.map(sentenceOf),
+      ...(isStrict(mode) && !allowIncomplete ? [lastResort(name).remedy] : []),
+    ].join(' ');
   }
 
   /** Up to the present end of the log. Without `allowIncomplete`, the caller must leave out the incomplete keys. */
@@ -96,7 +100,7 @@ export class KeyRanges {
     const { config, request } = this.#replay;
     const state = await config.source.inspect(this.#timeline.request.opening);
     const onIncomplete = (key: string, error: PipelineError): boolean => {
-      if (!incomplete.has(key)) incomplete.set(key, problemOf(error));
+      if (!incomplete.has(key)) incomplete.set(key, sentenceFrom(error, key));
       return request.allowIncomplete;
     };
     const hasRows = request.fromTable && keys.some((key) => this.#olderIds.has(key));
@@ -112,12 +116,12 @@ export class KeyRanges {
     keys: readonly string[],
     incomplete: ReadonlyMap<string, string>,
   ): AsyncGenerator<readonly OutboxEvent[]> {
-    const { allowIncomplete, mode } = this.#replay.request;
+    const { allowIncomplete } = this.#replay.request;
     for await (const { id, row } of this.#olderRows(
       keys.filter((key) => allowIncomplete || (!incomplete.has(key) && this.problemOf(key) === null)),
     )) {
       if (isEvent(row)) yield [row];
-      else if (!allowIncomplete) throw rowError(id, mode);
+      else if (!allowIncomplete) throw rowError(id, this.#replay.request);
     }
   }
 

@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
@@ -84,7 +85,7 @@ async function inheritedKeys({ live, request }: UnitsRequest, lock: NameLock): P
     throw new PipelineError(
       'REPLAY_CONFIG',
       'The keys cannot be held: logKeys keeps them out of the offset store, and the SQL store has no state tables.',
-      'Create the tables with strandline migrate, and restart the pipeline.',
+      advise`Run the SQL that ${strandline('migrate')} prints, and restart the pipeline.`,
     );
   await lock.free();
   return keysLeftHeld(live, request, (key) => key !== undefined);

@@ -1,4 +1,4 @@
-import type { IdListStore } from '@strandline/core';
+import { warning, type IdListStore } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
 import { Omissions } from '../replay/incomplete.js';
@@ -45,7 +45,7 @@ export async function openPlan(
     );
     return KeyPlan.draft(name, stored.keys, { ...stored.settings, server });
   }
-  const omissions = new Omissions(request.mode, request.allowIncomplete);
+  const omissions = new Omissions(request, request.allowIncomplete);
   const keys = await listKeys(replay, timeline, lists, omissions);
   const { position: after, isOrigin, doubt } = await firstPosition(replay, timeline);
   if (doubt !== undefined) omissions.sentences.push(doubt);
@@ -75,7 +75,10 @@ async function listKeys(
 ): Promise<string[]> {
   const { keys = 'stored' } = request;
   if (keys === 'stored') {
-    log.warn({ remedy: 'Run the original request again when this replay has ended.' }, LIST_LOST);
+    log.warn(
+      warning('REPLAY_INCOMPLETE', 'Run the original request again when this replay has ended.'),
+      LIST_LOST,
+    );
     omissions.sentences.push(LIST_LOST);
     return [];
   }

@@ -1,5 +1,6 @@
-import { movedTo, type HeldBack, type OutboxPruner, type Position } from '@strandline/core';
+import { advise, movedTo, type HeldBack, type OutboxPruner, type Position } from '@strandline/core';
 import { isSameLog, judge, RETIRE } from '@strandline/delivery';
+import { withRemedy } from './held-back.js';
 import type { KnownPipeline, PipelineRegistry } from './registry.js';
 
 type Outbox = Pick<OutboxPruner, 'relationOf' | 'outbox' | 'heldBack'>;
@@ -26,25 +27,16 @@ export async function blockers(
       isAwaited: () => awaited.includes(name),
       pruning: () => ({ outbox: pruner.outbox, isNamed: names.includes(name) }),
     });
-    for (const { problem, remedy } of objections)
-      unproven.push({
-        who: `pipeline ${name}`,
-        at: known?.offset?.watermark ?? null,
-        why: remedy === '' ? problem : `${problem}. ${remedy}`,
-      });
+    const held = { who: `pipeline ${name}`, at: known?.offset?.watermark ?? null };
+    for (const one of objections) unproven.push(withRemedy({ ...held, why: one.problem }, one, name));
   }
   const registered = found.flatMap(({ pipeline, offset }) => (offset === null ? [] : [{ pipeline, offset }]));
-  const atCheckpoint = new Set(
-    found.filter((one) => one.atCheckpoint).map(({ pipeline }) => `pipeline ${pipeline}`),
-  );
-  const behind = (await pruner.heldBack(end, registered, names)).map((held) =>
-    atCheckpoint.has(held.who)
-      ? {
-          ...held,
-          why: `${held.why}. This is its checkpoint in the SQL store. If it is stopped, start it, ${RETIRE}`,
-        }
-      : held,
-  );
+  const behind = (await pruner.heldBack(end, registered, names)).map((held) => {
+    const owner = found.find(({ pipeline }) => held.who === `pipeline ${pipeline}`);
+    if (owner === undefined) return held;
+    const remedy = advise`This is its checkpoint in the SQL store. If it is stopped, start it. ${RETIRE}`;
+    return withRemedy(held, owner.atCheckpoint ? remedy : '', owner.pipeline);
+  });
   return [...unproven, ...behind];
 }
 

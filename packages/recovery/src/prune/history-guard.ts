@@ -1,6 +1,12 @@
 import { createHash } from 'node:crypto';
+import { releaseOf } from '../replay/advice.js';
+import { withRemedy } from './held-back.js';
 import {
+  advise,
+  forPipeline,
+  joined,
   parseIdentity,
+  strandline,
   type ControlStore,
   type HeldBack,
   type HistoryState,
@@ -9,12 +15,13 @@ import {
   type OldPartition,
   type OutboxPruner,
   type RecordedId,
+  type Remedy,
   type RowKey,
   type RowScan,
   type SourceIdentity,
 } from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
-import { isPinned, whileDeleting } from '../history/pin.js';
+import { isPinned, pinningReplays, whileDeleting } from '../history/pin.js';
 import { isLogSpan } from '../history/spans.js';
 import type { GapRows } from './gap-rows.js';
 import type { PipelineRegistry } from './registry.js';
@@ -55,7 +62,7 @@ export class HistoryGuard {
   /** Pipelines that record a history that cannot be consulted from here. They keep every row. */
   #unreadable: readonly string[] = [];
   /** Pipelines whose history has a pin, and whether that has kept an old row since `refresh`. */
-  #pinned: readonly string[] = [];
+  #pinned: readonly { readonly pipeline: string; readonly replays: readonly string[] }[] = [];
   #hasKeptRows = false;
 
   constructor(options: HistoryGuardOptions) {
@@ -161,11 +168,13 @@ export class HistoryGuard {
   /** Rows within the retention are not reported: they become free by themselves. */
   heldBack(): readonly HeldBack[] {
     if (this.#hasKeptRows)
-      return this.#pinned.map((pipeline) => ({
-        who: `a replay of ${pipeline}`,
-        at: null,
-        why: whyPinned(pipeline),
-      }));
+      return this.#pinned.map(({ pipeline, replays }) =>
+        withRemedy(
+          { who: `a replay of ${pipeline}`, at: null, why: PINNED },
+          finishOrAbandon(replays),
+          pipeline,
+        ),
+      );
     const elsewhere = this.#unreadable.map((pipeline) => ({
       who: `pipeline ${pipeline}`,
       at: null,
@@ -173,17 +182,20 @@ export class HistoryGuard {
     }));
     if (this.unrecorded === 0) return elsewhere;
     const who = `the history of ${this.#recordings.map(({ pipeline }) => pipeline).join(', ')}`;
-    const why =
-      'some old rows were never recorded as read. strandline verify lists those that were missed; rows older than the history must be deleted by hand';
-    return [...elsewhere, { who, at: null, why }];
+    const lists = this.#recordings.map(({ pipeline }) => forPipeline(strandline('verify'), pipeline));
+    const remedy = advise`${joined(lists, ' or ')} lists those that were missed; rows older than the history must be deleted by hand`;
+    const held = { who, at: null, why: 'some old rows were never recorded as read' };
+    return [...elsewhere, withRemedy(held, remedy, this.#options.pipeline)];
   }
 
   async #findPins(): Promise<void> {
     const { store, controls, pipeline: own } = this.#options;
-    const pinned: string[] = [];
-    for (const { pipeline } of this.#recordings)
-      if (store && (await isPinned(store, pipeline, pipeline === own ? controls : undefined)))
-        pinned.push(pipeline);
+    const pinned = [];
+    for (const { pipeline } of this.#recordings) {
+      const holds = pipeline === own ? controls : undefined;
+      if (store && (await isPinned(store, pipeline, holds)))
+        pinned.push({ pipeline, replays: await pinningReplays(store, pipeline, holds) });
+    }
     this.#pinned = pinned;
   }
 
@@ -231,9 +243,12 @@ export class HistoryGuard {
   }
 }
 
-function whyPinned(pipeline: string): string {
-  const release = `strandline keys release replay:<name>, where the name is ${pipeline}-replay unless it was given one`;
-  return `a rebuild, replay or startFrom is running or unfinished, and may need the rows. Finish it, or abandon it with ${release}`;
+const PINNED = 'a rebuild, replay or startFrom is running or unfinished, and may need the rows';
+
+function finishOrAbandon(replays: readonly string[]): Remedy {
+  return replays.length === 0
+    ? advise`Finish it, or abandon it by releasing the key replay:NAME, with the name that --as gave it. ${strandline('keys', 'list')} shows those that hold keys.`
+    : advise`Finish it, or abandon it with ${joined(replays.map(releaseOf), ' and ')}.`;
 }
 
 /** The start of an event id from a table of `outboxes`: `schema.table:`. */

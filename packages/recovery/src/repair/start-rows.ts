@@ -1,4 +1,4 @@
-import type { HistoryEntry, Logger, OutboxEvent } from '@strandline/core';
+import { forPipeline, joined, type HistoryEntry, type Logger, type OutboxEvent } from '@strandline/core';
 import {
   PipelineError,
   repairPosition,
@@ -44,8 +44,10 @@ export async function readStartPage(
       throw new PipelineError(
         'PIPELINE_START_FROM',
         `The outbox row ${id} was ${why === 'changed' ? 'changed' : 'deleted'} before this pipeline could deliver it.`,
-        (why === 'changed' ? `${REFORMATTED} Run it for the pipeline ${start.note.pipeline}. ` : '') +
+        joined([
+          why === 'changed' ? forPipeline(REFORMATTED, start.note.pipeline) : '',
           'Restore the row. To continue without such events, set startFrom.allowIncomplete: true.',
+        ]),
         { key },
       );
     log.error({ id, key }, 'a row was deleted or changed before this pipeline could deliver it');

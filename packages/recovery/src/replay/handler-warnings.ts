@@ -1,6 +1,9 @@
 import {
+  advise,
   originalOf,
   sendsEvents,
+  strandline,
+  warning,
   type LogReader,
   type Order,
   type OutboxEvent,
@@ -10,12 +13,18 @@ import {
 import { AlreadySettled, inLog, isLogPosition, loadProgress } from '@strandline/delivery';
 import { isRebuild } from './mode.js';
 import type { OpenReplayRequest } from './open-replay.js';
+import { logWarning, textOf, type ReplayWarning } from './replay-warning.js';
 import type { Tally } from './tally.js';
 
-const WROTE_EVENTS =
-  'The handler called insertEvent, insertEvents or emitEvent while ctx.replay was true. ' +
-  'If it wrote the same follow-up events in live delivery, they now exist twice, and every later rebuild applies both. ' +
-  'Put the call under if (!ctx.replay). To undo the effect of the copies, make their handlers ignore them, and rebuild their keys.';
+const WROTE_EVENTS = {
+  problem:
+    'The handler called insertEvent, insertEvents or emitEvent while ctx.replay was true. ' +
+    'If it wrote the same follow-up events in live delivery, they now exist twice, and every later rebuild applies both.',
+  ...warning(
+    'HANDLER_FOLLOW_UP',
+    'Put the call under if (!ctx.replay). To undo the effect of the copies, make their handlers ignore them, and rebuild their keys.',
+  ),
+};
 
 interface LiveState {
   readonly hasHad: (position: Position) => boolean;
@@ -93,23 +102,24 @@ export class HandlerWarnings implements ReplayNotes {
     }
   }
 
-  #warn(kind: 'wrote events' | 'order', warning: string): void {
+  #warn(kind: 'wrote events' | 'order', found: ReplayWarning): void {
     if (this.#tally.warnings.has(kind)) return;
-    this.#tally.warnings.set(kind, warning);
-    this.#replay.log.warn({}, warning);
+    this.#tally.warnings.set(kind, textOf(found, this.#replay.config.name));
+    logWarning(this.#replay.log, found);
   }
 }
 
 /** An operator who has taken the guide's steps gets it too, and must not be sent to restore the destination again. */
-function orderWarning(paused: Order | null): string {
+function orderWarning(paused: Order | null): ReplayWarning {
   const found = 'A webhook or relay has had live events after the start of this range.';
-  const risk =
-    'destination was restored and has accepted newer events since, it applies the lost ones out of order, as in 1, 3, 2. ' +
-    'Then restore it again while the pipeline is paused (strandline pause) and no live message waits in a broker, ' +
-    'replay all that the backup lacks, and run strandline resume. See docs/guides/replay.md.';
-  if (paused === null) return `${found} If the ${risk}`;
-  return (
-    `${found} The pipeline has been paused since ${paused.at}. If the destination came back only after that, and no live message ` +
-    `waited in a broker, the order is kept: run strandline resume when the replay has completed. But if the ${risk}`
-  );
+  const [pause, resume] = [strandline('pause'), strandline('resume')];
+  const risk = advise`destination was restored and has accepted newer events since, it applies the lost ones out of order, as in 1, 3, 2. Then restore it again while the pipeline is paused (${pause}) and no live message waits in a broker, replay all that the backup lacks, and run ${resume}. See docs/guides/replay.md.`;
+  if (paused === null) return { problem: found, ...warning('REPLAY_DESTINATION', advise`If the ${risk}`) };
+  return {
+    problem: `${found} The pipeline has been paused since ${paused.at}.`,
+    ...warning(
+      'REPLAY_DESTINATION',
+      advise`If the destination came back only after that, and no live message waited in a broker, the order is kept: run ${resume} when the replay has completed. But if the ${risk}`,
+    ),
+  };
 }

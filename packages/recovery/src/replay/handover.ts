@@ -2,6 +2,7 @@ import {
   eventsIn,
   isUndeliverable,
   recordedTimeOf,
+  warning,
   type IdListStore,
   type LogReader,
   type OutboxEvent,
@@ -205,11 +206,20 @@ export class Handover {
     // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
     const endsKey = request.mode === 'strict rebuild' && isUndeliverable(event);
     if (!(request.isLive ? this.#leavable.has(event) : endsKey)) return false;
+    const isOvertaken = this.#backlog.isOvertaken(event);
     if (!this.leftKeys.has(event.key))
       log.warn(
-        { key: event.key, id: event.id },
-        this.#backlog.isOvertaken(event)
-          ? 'This parked event has failed again. If later events of its key were handled, they are rebuilt without it, and its retry follows them. Rebuild the key again to restore commit order.'
+        {
+          key: event.key,
+          id: event.id,
+          ...(isOvertaken &&
+            warning(
+              'REPLAY_FAILED',
+              'Once its retry has succeeded, rebuild the key again to restore commit order.',
+            )),
+        },
+        isOvertaken
+          ? 'This parked event has failed again. If later events of its key were handled, they are rebuilt without it, and its retry follows them.'
           : 'This key is rebuilt up to an event that the live pipeline has not handled either.',
       );
     this.leftKeys.add(event.key);

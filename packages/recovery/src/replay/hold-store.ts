@@ -1,4 +1,12 @@
-import type { Controls, HeldKey, InstanceReport, Logger, OffsetStore } from '@strandline/core';
+import {
+  advise,
+  strandline,
+  type Controls,
+  type HeldKey,
+  type InstanceReport,
+  type Logger,
+  type OffsetStore,
+} from '@strandline/core';
 import {
   editControls,
   InstanceReporter,
@@ -135,6 +143,8 @@ export async function keysLeftHeld(
   { name, mode, isLive, handlerName }: ReplayRequest,
   covers: (key: string | undefined) => boolean,
 ): Promise<Set<string>> {
+  const handler = handlerName === '' ? [] : ['--handler', handlerName];
+  const as = name === `${live.name}-replay` ? [] : ['--as', name];
   const holds = replayHolds(await live.offsets.controls.load((isLive ? live : apartFrom(live)).name)).filter(
     ({ replay }) => replay === name,
   );
@@ -144,7 +154,7 @@ export async function keysLeftHeld(
     throw new PipelineError(
       'REPLAY_UNFINISHED',
       `The unfinished replay ${name} holds other keys, which may be half rebuilt.`,
-      'Repeat its request, or rebuild all keys with strandline rebuild --restart. To run this one beside it, name it with as (--as).',
+      advise`Repeat its request, or rebuild all keys with ${strandline('rebuild', '--restart', ...handler, ...as)}. To run this one beside it, name it with as (--as).`,
     );
   return new Set(holds.flatMap(({ key }) => key ?? []));
 }

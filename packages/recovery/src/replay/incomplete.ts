@@ -1,21 +1,29 @@
-import type { HistoryEntry } from '@strandline/core';
+import { advise, joined, strandline, type HistoryEntry, type RemedyLike } from '@strandline/core';
 import { PipelineError, problemOf, recordedPosition } from '@strandline/delivery';
 import { REFORMATTED, type Unrestorable } from '../history/restore.js';
 import type { Stretch } from '../history/stretches.js';
 import { isDoubt, type Omission } from '../coverage/coverage.js';
+import {
+  lastResort,
+  LIST_MISSED,
+  REPAIR_FIRST,
+  sentenceFrom,
+  splitAdvice,
+  withoutDiscarded,
+} from './advice.js';
 import { isStrict, type ReplayMode } from './mode.js';
 
 /** The hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs. */
 const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to replay what there is.';
-export const LAST_RESORT =
-  'Without all their events, keys keep their effects only if they are not cleared: see docs/guides/projections.md#keys-that-cannot-be-rebuilt. ' +
-  'If an interrupted attempt still holds keys, strandline keys release replay:<name> frees them as they are.';
 
-const REPAIR_FIRST =
-  'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair, and then this command again.';
+/** The replay that meets an omission. */
+export interface Asker {
+  readonly mode: ReplayMode;
+  readonly name: string;
+}
 
-function lastAdvice(mode: ReplayMode, lenient = ANYWAY): string {
-  return isStrict(mode) ? LAST_RESORT : lenient;
+function lastAdvice(asker: Asker | undefined, lenient = ANYWAY): RemedyLike {
+  return asker !== undefined && isStrict(asker.mode) ? lastResort(asker.name) : lenient;
 }
 
 /** Whether the omission stands for missing events. A doubt does only in a strict mode, and is otherwise just reported. */
@@ -24,21 +32,26 @@ export function isMissing(omission: Omission, mode: ReplayMode): boolean {
 }
 
 /** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
-export class Omissions {
+export class Omissions implements Asker {
   readonly sentences: string[] = [];
+  readonly mode: ReplayMode;
+  readonly name: string;
 
   constructor(
-    readonly mode: ReplayMode,
+    { mode, name }: Asker,
     readonly areAllowed: boolean,
-  ) {}
+  ) {
+    this.mode = mode;
+    this.name = name;
+  }
 
   add(error: PipelineError): void {
     if (!this.areAllowed) throw error;
-    this.sentences.push(problemOf(error));
+    this.sentences.push(sentenceFrom(error));
   }
 
   judge(omission: Omission): void {
-    if (isMissing(omission, this.mode)) this.add(omissionError(omission, this.mode));
+    if (isMissing(omission, this.mode)) this.add(omissionError(omission, this));
     else this.sentences.push(sentenceOf(omission));
   }
 }
@@ -51,41 +64,42 @@ const OLDER_EVENTS = {
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
   'rows left out': 'The key has events that are older than the history.',
   'rows deleted': 'Outbox rows that are older than the history have been deleted.',
-  'rows unknown': `Outbox rows may have been deleted before the history was turned on, or have changed, or were replaced by others with their ids. ${REFORMATTED}`,
+  'rows unknown': `Outbox rows may have been deleted before the history was turned on, or have changed, or were replaced by others with their ids. ${REFORMATTED.remedy}`,
   'rows untracked':
     'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
 } as const;
 
-export function omissionError(omission: Omission, mode: ReplayMode = 'resend'): PipelineError {
-  if (omission.cause === 'gap') return gapError(omission.stretch, mode);
-  return new PipelineError('REPLAY_INCOMPLETE', sentenceOf(omission), lastAdvice(mode));
+export function omissionError(omission: Omission, asker?: Asker): PipelineError {
+  if (omission.cause === 'gap') return gapError(omission.stretch, asker);
+  const { problem, advice } = splitAdvice(sentenceOf(omission));
+  return new PipelineError('REPLAY_INCOMPLETE', problem, joined([advice, lastAdvice(asker)]));
 }
 
 export function sentenceOf(omission: Omission): string {
-  if (omission.cause === 'gap') return `${problemOf(gapError(omission.stretch))} ${REPAIR_FIRST}`;
+  if (omission.cause === 'gap') return `${problemOf(gapError(omission.stretch))} ${REPAIR_FIRST.remedy}`;
   if (omission.cause === 'doubtful repair') return `A repair in the range is incomplete. ${omission.problem}`;
   if (omission.cause === 'row missed')
-    return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. strandline verify lists such rows (docs/guides/verify.md#rows-that-were-passed-over).`;
+    return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. ${LIST_MISSED.remedy}`;
   if (omission.cause === 'order unknown')
     return `The order of outbox rows that are older than the history is unknown. ${omission.problem}`;
   return OLDER_EVENTS[omission.cause];
 }
 
-export function gapError({ after, through }: Stretch, mode: ReplayMode = 'resend'): PipelineError {
+export function gapError({ after, through }: Stretch, asker?: Asker): PipelineError {
   const around = `If the config has no onReplayStart, use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
-    `${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${lastAdvice(mode, around)}`,
+    advise`${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${lastAdvice(asker, around)}`,
     { position: after },
   );
 }
 
-export function rowError(id: string, mode: ReplayMode = 'resend'): PipelineError {
+export function rowError(id: string, asker?: Asker): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,
-    `Correct the row. ${lastAdvice(mode)}`,
+    advise`Correct the row. ${lastAdvice(asker)}`,
   );
 }
 
@@ -102,28 +116,33 @@ export function inSnapshotError(): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
-    'Let it finish, and replay then. Start the pipeline if it is stopped. It also waits for the holds in strandline keys list.',
+    advise`Let it finish, and replay then. Start the pipeline if it is stopped. It also waits for the holds in ${strandline('keys', 'list')}.`,
   );
 }
 
 /** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */
-export function adviseRestart(error: unknown, mode: ReplayMode = 'resend'): never {
+export function adviseRestart(error: unknown, asker?: Asker): never {
   if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;
+  const { problem, advice } = splitAdvice(sentenceFrom(error, error.key), { key: error.key });
   throw new PipelineError(
     'REPLAY_INCOMPLETE',
-    `The interrupted replay cannot continue. ${problemOf(error)}`,
-    `Start it from the beginning with restart (--restart). ${lastAdvice(mode)}`,
+    `The interrupted replay cannot continue. ${problem}`,
+    joined([advice, 'Start it from the beginning with restart (--restart).', lastAdvice(asker)]),
     { cause: error, key: error.key, position: error.position },
   );
 }
 
 /** The error for a range that has no gap, but may not begin with the pipeline's first event. */
-export function partialRebuildError(omissions: readonly string[], fromTable: boolean): PipelineError {
-  const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table. ';
+export function partialRebuildError(
+  omissions: readonly string[],
+  { name, fromTable }: { readonly name: string; readonly fromTable: boolean },
+): PipelineError {
+  const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table.';
+  const { problem, advice } = splitAdvice(omissions.join(' '));
   return new PipelineError(
     'REPLAY_INCOMPLETE',
-    `${omissions.join(' ')} onReplayStart did not run, because the replay could not restore all that it clears.`,
-    table + LAST_RESORT,
+    `${problem} onReplayStart did not run, because the replay could not restore all that it clears.`,
+    joined([advice, table, lastResort(name)]),
   );
 }
 
@@ -137,16 +156,14 @@ const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
 export function unrestorableError(
   { entry: { id, key, position }, why }: Unrestorable,
   others = 0,
-  mode: ReplayMode = 'resend',
+  asker?: Asker,
 ): PipelineError {
   const future = 'To replay such events in future, set history: { payloads: true }.';
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
-      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`) +
-      // A replay of several keys shows only the problem.
-      (why === 'changed' ? ` ${REFORMATTED}` : ''),
-    `Restore the row if you can. ${future} ${lastAdvice(mode)}`,
+      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`),
+    joined([why === 'changed' ? REFORMATTED : '', 'Restore the row if you can.', future, lastAdvice(asker)]),
     { key, position },
   );
 }
@@ -158,10 +175,8 @@ export function unclearDiscardError({
 }: Pick<HistoryEntry, 'id' | 'key' | 'position'>): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
-    `Several events of one key have the id ${id}. One was discarded before version 0.5.0, and its mark does not say which. ` +
-      // A replay of several keys shows only the problem.
-      'If it was the first, as when its row was replaced with a corrected one, strandline replay --key <key> --from earliest --from-table --allow-incomplete rebuilds the key without that one.',
-    'Otherwise correct the key by hand: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.',
+    `Several events of one key have the id ${id}. One was discarded before version 0.5.0, and its mark does not say which.`,
+    advise`${withoutDiscarded(key)} Otherwise correct the key by hand: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.`,
     { key, position },
   );
 }

@@ -1,5 +1,12 @@
 import { hostname } from 'node:os';
-import type { HeldKey, InstanceReport, Logger } from '@strandline/core';
+import {
+  advise,
+  strandline,
+  warning,
+  type HeldKey,
+  type InstanceReport,
+  type Logger,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { PipelineError, readInstanceDetails, type InstanceDetails } from '@strandline/delivery';
 import { busyDigest, holdReportIn, holdReportOf, receiptsFor, type HoldReport } from './hold-receipts.js';
@@ -17,6 +24,7 @@ type Process = Partial<Pick<InstanceReport, 'host' | 'pid'>>;
 
 /** An owner of which only the source's lock tells. It is frozen, or cut off from its stores, and may still run handlers. */
 const SILENT: Process = {};
+const WAIT_OR_STOP = 'Wait for it to reach its stores again, or stop it.';
 const SILENT_OWNER = "A process holds the pipeline's lock in the source, but does not report as its owner";
 
 type Counters = Pick<
@@ -142,7 +150,11 @@ export class LiveHandlers {
     const hasOwner =
       sessions.length > 0 || others.some(({ details }) => readInstanceDetails(details)?.source !== null);
     if (!hasOwner && this.#awaitsOwner && (await live.isOwned())) {
-      if (this.#unconfirmed !== SILENT) this.#log.warn({}, `${SILENT_OWNER}. The replay is waiting for it.`);
+      if (this.#unconfirmed !== SILENT)
+        this.#log.warn(
+          warning('REPLAY_BUSY', WAIT_OR_STOP),
+          `${SILENT_OWNER}. The replay is waiting for it.`,
+        );
       this.#unconfirmed = this.#unsaved = SILENT;
       return pause(LOCK_INTERVAL);
     }
@@ -181,10 +193,10 @@ export class LiveHandlers {
 function busyError({ host, pid }: Process): Error {
   const [problem, remedy] =
     host === undefined
-      ? [SILENT_OWNER, 'Wait for it to reach its stores again, or stop it.']
+      ? [SILENT_OWNER, WAIT_OR_STOP]
       : [
           `Process ${String(pid)} on ${host} has not stopped handling live events of the replayed keys`,
-          'Wait for its slow handlers to end (strandline status lists them). If it runs an older release, upgrade or stop it.',
+          advise`Wait for its slow handlers to end (${strandline('status')} lists them). If it runs an older release, upgrade or stop it.`,
         ];
   return new PipelineError('REPLAY_BUSY', `${problem}, so nothing was replayed.`, remedy, {
     transient: true,

@@ -1,6 +1,16 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { callRecordOf, eventsIn, type Controls, type HeldKey, type Logger } from '@strandline/core';
+import { releaseOf } from './advice.js';
+import {
+  advise,
+  callRecordOf,
+  eventsIn,
+  strandline,
+  warning,
+  type Controls,
+  type HeldKey,
+  type Logger,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   ENDED_REPLAY,
@@ -163,7 +173,10 @@ export class LiveHold {
           {
             host: owner.host,
             pid: owner.pid,
-            remedy: 'See strandline status. Stopping that process also ends the wait.',
+            ...warning(
+              'REPLAY_BUSY',
+              advise`${strandline('status')} shows why. Stopping that process also ends the wait.`,
+            ),
           },
           "The rebuild is waiting for the pipeline's owner to save its offset and dead letters.",
         );
@@ -301,7 +314,10 @@ export class LiveHold {
     }).catch(this.#notUpdated);
     if (isKept && this.#options.request.isLive)
       this.#options.log.warn(
-        { remedy: this.#abandonAdvice },
+        warning(
+          'REPLAY_UNFINISHED',
+          advise`Run it again, or abandon it with ${releaseOf(this.#options.request.name)}.`,
+        ),
         'The replay is unfinished, and live events of its keys keep waiting.',
       );
   }
@@ -310,12 +326,6 @@ export class LiveHold {
   async withdraw(automatic: boolean): Promise<void> {
     if (this.isNew && !this.#hasInherited) await this.#end(() => []).catch(this.#notUpdated);
     else await this.keep(automatic);
-  }
-
-  /** The command that gives up an unfinished replay. */
-  get #abandonAdvice(): string {
-    const shown = entryKey(this.#options.request.name, undefined);
-    return `Run it again, or abandon it with: strandline keys release ${shown}`;
   }
 
   #isOursIn({ held }: Controls): boolean {
@@ -343,7 +353,16 @@ export class LiveHold {
   }
 
   readonly #notUpdated = (error: unknown): boolean => {
-    this.#options.log.warn({ err: errorFields(error) }, 'Cannot update the hold of the replay.');
+    this.#options.log.warn(
+      {
+        err: errorFields(error),
+        ...warning(
+          'REPLAY_UNFINISHED',
+          advise`Run the replay again. ${strandline('keys', 'list')} shows whether it still holds keys.`,
+        ),
+      },
+      'Cannot update the hold of the replay. Live events of its keys may keep waiting.',
+    );
     return true;
   };
 
@@ -353,7 +372,7 @@ export class LiveHold {
     return new PipelineError(
       'REPLAY_TAKEN',
       `The replay ${name} no longer holds its keys: another process has resumed it, or an operator has released them.`,
-      `strandline keys list shows who holds them now. If they were released, ${again}.`,
+      advise`${strandline('keys', 'list')} shows who holds them now. If they were released, ${again}.`,
     );
   }
 }

@@ -1,5 +1,6 @@
 import {
   StrandlineError,
+  warning,
   type Logger,
   type LogReader,
   type LogReaderRequest,
@@ -115,7 +116,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
     // The plan of a rebuild is a dry run, and refuses what the rebuild would.
     const mustBeWhole = request.dryRun ? request.mode === 'strict rebuild' : clearsKeys(request.mode);
     if (opened.isPartialRebuild && mustBeWhole && !request.allowIncomplete)
-      throw partialRebuildError(omissions, request.fromTable);
+      throw partialRebuildError(omissions, request);
     if (request.dryRun) return { ...opened, range, offset: null, isNew: true, repeats: false };
     if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
       throw taken(request.name);
@@ -148,7 +149,7 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
   const opened = await (
     recorded?.open({ ...request, from, until, before: range.before, isResumed: true }) ??
     openLog(replay, from, { identity, watermark: until }, null)
-  ).catch((error: unknown) => adviseRestart(error, request.mode));
+  ).catch((error: unknown) => adviseRestart(error, request));
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return closeOnError(opened.reader, async () => {
     const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
@@ -219,8 +220,11 @@ export async function forgetOffset(
   } catch (error) {
     if (!(error instanceof StrandlineError)) throw error;
     log.warn(
-      { err: errorFields(error) },
-      'cannot remove the offset of the finished replay; running the same replay again only removes it',
+      {
+        err: errorFields(error),
+        ...warning('REPLAY_UNFINISHED', 'Run the same replay again, which only removes it.'),
+      },
+      'cannot remove the offset of the finished replay',
     );
   }
 }

@@ -1,4 +1,4 @@
-import type { Controls, Logger } from '@strandline/core';
+import { advise, joined, strandline, warning, type Controls, type Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
@@ -16,6 +16,8 @@ const POLL_INTERVAL = 1_000;
 /** The most held keys that a message names. */
 const NAMED = 10;
 
+const RELEASE_LISTED = advise`Release the keys that ${strandline('keys', 'list')} shows.`;
+
 export async function keysHeldIn({ name, offsets }: PipelineConfig): Promise<string[]> {
   return splitHolds((await offsets.controls.load(name)).held).operators.map(({ key }) => key);
 }
@@ -26,16 +28,20 @@ export function announceHolds({ request, log }: OpenReplayRequest, keys: readonl
   const shown = keys.slice(0, NAMED);
   if (request.mode !== 'strict rebuild') {
     log.warn(
-      { keys: shown, held: keys.length },
+      { keys: shown, held: keys.length, ...warning('REPLAY_BUSY', RELEASE_LISTED) },
       'An operator holds these keys. The replay cannot finish until they are released.',
     );
     return;
   }
   const more = keys.length > NAMED ? `, and ${String(keys.length - NAMED)} more` : '';
+  const releases = shown.map((key) =>
+    strandline('keys', 'release', ...(key.startsWith('-') ? ['--'] : []), key),
+  );
+  const areAllShown = more === '' && shown.every((key) => key.length <= 200 && !/\p{C}/u.test(key));
   throw new PipelineError(
     'REPLAY_BUSY',
     `An operator holds the keys ${shown.map((key) => JSON.stringify(key.slice(0, 200))).join(', ')}${more}. Nothing was changed.`,
-    'Release them with strandline keys release, or name the keys to rebuild with --key or --keys-file.',
+    advise`${areAllShown ? advise`Run ${joined(releases, ', ')}.` : RELEASE_LISTED} To leave them held, name the keys to rebuild with --key or --keys-file.`,
   );
 }
 
@@ -78,7 +84,7 @@ export class OperatorHolds {
       const { held } = this.#session.executor.counts();
       if (held > 0 && !this.#wasWaiting)
         this.#log.warn(
-          { held, remedy: 'See strandline keys list, then strandline keys release.' },
+          { held, ...warning('REPLAY_BUSY', RELEASE_LISTED) },
           'The replay cannot finish until an operator releases the held keys.',
         );
       this.#wasWaiting = held > 0;

@@ -1,4 +1,4 @@
-import type { Position, SourceIdentity } from '@strandline/core';
+import { advise, strandline, type Position, type SourceIdentity } from '@strandline/core';
 import { checked } from '@strandline/core/mistakes';
 import {
   PipelineError,
@@ -190,6 +190,8 @@ export function parseReplayOptions(
   };
 }
 
+const REPLAY_ALL = strandline('replay', '--from', 'earliest');
+
 const rebuildSchema = schema.pick({
   key: true,
   keys: true,
@@ -221,13 +223,13 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
     throw new PipelineError(
       'REPLAY_CONFIG',
       `The pipeline ${config.name} has no onReplayStart, so a rebuild could not clear its projection.`,
-      'Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined. To send events again without clearing, use strandline replay.',
+      advise`Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined. To send all events again without clearing, run ${REPLAY_ALL}.`,
     );
   if (config.partitioned !== undefined || listsOf(config) === undefined)
     throw new PipelineError(
       'REPLAY_CONFIG',
       'A rebuild needs the history of a Postgres, MySQL or MariaDB source.',
-      'Add history: {} beside deadLetters. For another source, use strandline replay --from earliest.',
+      advise`Add history: {} beside deadLetters. For another source, run ${REPLAY_ALL}.`,
     );
   if (keys?.length === 0) throw noKeys();
   const selection = key === undefined ? {} : { key: undefined, keys: [key] };

@@ -1,11 +1,12 @@
-import type {
-  HistoryEntry,
-  HistoryRead,
-  HistorySpan,
-  HistoryState,
-  LogReaderRequest,
-  Offset,
-  Position,
+import {
+  advise,
+  type HistoryEntry,
+  type HistoryRead,
+  type HistorySpan,
+  type HistoryState,
+  type LogReaderRequest,
+  type Offset,
+  type Position,
 } from '@strandline/core';
 import {
   loadProgress,
@@ -24,7 +25,7 @@ import { withoutRecorded } from '../history/table-writer.js';
 import { RepairPlan } from '../repair/plan.js';
 import { ReusedIds } from '../repair/reused-ids.js';
 import { readPage } from '../repair/rows.js';
-import { LAST_RESORT } from './incomplete.js';
+import { lastResort } from './advice.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -146,7 +147,7 @@ async function* unrecorded(
         throw new PipelineError(
           'REPLAY_INCOMPLETE',
           'A row that the unfinished repair has yet to deliver was deleted, or is undeliverable now.',
-          `Correct the row, and start the same replay again. ${LAST_RESORT}`,
+          advise`Correct the row, and start the same replay again. ${lastResort(undefined)}`,
         );
       const entries = events.map((event) => entryOf(event, content));
       const types = new Map(events.map(({ id, type }) => [id, type]));

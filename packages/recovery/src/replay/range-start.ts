@@ -70,14 +70,14 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
       (isStrict(mode) && found.count === 0 && row.row === 0)
     )
       return { ...verdict, position: after, rows: null, tableOrder: null };
-    if (failed !== undefined) omissions.add(rowError(failed, mode));
+    if (failed !== undefined) omissions.add(rowError(failed, omissions));
     const only = key === undefined ? undefined : new Set(found.ofKeys.get(key));
     const rows = async function* (): AsyncGenerator<readonly OutboxEvent[]> {
       for await (const references of rowsAfter(row, found.join, only))
         for await (const [read, from] of rowPages(outbox, references)) {
           const gone = references.slice(from)[read.findIndex((one) => !isEvent(one))];
           // If `failed` is set, the operator has allowed such rows.
-          if (gone !== undefined && failed === undefined) throw rowError(gone.id, mode);
+          if (gone !== undefined && failed === undefined) throw rowError(gone.id, omissions);
           yield read.filter(isEvent);
         }
     };

@@ -171,7 +171,7 @@ async function openRange(
   refuseDuringRepair(timeline, after, until);
   // Rows may have been deleted while a replay of them was interrupted.
   const { isOrigin } = isStrict(mode) && row !== null && row.row > 0 ? await tableStart(timeline) : first;
-  const omissions = new Omissions(mode, allowIncomplete || group !== undefined);
+  const omissions = new Omissions({ mode, name: range.name }, allowIncomplete || group !== undefined);
   if (first.doubt !== undefined) omissions.sentences.push(first.doubt);
   const start: RangeStart =
     group === undefined

@@ -1,4 +1,4 @@
-import type { HeldKey, Logger } from '@strandline/core';
+import { advise, strandline, warning, type HeldKey, type Logger } from '@strandline/core';
 import {
   byReplay,
   errorFields,
@@ -41,7 +41,16 @@ export class ReplayRecovery {
       void this.#check()
         .catch((error: unknown) => {
           if (!this.#closed)
-            this.#log.warn({ err: errorFields(error) }, 'Cannot resume an unfinished replay.');
+            this.#log.warn(
+              {
+                err: errorFields(error),
+                ...warning(
+                  'REPLAY_UNFINISHED',
+                  advise`If this repeats, correct the cause and run the replay again. ${strandline('keys', 'list')} shows the keys that it holds.`,
+                ),
+              },
+              'Cannot resume an unfinished replay.',
+            );
         })
         .then(() => {
           this.start();

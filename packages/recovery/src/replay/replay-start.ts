@@ -1,4 +1,4 @@
-import type { LogReader, LogRelation, OffsetSeed, Position } from '@strandline/core';
+import { warning, type LogReader, type LogRelation, type OffsetSeed, type Position } from '@strandline/core';
 import { earlierPosition, isLogPosition, isSameLog, precedesLog, relationTo } from '@strandline/delivery';
 import type { Step } from '../history/sequence.js';
 import type { Timeline } from '../history/timeline.js';
@@ -20,6 +20,7 @@ const OLD_TIMES =
   'The events just before the start were recorded by version 0.6.0 or earlier, and the binlog no longer has them. That version recorded the ' +
   'start of a statement that commits by itself. If such an insert was running at the given time, its events are left out. To include them, ' +
   'choose a time before it began.';
+const START_EARLIER = warning('REPLAY_INCOMPLETE', 'Start at an earlier time, or at a bookmark.');
 
 /** The start of the history or of the log, whichever is older. */
 export async function earliestOf(timeline: Timeline): Promise<FirstPosition> {
@@ -101,9 +102,9 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Firs
   const at = (position: Position): FirstPosition => ({ position, isOrigin: true });
   // A reader of the log gives that warning itself.
   const inHistory = (position: Position): FirstPosition => {
-    if (state.timeWarning !== undefined) request.opening.log.warn({}, state.timeWarning);
+    if (state.timeWarning !== undefined) request.opening.log.warn(START_EARLIER, state.timeWarning);
     if (!mayBeLate) return at(position);
-    request.opening.log.warn({}, OLD_TIMES);
+    request.opening.log.warn(START_EARLIER, OLD_TIMES);
     return { ...at(position), doubt: OLD_TIMES };
   };
   const isFound = after !== null && after === beforeEntry;

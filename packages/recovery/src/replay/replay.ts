@@ -1,3 +1,5 @@
+import { textOf, type ReplayWarning } from './replay-warning.js';
+import { withFlags } from './advice.js';
 import type { Position } from '@strandline/core';
 import type { PipelineConfig } from '@strandline/delivery';
 import type { NamedCount } from './tally.js';
@@ -126,14 +128,14 @@ export interface ReplayPreview {
 
 export function previewOf(
   { omissions, tableOrder }: Pick<ReplayPreview, 'omissions' | 'tableOrder'>,
-  { history }: PipelineConfig,
-  warnings: readonly string[],
+  { name, history }: PipelineConfig,
+  warnings: readonly ReplayWarning[],
 ): ReplayPreview {
   return {
     complete: omissions.length === 0,
-    omissions,
+    omissions: omissions.map((sentence) => withFlags(sentence, name)),
     tableOrder,
     hasHistory: history !== undefined,
-    ...(warnings.length > 0 && { warnings }),
+    ...(warnings.length > 0 && { warnings: warnings.map((one) => textOf(one, name)) }),
   };
 }

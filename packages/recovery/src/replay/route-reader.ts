@@ -110,7 +110,7 @@ export class RouteReader implements LogReader {
     for await (const { events, failed } of pages) {
       if (!isChecked) await this.#checkNotExpired(leg, step);
       isChecked = leg.restored !== undefined;
-      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, omissions.mode);
+      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, omissions);
       yield {
         events: events.map((event) => at(event, timeline.positionIn(step, event.position))),
         passed: null,
@@ -150,7 +150,7 @@ export class RouteReader implements LogReader {
     const isKept =
       after === span.after ||
       (after !== undefined && !isTable && compare(after, recordedPosition(leg.after)) <= 0);
-    if (!isKept) throw gapError(leg, this.#options.omissions.mode);
+    if (!isKept) throw gapError(leg, this.#options.omissions);
   }
 }
 

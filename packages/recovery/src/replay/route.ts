@@ -134,7 +134,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     if (isWhole || isDoubted)
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
-  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, omissions.mode));
+  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, omissions));
   else for (const failed of failures) onUnrestorable(failed);
   return [{ ...stretch, source: 'history' }];
 }
@@ -157,7 +157,7 @@ async function unrestorableIn(
         : [];
     // Nothing shows which key it was given.
     const keyless = lost.find(({ entry }) => entry.key === UNKNOWN_KEY);
-    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, omissions.mode));
+    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, omissions));
     const failed = [...gone, ...lost];
     for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
     if (room.bytes >= 0) kept.push(...events);

@@ -1,3 +1,5 @@
+import { withFlags } from './advice.js';
+import { makePasteable } from '@strandline/core';
 import { errorFields } from '@strandline/delivery';
 import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './replay.js';
 import { UnitLoop, type OpenedUnits, type UnitsRequest } from './unit-loop.js';
@@ -76,7 +78,11 @@ export class RunningReplay implements Replay {
 
   summary(): ReplaySummary {
     const { keys, types } = this.#replay.tally;
-    const { leftKeys, incompleteKeys } = this.#opened.units;
+    const { leftKeys } = this.#opened.units;
+    const incompleteKeys = this.#opened.units.incompleteKeys?.map(({ key, reason }) => ({
+      key,
+      reason: withFlags(reason, this.#replay.config.name, { replay: this.name, key }),
+    }));
     const counts = { keys: keys.size, topKeys: keys.top(), topTypes: types.top() };
     return {
       ...this.status(),
@@ -93,6 +99,7 @@ export class RunningReplay implements Replay {
       log.info({ state: this.#state, position: this.#loop.position }, 'the replay has ended');
     } catch (error) {
       this.#end('failed');
+      makePasteable(error, this.#replay.config.name);
       log.error(
         { err: errorFields(error), position: this.#loop.position },
         'the replay was stopped by an error',

@@ -1,3 +1,4 @@
+import { warning } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { loadAnyOffset, PipelineError, type AnyHandler } from '@strandline/delivery';
 import { unpin } from '../history/pin.js';
@@ -135,7 +136,10 @@ async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<
   for (const target of [from, to]) if (typeof target !== 'string') await resolveTarget(target, config);
   if (request.isLive && (to !== 'now' || filter.type !== undefined))
     log.warn(
-      {},
+      warning(
+        'REPLAY_INCOMPLETE',
+        'If the handler keeps state, replay the same keys again up to now, with all types.',
+      ),
       'This replay leaves out events that the live handler may have handled, so older state can win.',
     );
   const key = (await live.mayStoreKeys()) ? filter.key : undefined;
@@ -159,11 +163,9 @@ async function hasEvents(replay: UnitsRequest): Promise<boolean> {
   // An incomplete range has a refusal of its own.
   if (tally.events > 0 || (isStrict(request.mode) && opened.omissions.length > 0)) return true;
   const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so onReplayStart did not run.`;
-  if (isStrict(request.mode))
-    throw new PipelineError('REPLAY_INCOMPLETE', problem, 'Write the key exactly as its events have it.', {
-      key,
-    });
-  log.warn({ key }, problem);
+  const remedy = 'Write the key exactly as its events have it.';
+  if (isStrict(request.mode)) throw new PipelineError('REPLAY_INCOMPLETE', problem, remedy, { key });
+  log.warn({ key, ...warning('REPLAY_INCOMPLETE', remedy) }, problem);
   return false;
 }
 
@@ -209,7 +211,10 @@ async function checkRoutes(
 async function checkStillHeld({ live, request: { name }, log }: UnitsRequest): Promise<void> {
   const saved = await loadAnyOffset(live.offsets, name);
   if (saved === null || savedRange(saved, name).run === undefined) {
-    log.warn({}, 'An older release began this replay without holding its keys, so older state can win.');
+    log.warn(
+      warning('REPLAY_UNFINISHED', 'If the handler keeps state, run the replay again with --restart.'),
+      'An older release began this replay without holding its keys, so older state can win.',
+    );
     return;
   }
   throw new PipelineError(

@@ -1,33 +1,53 @@
+import { advise, strandline, warning, type Remedy } from '@strandline/core';
 import { PipelineError, type PipelineConfig, type ReplayStart } from '@strandline/delivery';
 import { clearsKeys } from './mode.js';
 import type { ReplayRequest } from './options.js';
+import type { ReplayWarning } from './replay-warning.js';
 
 type Call = Pick<ReplayStart, 'from' | 'to' | 'complete' | 'key' | 'signal' | 'log'>;
 
 const PARTIAL = 'The range or the type leaves out events of the replayed keys';
 const NOT_CHECKED =
   "This dry run has not called load, so it has not checked the events against the handler's route. A rebuild does that before it clears.";
-const USE_REBUILD =
-  'To restore a projection, use strandline rebuild, for all keys or with --key, --keys-file or --keys-changed-since.';
+
+function useRebuild({ handlerName, filter: { key } }: ReplayRequest): Remedy {
+  const handler = handlerName === '' ? [] : ['--handler', handlerName];
+  return key === undefined
+    ? advise`To restore a projection, run ${strandline('rebuild', ...handler)}. For some keys only, add --key, --keys-file or --keys-changed-since.`
+    : advise`To restore the key, run ${strandline('rebuild', '--key', key, ...handler)}.`;
+}
 
 /** Throws `REPLAY_INCOMPLETE` if a strict replay would repeat some of the effects that its hook is there to clear. */
-export function refusePartial({ mode, allowIncomplete }: ReplayRequest): void {
-  if (mode === 'strict resend' && !allowIncomplete)
+export function refusePartial(request: ReplayRequest): void {
+  if (request.mode === 'strict resend' && !request.allowIncomplete)
     throw new PipelineError(
       'REPLAY_INCOMPLETE',
       `${PARTIAL}, so the replay could not restore what onReplayStart clears. Nothing was changed.`,
-      USE_REBUILD,
+      useRebuild(request),
+      { key: request.filter.key },
     );
 }
 
 /** Sentences about a request that is allowed, but may not do what the operator expects. */
-export function warningsOf({ mode, keys, from }: ReplayRequest, { code }: PipelineConfig): string[] {
+export function warningsOf(request: ReplayRequest, { code }: PipelineConfig): ReplayWarning[] {
+  const {
+    mode,
+    keys,
+    from,
+    filter: { key },
+  } = request;
   return [
     ...(mode === 'partial clear'
-      ? [`${PARTIAL}, and onReplayStart runs all the same. What it clears is not restored. ${USE_REBUILD}`]
+      ? [
+          {
+            problem: `${PARTIAL}, and onReplayStart runs all the same. What it clears is not restored.`,
+            ...(key !== undefined && { key }),
+            ...warning('REPLAY_INCOMPLETE', useRebuild(request)),
+          },
+        ]
       : []),
-    ...(Array.isArray(keys) && keys.length === 0 ? ['The list of keys is empty.'] : []),
-    ...(code.current === null && from === 'earliest' ? [NOT_CHECKED] : []),
+    ...(Array.isArray(keys) && keys.length === 0 ? [{ problem: 'The list of keys is empty.' }] : []),
+    ...(code.current === null && from === 'earliest' ? [{ problem: NOT_CHECKED }] : []),
   ];
 }
 

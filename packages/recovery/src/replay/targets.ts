@@ -82,14 +82,14 @@ function agrees(saved: SourceIdentity, current: SourceIdentity): boolean {
   return Object.entries(current).every(([name, value]) => saved[name] === value);
 }
 
-function noBookmark(pipeline: string, name: string, known: readonly Bookmark[]): PipelineError {
+export function noBookmark(pipeline: string, name: string, known: readonly Bookmark[]): PipelineError {
   const names = known.slice(0, LISTED_BOOKMARKS).map((bookmark) => bookmark.name);
   const more = known.length > LISTED_BOOKMARKS ? `, and ${String(known.length - LISTED_BOOKMARKS)} more` : '';
   return new PipelineError(
     'REPLAY_BOOKMARK',
     `The pipeline ${pipeline} has no bookmark named ${JSON.stringify(name)}.`,
     names.length === 0
-      ? 'It has no bookmarks. Create one with strandline bookmark create <name>.'
+      ? 'It has no bookmarks, and a new one would mark the present. Give a time or a position instead.'
       : `Use one of its bookmarks: ${names.join(', ')}${more}.`,
   );
 }

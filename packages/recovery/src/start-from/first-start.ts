@@ -1,6 +1,9 @@
 import {
+  advise,
   isUndeliverable,
   parseIdentity,
+  strandline,
+  warning,
   type HistoryEntry,
   type IdListStore,
   type Logger,
@@ -65,9 +68,9 @@ export async function warnOfSecondBuild(config: PipelineConfig, offset: Offset, 
   if (at.kind === 'repair' && at.plan !== (lists && (await StartPlan.load(lists, config.name)))?.note.plan)
     return;
   log.warn(
-    {},
+    warning('REPLAY_DESTINATION', advise`To fill it, run ${strandline('rebuild')}.`),
     'The pipeline was reset, and delivers its events again. If the handler uses an inbox, that skips the events it has recorded, ' +
-      'so an emptied table is not filled again. To fill it, run strandline rebuild.',
+      'so an emptied table is not filled again.',
   );
 }
 

@@ -1,5 +1,8 @@
+import { sentenceFrom, splitAdvice, withCommands } from '../replay/advice.js';
 import {
   compareIdentities,
+  forPipeline,
+  joined,
   parseIdentity,
   type KeyMapping,
   type LogReaderRequest,
@@ -19,7 +22,7 @@ import {
 import { z } from 'zod';
 import { startSchema } from '../replay/options.js';
 import { RecordedLog, type OpenedRange } from '../replay/recorded-log.js';
-import { resolveTarget, startOf } from '../replay/targets.js';
+import { noBookmark, resolveTarget, startOf } from '../replay/targets.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -68,11 +71,10 @@ export class Origin {
       typeof at === 'object' &&
       'bookmark' in at &&
       (await own.offsets.bookmarks.get(name, at.bookmark)) === null
-    )
-      throw refusal(
-        `The pipeline ${name} has no bookmark named ${JSON.stringify(at.bookmark)}.`,
-        'Correct startFrom.at. With the config of that pipeline, strandline bookmark list shows its bookmarks.',
-      );
+    ) {
+      const error = noBookmark(name, at.bookmark, await own.offsets.bookmarks.list(name));
+      throw refusal(problemOf(error), `Correct startFrom.at. ${error.remedy}`);
+    }
     const from = startOf(at === 'earliest' ? at : await resolveTarget(at, config), state);
     return new Origin(own.name, config, options, opening, from, state.identity);
   }
@@ -118,7 +120,10 @@ export class Origin {
       throw this.explain(error);
     });
     const isLate = state.compare(opened.reader.start, until) > 0;
-    if (!isLate && (allowIncomplete || !opened.isPartialRebuild)) return opened;
+    if (!isLate && (allowIncomplete || !opened.isPartialRebuild)) {
+      const omissions = opened.omissions.map((one) => forPipeline(withCommands(one), name).remedy);
+      return { ...opened, omissions };
+    }
     await opened.reader.close();
     if (isLate) throw refusal(`${opened.reader.start} is past the end of the log.`, 'Correct startFrom.at.');
     throw this.#incomplete(opened.omissions.join(' '));
@@ -127,10 +132,11 @@ export class Origin {
   /** Replaces the remedy of a replay, which names its flags. */
   explain(error: unknown): unknown {
     const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
-    return isIncomplete ? this.#incomplete(problemOf(error), error) : error;
+    return isIncomplete ? this.#incomplete(sentenceFrom(error), error) : error;
   }
 
-  #incomplete(problem: string, cause?: unknown): Error {
+  #incomplete(sentences: string, cause?: unknown): Error {
+    const { problem, advice } = splitAdvice(sentences);
     const { at, fromTable } = this.#options;
     const table =
       at === 'earliest' && !fromTable
@@ -139,7 +145,10 @@ export class Origin {
     return new PipelineError(
       'PIPELINE_START_FROM',
       `The history of ${this.#config.name} lacks events that this pipeline would need. ${problem}`,
-      `${table}Otherwise choose another startFrom.at, or set startFrom.allowIncomplete: true to start without them.`,
+      joined([
+        forPipeline(advice, this.#config.name),
+        `${table}Otherwise choose another startFrom.at, or set startFrom.allowIncomplete: true to start without them.`,
+      ]),
       { cause },
     );
   }

@@ -1,4 +1,4 @@
-import type { IdListStore, Logger } from '@strandline/core';
+import { warning, type IdListStore, type Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
@@ -39,7 +39,13 @@ export class StartProgress {
     await this.#lists.prepare();
     this.#plan = await StartPlan.load(this.#lists, this.#config.name);
     if (this.#plan === null && !wasKnown)
-      this.#log.warn({}, 'startFrom has no effect: the pipeline has run before');
+      this.#log.warn(
+        warning(
+          'PIPELINE_START_FROM',
+          'Remove startFrom, or give the pipeline a new name to build it from that history.',
+        ),
+        'startFrom has no effect: the pipeline has run before',
+      );
   }
 
   status(session: Session | null): StartFromStatus | undefined {

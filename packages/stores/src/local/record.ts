@@ -1,12 +1,14 @@
 import {
+  advise,
   NEWER_FORMAT_REMEDY,
   newerFormatProblem,
   type Offset,
   type OffsetChange,
+  type RemedyLike,
   type ReplacedOffset,
 } from '@strandline/core';
 import { z } from 'zod';
-import { OffsetsError } from '../offsets-error.js';
+import { AFTER_DELETING, OffsetsError } from '../offsets-error.js';
 import { changeOf, changeSchema, replacedSchema } from '../records.js';
 
 export const format = 1;
@@ -114,8 +116,7 @@ export function validateRecord<T extends { readonly pipeline: string }>(
   return parsed.data;
 }
 
-const RESTORE_REMEDY =
-  'Restore the file from a backup, or delete it and choose a starting point with strandline offsets set.';
+const RESTORE_REMEDY = advise`Restore the file from a backup, or delete it. ${AFTER_DELETING}`;
 
 /** @throws OffsetsError `OFFSETS_CORRUPT` for text that is not JSON, or has a newer format. */
 export function parse(text: string, file: string): unknown {
@@ -157,7 +158,7 @@ function parseJson(text: string, file: string): unknown {
   }
 }
 
-function corrupt(file: string, problem: string, remedy: string): OffsetsError {
+function corrupt(file: string, problem: string, remedy: RemedyLike): OffsetsError {
   return new OffsetsError('OFFSETS_CORRUPT', `The file ${file} ${problem}.`, remedy);
 }
 

@@ -1,4 +1,5 @@
 import {
+  advise,
   NEWER_FORMAT_REMEDY,
   newerFormatProblem,
   type Offset,
@@ -7,7 +8,7 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { z } from 'zod';
-import { OffsetsError } from '../offsets-error.js';
+import { AFTER_DELETING, OffsetsError } from '../offsets-error.js';
 import { changeOf, identitySchema, replacedSchema } from '../records.js';
 import { format, type fields } from './scripts.js';
 
@@ -102,7 +103,7 @@ export function unreadableField(field: string, key: string, store: string): Offs
   return new OffsetsError(
     'OFFSETS_CORRUPT',
     `The offset in key ${key} at ${store} is damaged: cannot read its field ${field}.`,
-    'Restore the key from a Redis backup, or delete it and choose a starting point with strandline offsets set.',
+    advise`Restore the key from a Redis backup, or delete it. ${AFTER_DELETING}`,
   );
 }
 

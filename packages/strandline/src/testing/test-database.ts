@@ -1,8 +1,12 @@
 import {
+  advise,
   databaseOf,
+  givingUp,
   schemaOf,
+  strandline,
   StrandlineError,
   type PipelineResource,
+  type RemedyLike,
   type Source,
   type SourceDatabase,
 } from '@strandline/core';
@@ -51,7 +55,10 @@ export async function throwawaySource(
   if (found.some((one) => one !== publication) || (await hasCheckpoint(options, database)))
     throw inUse(
       `The pipeline ${options.name} has run in this database.`,
-      `If this is the test database, clear it with strandline setup --reset --pipeline ${options.name}.`,
+      givingUp(
+        advise`If this is the test database, clear it with ${strandline('setup', '--reset', '--pipeline', options.name)}.`,
+        'the undelivered events and dead letters that the pipeline has there',
+      ),
     );
   // The role of `setup` may not create a publication.
   const source = database.throwaway(publication?.name.slice(PUBLICATION.length) ?? null);
@@ -88,7 +95,7 @@ async function hasCheckpoint(
   }
 }
 
-function inUse(problem: string, advice: string): Error {
+function inUse(problem: string, advice: RemedyLike): Error {
   return new PipelineError(
     'PIPELINE_IDENTITY',
     `${problem} testPipeline needs a database that only tests use.`,

@@ -89,7 +89,7 @@ export function awaitedReader(_intent: Intent, { isAwaited, reader }: Facts): Ob
   return {
     refuses: true,
     problem: 'it is set up, and its first start needs the rows since then',
-    remedy: `Start it, ${RETIRE}`,
+    ...advise`Start it. ${RETIRE}`,
   };
 }
 

@@ -1,5 +1,5 @@
 import { describeConfigsV4, listGroupsV5 } from '@platformatic/kafka';
-import type { Asked } from '@strandline/core';
+import { advise, remedyOf, strandline, StrandlineError, type Asked } from '@strandline/core';
 import { KafkaError } from '../../client/errors.js';
 import { brokerError } from '../../client/broker-error.js';
 import type { Cluster, Destination } from '../../client/cluster.js';
@@ -19,12 +19,12 @@ export async function tryQuery<T>(query: () => Promise<T>): Promise<Asked<T>> {
     return { answer: await query() };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    const remedy = 'remedy' in error && typeof error.remedy === 'string' ? error.remedy : DEFAULT_REMEDY;
-    return { unasked: error.message.replace(remedy, '').trim(), remedy };
+    const remedy = remedyOf(error instanceof StrandlineError ? error : DEFAULT_REMEDY);
+    return { unasked: error.message.replace(remedy.remedy, '').trim(), ...remedy };
   }
 }
 
-const DEFAULT_REMEDY = "Check the broker's log, and run strandline doctor again.";
+const DEFAULT_REMEDY = advise`Check the broker's log, and run ${strandline('doctor')} again.`;
 
 /** Reads settings of a topic, broker or group. Settings that the broker's version lacks are omitted. */
 export async function readSettings(

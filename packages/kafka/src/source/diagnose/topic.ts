@@ -1,3 +1,4 @@
+import { continueAt } from '../log/log-errors.js';
 import { answerOf, durationText, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { TopicView } from '../../client/metadata.js';
 import type { KafkaFacts, Settings } from './facts.js';
@@ -125,21 +126,27 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     /** The topic still has every unhandled record. */
     check: 'kafka-history',
     why: 'The pipeline cannot run if records were deleted before they were handled.',
-    judge: ({ offsets, config }: KafkaFacts): Verdict | null => {
+    judge: ({ offsets }: KafkaFacts): Verdict | null => {
       const all = answerOf(offsets);
       if (all.length === 0) return null;
       const gone = all.filter(({ next, start }) => next < start);
       return gone.length === 0
         ? pass('the topic still has every unhandled record')
-        : fail(
-            gone
-              .map(
-                ({ partition, next, start }) =>
-                  `partition ${String(partition)} begins at offset ${String(start)}, but the pipeline needs ${String(next)}`,
-              )
-              .join('; '),
-            `Raise retention.ms of ${config.topic} and republish the lost records. Then run: strandline offsets set earliest`,
-          );
+        : {
+            causeCode: 'KAFKA_HISTORY_GONE',
+            ...fail(
+              gone
+                .map(
+                  ({ partition, next, start }) =>
+                    `partition ${String(partition)} begins at offset ${String(start)}, but the pipeline needs ${String(next)}`,
+                )
+                .join('; '),
+              continueAt(
+                gone,
+                gone.reduce((sum, { next, start }) => sum + start - next, 0),
+              ),
+            ),
+          };
     },
   },
 ];

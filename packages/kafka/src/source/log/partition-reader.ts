@@ -90,9 +90,21 @@ export async function offsetFrom(
     }
     return (await log.at(partition, time)) ?? (await log.bounds(partition)).end;
   }
-  checkIdentity(from, identity);
-  const next = offsetOf(from.after, partition) + 1;
-  const reason = await whyUnreadable(log, topic, partition, next);
-  if (reason !== null) throw reason;
-  return next;
+  try {
+    checkIdentity(from, identity);
+    const next = offsetOf(from.after, partition) + 1;
+    const reason = await whyUnreadable(log, topic, partition, next);
+    if (reason !== null) throw reason;
+    return next;
+  } catch (error) {
+    // These remedies would move the pipeline's offset, and a reader's start is not that offset.
+    if (!(error instanceof KafkaSourceError) || error.commands === undefined) throw error;
+    const { code, message, remedy, position } = error;
+    throw new KafkaSourceError(
+      code,
+      message.slice(0, -remedy.length).trim(),
+      'Choose a position that this topic still has, or earliest.',
+      { position },
+    );
+  }
 }

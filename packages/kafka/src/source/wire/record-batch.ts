@@ -1,5 +1,5 @@
 import { crc32c } from '@platformatic/kafka';
-import { StrandlineError } from '@strandline/core';
+import { advise, givingUp, question, strandline, StrandlineError } from '@strandline/core';
 import { KafkaSourceError } from '../errors.js';
 import { positionOf } from '../position.js';
 import { Bytes } from './bytes.js';
@@ -126,13 +126,32 @@ function nullable(bytes: Bytes): Buffer | null {
   return length < 0 ? null : bytes.slice(length);
 }
 
+/** The offset of a damaged batch's last record. Null unless two fields of its header agree, because either may be the damage. */
+function lastOffsetOf(batch: Buffer, offset: number): number | null {
+  if (batch.length < SMALLEST || batch.readInt8(16) !== 2) return null;
+  const [delta, count] = [batch.readInt32BE(23), batch.readInt32BE(57)];
+  return count > 0 && delta === count - 1 ? offset + delta : null;
+}
+
 function corruptBatch(batch: Buffer, partition: number, how: string, cause?: unknown): Error {
   const offset = new Bytes(batch).int64();
+  const last = lastOffsetOf(batch, offset);
   return new KafkaSourceError(
     'KAFKA_BATCH',
     `The record batch at offset ${String(offset)} of partition ${String(partition)} ${how}.`,
-    'Reading stopped before this batch. Make a replica with an intact copy the ' +
-      'leader, or skip the batch with `strandline offsets set <position>`.',
+    question(
+      'Reading stopped before this batch. Does another replica have a copy that can be read?',
+      ['one has', 'make it the leader.'],
+      [
+        'none has',
+        givingUp(
+          last === null
+            ? "find the batch's last record with kafka-dump-log, and set the partition's offset to it."
+            : advise`run ${strandline('offsets', 'set', positionOf(partition, last))}.`,
+          "the batch, and the partition's earlier records that are still unhandled",
+        ),
+      ],
+    ),
     { position: positionOf(partition, offset), cause },
   );
 }

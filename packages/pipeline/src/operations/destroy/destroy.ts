@@ -1,4 +1,11 @@
-import { shortError, type PipelineResource } from '@strandline/core';
+import {
+  advise,
+  givingUp,
+  shortError,
+  strandline,
+  type PipelineResource,
+  type Remedy,
+} from '@strandline/core';
 import { PipelineError, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import { planRemoval, type Reset } from './plan.js';
 
@@ -32,11 +39,15 @@ export async function destroy(
   if (dryRun || confirmed.size === 0) return listed;
   await review?.(listed);
   const items: DestroyItem[] = [];
+  const again = givingUp(
+    advise`Correct the cause, and run ${reset === undefined ? strandline('destroy') : strandline('setup', '--reset', '--pipeline', config.name)} again: it continues with what is left.`,
+    "the pipeline's undelivered events and dead letters",
+  );
   // A confirmation can take minutes, so every check is made again.
   for (const resource of await planRemoval(context, config, reset)) {
     const item = plannedItem(resource);
     if (item.outcome === 'kept') items.push(item);
-    else if (confirmed.has(item.name)) items.push({ ...item, outcome: await remove(resource, items) });
+    else if (confirmed.has(item.name)) items.push({ ...item, outcome: await remove(resource, items, again) });
     else items.push({ ...item, outcome: 'kept', reason: 'it was not in the confirmed list' });
   }
   config.environment?.forgetName();
@@ -56,6 +67,7 @@ function plannedItem({ name, detail, shared, statement }: PipelineResource): Des
 async function remove(
   resource: PipelineResource,
   before: readonly DestroyItem[],
+  again: Remedy,
 ): Promise<'removed' | 'denied'> {
   try {
     return await resource.remove();
@@ -64,7 +76,7 @@ async function remove(
     throw new PipelineError(
       'PIPELINE_DESTROY',
       `Cannot remove the ${resource.name}: ${shortError(cause).message} (removed so far: ${removed.join(', ') || 'nothing'}).`,
-      'Correct the cause and run `strandline destroy` again: it continues with what is left.',
+      again,
       { cause },
     );
   }

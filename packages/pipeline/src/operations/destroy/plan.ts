@@ -1,4 +1,5 @@
 import {
+  pasteable,
   readPart,
   type Logger,
   type PipelineResource,
@@ -101,7 +102,7 @@ async function whyKept(config: PipelineConfig, log: Logger): Promise<string | un
   });
   const refusal = objections.find(({ refuses }) => refuses);
   if (refusal === undefined) enforce(objections, log);
-  return refusal && `${refusal.problem} ${refusal.remedy}`;
+  return refusal && `${refusal.problem} ${pasteable(refusal, config.name).remedy}`;
 }
 
 interface SavedReplay {

@@ -1,5 +1,7 @@
 import {
+  advise,
   databaseOf,
+  strandline,
   StrandlineError,
   type LogReaderRequest,
   type Source,
@@ -49,7 +51,7 @@ export async function offsetOfDroppedDatabase(
   throw new PipelineError(
     'PIPELINE_NO_OFFSET',
     `The database ${name} does not exist, and the pipeline ${request.pipeline} has ${only === undefined ? 'no offset that was' : 'several offsets that were'} saved for it on this server. Nothing was changed.`,
-    'Check the URL. To remove an offset by its name, run `strandline offsets list`, and then `strandline offsets remove <name>`.',
+    advise`Check the URL. To remove an offset by its name, find it with ${strandline('offsets', 'list')}, and give it to the command offsets remove.`,
   );
 }
 

@@ -1,6 +1,8 @@
 import {
+  advise,
   compareIdentities,
   parseIdentity,
+  strandline,
   type OffsetStore,
   type RegisteredPipeline,
 } from '@strandline/core';
@@ -85,7 +87,7 @@ export class StoredOffsets {
       throw new PipelineError(
         'PIPELINE_NO_OFFSET',
         `${store.name} has no offset named ${JSON.stringify(name)}.`,
-        'Give the whole name, as `strandline offsets list` prints it.',
+        advise`Give the whole name, as ${strandline('offsets', 'list')} prints it.`,
       );
     const watched = own === undefined ? [] : [own, ...replays];
     const mustBeUnused = async (waitUnless?: AbortSignal): Promise<void> => {

@@ -1,4 +1,4 @@
-import type { Duration } from '@strandline/core';
+import { advise, makePasteable, strandline, type Duration } from '@strandline/core';
 import { duration } from '@strandline/core/schemas';
 import { pause } from '@strandline/core/timing';
 import {
@@ -99,7 +99,7 @@ export class Waiters {
     signal?.throwIfAborted();
     const digest = digestOf({ key, id });
     if (this.#handled.has(digest)) return { state: 'delivered' };
-    if (this.#count >= MAX_WAITERS) throw tooMany();
+    if (this.#count >= MAX_WAITERS) throw tooMany(this.#context.name);
     const state = this.#add({ key, id }, digest, timeout, signal);
     if (!this.#isPolling) void this.#poll(states);
     return { state: await state };
@@ -193,11 +193,13 @@ export class Waiters {
   }
 }
 
-function tooMany(): Error {
-  return new PipelineError(
+function tooMany(pipeline: string): Error {
+  const error = new PipelineError(
     'PIPELINE_WAITERS',
     `${String(MAX_WAITERS)} calls of waitFor are already waiting in this process.`,
-    'Try again later, or use a shorter timeout. strandline status shows whether the pipeline is behind.',
+    advise`Try again later, or use a shorter timeout. ${strandline('status')} shows whether the pipeline is behind.`,
     { transient: true },
   );
+  makePasteable(error, pipeline);
+  return error;
 }

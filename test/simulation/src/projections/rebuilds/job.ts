@@ -32,7 +32,7 @@ const PATIENCE = 12;
 
 const LOST_LOG = /verify --repair|Let it finish|See the runbook/;
 const MEND = /Fix the cause|Correct (the|its) row|Restore (the row|what the key lacks)/;
-const REPEAT = /Release them|Wait for it|Follow the replay|shows who holds them|[sS]ame replay again/;
+const REPEAT = /To leave them held|Wait for it|Follow the replay|shows who holds them|[sS]ame replay again/;
 
 type Failure = Extract<Outcome<unknown>, { kind: 'failed' }>;
 

@@ -184,7 +184,7 @@ export class RebuildWorld implements Facts {
       pipeline.prune({ keep: 0, patience: 500 }),
     );
     const heldBack = outcome.kind === 'done' ? outcome.value.figures.heldBack : [];
-    return heldBack.some(({ why }) => why.includes('strandline keys release replay:'));
+    return heldBack.some(({ why }) => why.includes('Finish it, or abandon it'));
   }
 
   /** A command that was killed or given up may still keep the rows. The advice of pruning must end that. */
