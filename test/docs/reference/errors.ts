@@ -8,6 +8,22 @@ same call may succeed later: a pipeline reports such an error at start-up, and r
 \`blocked\`, as by a lock. The errors of handlers fail one call and do not stop the pipeline. The \`SQL_\` codes mostly appear as a
 \`cause\`.
 
+A remedy's commands can be pasted: they have the \`--config\`, \`--dotenv\` and \`--pipeline\` that the case needs. Where Strandline
+cannot know what has happened, the remedy is a question, with a line that begins "- If" for each answer. Errors, findings of \`doctor\` and
+problems of \`status\` also have these fields:
+
+| Field | Meaning |
+| --- | --- |
+| \`commands\` | The commands that the remedy names, if any. Those of one answer are run in their order. |
+| \`commands[].args\` | The arguments after \`strandline\`. They never include \`--yes\`. |
+| \`commands[].when\` | The answer that the command is for, or null. |
+| \`commands[].givesUp\` | How many events are never delivered if you run it: 0, a number, or \`'unknown'\`. The text then says "This gives up". |
+| \`causeCode\` | The code with which \`run\` stops for the same cause. A lost slot has the same one in \`verify\`, \`doctor\` and \`status\`. |
+
+A command that fails under \`--json\` also prints a line \`{"error":{…}}\` on stderr, with \`code\`, \`causeCode\`, \`pipeline\`, \`problem\`,
+\`remedy\` and \`commands\`. A logged warning that needs an action has \`code\`, \`remedy\` and any \`commands\`. Its code is that of the
+error with the same cause, or one that is marked below as a warning.
+
 Several entries refer to two procedures:
 
 - **Recover the gap.** The log no longer has every undelivered row. With \`history\`, \`strandline verify --repair\` delivers the missing
