@@ -237,3 +237,4 @@ export { detailsOf, sortInstances, type Instance, type Instances } from './statu
 export { shellWord } from '@strandline/core';
 export { deadLettersCommand, releaseCommand } from './support/key-commands.js';
 export { errorPattern } from './telemetry/error-pattern.js';
+export { errorWarning } from './support/warnings.js';

@@ -1,4 +1,4 @@
-import { cut, shortError, type HeldBack, type RemedyCommand } from '@strandline/core';
+import { cut, shortError, type HeldBack } from '@strandline/core';
 import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
 import type { RunningCall } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
@@ -231,11 +231,7 @@ export function pruneDetailsOf(status: PruneStatus): InstanceDetails['prune'] {
 type PruneDetails = NonNullable<InstanceDetails['prune']>;
 
 /** A reason can end with a remedy, so only one that no real names produce is cut. It then names no command. */
-function blockerOf({
-  who,
-  why,
-  commands,
-}: HeldBack & { readonly commands?: readonly RemedyCommand[] }): PruneDetails['heldBack'][number] {
+function blockerOf({ who, why, commands }: HeldBack): PruneDetails['heldBack'][number] {
   const { remedy, ...rest } = wholeRemedy({ remedy: why, ...(commands && { commands }) }, MAX_REMEDY / 4);
   return {
     who: cut(who, MAX_KEY_LENGTH),

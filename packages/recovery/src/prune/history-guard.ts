@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { releaseOf } from '../replay/advice.js';
 import { withRemedy } from './held-back.js';
 import {
   advise,
@@ -20,7 +19,7 @@ import {
   type RowScan,
   type SourceIdentity,
 } from '@strandline/core';
-import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
+import { decodeProgress, entryKey, isSameLog, recordsOf, releaseCommand } from '@strandline/delivery';
 import { isPinned, pinningReplays, whileDeleting } from '../history/pin.js';
 import { isLogSpan } from '../history/spans.js';
 import type { GapRows } from './gap-rows.js';
@@ -248,7 +247,10 @@ const PINNED = 'a rebuild, replay or startFrom is running or unfinished, and may
 function finishOrAbandon(replays: readonly string[]): Remedy {
   return replays.length === 0
     ? advise`Finish it, or abandon it by releasing the key replay:NAME, with the name that --as gave it. ${strandline('keys', 'list')} shows those that hold keys.`
-    : advise`Finish it, or abandon it with ${joined(replays.map(releaseOf), ' and ')}.`;
+    : advise`Finish it, or abandon it with ${joined(
+        replays.map((name) => releaseCommand(entryKey(name, undefined))),
+        ' and ',
+      )}.`;
 }
 
 /** The start of an event id from a table of `outboxes`: `schema.table:`. */

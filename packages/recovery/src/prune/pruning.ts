@@ -9,7 +9,7 @@ import {
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
-  errorFields,
+  errorWarning,
   PipelineError,
   type CompleteSource,
   type PipelineConfig,
@@ -121,7 +121,7 @@ export class Pruning {
         if (signal.aborted as boolean) break;
         // The same error recurs in every round, so only a new one is logged.
         const text = String(error);
-        if (text !== lastLogged) log.warn({ err: errorFields(error) }, 'cannot prune the outbox; will retry');
+        if (text !== lastLogged) log.warn(errorWarning(error), 'cannot prune the outbox; will retry');
         lastLogged = text;
       }
       await pause(config.every, signal);

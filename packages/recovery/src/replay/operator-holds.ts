@@ -4,6 +4,7 @@ import {
   errorFields,
   isRetryable,
   PipelineError,
+  releaseCommand,
   splitHolds,
   type PipelineConfig,
   type Session,
@@ -34,14 +35,11 @@ export function announceHolds({ request, log }: OpenReplayRequest, keys: readonl
     return;
   }
   const more = keys.length > NAMED ? `, and ${String(keys.length - NAMED)} more` : '';
-  const releases = shown.map((key) =>
-    strandline('keys', 'release', ...(key.startsWith('-') ? ['--'] : []), key),
-  );
-  const areAllShown = more === '' && shown.every((key) => key.length <= 200 && !/\p{C}/u.test(key));
+  const release = more === '' ? advise`Run ${joined(shown.map(releaseCommand), ', ')}.` : RELEASE_LISTED;
   throw new PipelineError(
     'REPLAY_BUSY',
     `An operator holds the keys ${shown.map((key) => JSON.stringify(key.slice(0, 200))).join(', ')}${more}. Nothing was changed.`,
-    advise`${areAllShown ? advise`Run ${joined(releases, ', ')}.` : RELEASE_LISTED} To leave them held, name the keys to rebuild with --key or --keys-file.`,
+    advise`${release} To leave them held, name the keys to rebuild with --key or --keys-file.`,
   );
 }
 

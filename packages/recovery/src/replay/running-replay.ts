@@ -1,6 +1,6 @@
 import { withFlags } from './advice.js';
 import { makePasteable } from '@strandline/core';
-import { errorFields } from '@strandline/delivery';
+import { errorWarning } from '@strandline/delivery';
 import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './replay.js';
 import { UnitLoop, type OpenedUnits, type UnitsRequest } from './unit-loop.js';
 
@@ -101,7 +101,7 @@ export class RunningReplay implements Replay {
       this.#end('failed');
       makePasteable(error, this.#replay.config.name);
       log.error(
-        { err: errorFields(error), position: this.#loop.position },
+        { ...errorWarning(error), position: this.#loop.position },
         'the replay was stopped by an error',
       );
       throw error;

@@ -3,7 +3,12 @@ import { problemOf } from '@strandline/delivery';
 import { expect, test } from 'vitest';
 import { blockers } from '../../src/prune/blockers.js';
 import { sentenceFrom, withFlags } from '../../src/replay/advice.js';
-import { gapError, partialRebuildError, sentenceOf, unclearDiscardError } from '../../src/replay/incomplete.js';
+import {
+  gapError,
+  partialRebuildError,
+  sentenceOf,
+  unclearDiscardError,
+} from '../../src/replay/incomplete.js';
 
 const stretch = { after: '1', through: '2' };
 const argsOf = ({ commands = [] }) => commands.map(({ args }) => args.join(' '));
@@ -16,7 +21,10 @@ test('the last resort of a rebuild names its own hold', () => {
 });
 
 test("the advice in a range's sentences becomes the first remedy of the error that quotes them", () => {
-  const error = partialRebuildError([sentenceOf({ cause: 'gap', stretch })], { name: 'fix', fromTable: true });
+  const error = partialRebuildError([sentenceOf({ cause: 'gap', stretch })], {
+    name: 'fix',
+    fromTable: true,
+  });
   expect(problemOf(error)).not.toContain('strandline');
   expect(error.remedy).toMatch(/^If the log was lost/);
   expect(argsOf(error)).toEqual(['verify --repair', 'keys release replay:fix']);
@@ -40,11 +48,23 @@ test('pruning names the pipeline that holds it back in each command, and says wh
   const pruner = {
     outbox: 'outbox',
     relationOf: () => 'reads',
-    heldBack: async () => [{ who: 'pipeline mails', at: null, why: 'run `strandline doctor`', ...{ commands: strandline('doctor').commands } }],
+    heldBack: async () => [
+      {
+        who: 'pipeline mails',
+        at: null,
+        why: 'run `strandline doctor`',
+        ...{ commands: strandline('doctor').commands },
+      },
+    ],
   };
   const mails = { pipeline: 'mails', identity: {}, offset: { watermark: '1' }, atCheckpoint: false };
-  const [awaited, behind] = await blockers(pruner, '2', [mails], [], ['billing']).then((all) => [all.find(({ commands }) => commands), all.at(-1)]);
+  const [awaited, behind] = await blockers(pruner, '2', [mails], [], ['billing']).then((all) => [
+    all.find(({ commands }) => commands),
+    all.at(-1),
+  ]);
   expect(awaited.why).toMatch(/`strandline destroy --pipeline billing`.* This gives up /);
-  expect(awaited.commands).toEqual([{ args: ['destroy', '--pipeline', 'billing'], when: null, givesUp: 'unknown' }]);
+  expect(awaited.commands).toEqual([
+    { args: ['destroy', '--pipeline', 'billing'], when: null, givesUp: 'unknown' },
+  ]);
   expect(behind.why).toBe('run `strandline doctor --pipeline mails`');
 });
