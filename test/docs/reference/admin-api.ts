@@ -32,7 +32,7 @@ requests go only to the log, at most once per error code every ten seconds.
 
 ## Errors and limits
 
-An error has [\`code\`](errors.md), \`problem\` and \`remedy\`. Status 409 means that the current state prevents the request, as when another
+An error has [\`code\`](errors.md), \`problem\` and \`remedy\`, and may have [\`commands\` and \`causeCode\`](problems.md), as may a problem, a key's advice, a finding and a replay's error. Status 409 means that the current state prevents the request, as when another
 process owns the pipeline. Try again after 429 or 503.
 
 A body may have 1 MiB. A read times out after 15 seconds, a change after 30, and \`/doctor\` after 60. A change that timed out may still

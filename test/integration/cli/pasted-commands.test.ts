@@ -73,7 +73,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
       ...{ folder, start, paste },
       delivered: (pipeline: string, amounts: string) =>
         waitUntil(`${pipeline} has handled ${amounts}`, () => handled(pipeline) === `${amounts} `),
-      async status(wanted: string, more = ''): Promise<string> {
+      status: async (wanted: string, more = ''): Promise<string> => {
         let text = '';
         await waitUntil(`status says ${wanted}`, async () => {
           const command = start(`strandline status ${FLAGS} ${more}`);
@@ -95,7 +95,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
     await server.pay('stuck', -1, 2);
     await run.says('KEYS_PARKED');
     const lines = run.stderr.split('\n');
-    const line = (text: string) => JSON.parse(lines.find((one) => one.includes(text)) ?? '');
+    const line = (text: string) =>
+      JSON.parse(lines.find((one) => one.includes(text)) ?? '') as Record<'url' | 'remedy', string>;
     const retryAll = [
       'retry-all',
       '--config',

@@ -14,6 +14,7 @@ import { partitionNumbers } from '../partitions/per-partition.js';
 import type { Session } from '../session/session.js';
 import { aggregateStatus, mergeDetails } from '../status/aggregate.js';
 import type { InstanceDetails } from '../status/instance-details.js';
+import { faultOf } from '../status/reported-error.js';
 import type { RunnerStatus } from '../status/status.js';
 import { completeSource } from '../support/complete-ports.js';
 import { raceWithAbort, withResolvers } from '../support/promises.js';
@@ -106,6 +107,7 @@ export class PartitionedRunner implements Runner {
       ...mergeDetails(owned.map(([, runner]) => runner.details())),
       partitions: owned.map(([number]) => number),
       error: failure === null ? null : shortError(failure),
+      ...faultOf(failure),
     };
   }
 

@@ -64,7 +64,6 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   if (all.length <= 1) return all[0] ?? NO_DETAILS;
   const common = commonFields(all);
   const partitions = known(all, 'partitions');
-  const failed = all.filter(({ error }) => error !== null).slice(0, 1);
   const mistakes = known(all, 'mistakes').flat();
   return {
     ...common,
@@ -94,7 +93,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     prune: known(all, 'prune')[0] ?? null,
     partitions: partitions.length === 0 ? null : partitions.flat().sort((a, b) => a - b),
     error: known(all, 'error')[0] ?? null,
-    ...firstOf(failed.length > 0 ? failed : all, ['fault']),
+    ...firstOf(all, ['fault']),
   } satisfies EveryField<InstanceDetails>;
 }
 

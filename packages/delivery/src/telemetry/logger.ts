@@ -25,10 +25,9 @@ type KeyMask = (key: string) => string;
 
 /** The pipeline's logger. It applies `logKeys` to the lines of the pipeline, its source and `ctx.log`. */
 export function pipelineLogger(log: Logger, keys: LogKeys, pipeline: string): GroupingLog {
-  return new GroupingLog(
-    new RemedyLog(new MaskingLog(log.child({ pipeline }), maskOf(keys, pipeline), []), pipeline),
-    new LineGroups(),
-  );
+  // The flags are added after the masking, which would take the end of `--dotenv .env.pr-7` for the key 7.
+  const pasteable = new RemedyLog(log.child({ pipeline }), pipeline);
+  return new GroupingLog(new MaskingLog(pasteable, maskOf(keys, pipeline), []), new LineGroups());
 }
 
 function maskOf(keys: LogKeys, pipeline: string): KeyMask {

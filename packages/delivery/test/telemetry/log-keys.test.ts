@@ -1,5 +1,6 @@
 import { PermanentError, StrandlineError } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
+import { problemWarning } from '../../src/support/warnings.js';
 import { livePipeline } from '../helpers/live-pipeline.js';
 import type { PipelineOptions } from '../../src/config/options.js';
 import { errorFields } from '../../src/support/error-fields.js';
@@ -27,6 +28,12 @@ describe('log lines', () => {
 
   it('contain the key by default', () => {
     expect(lineOf('plain', { key: KEY })).toContain(KEY);
+  });
+
+  it("keep the flags of a remedy's command, although a masked key occurs in them", () => {
+    const line = lineOf('none', { key: 'shop', ...problemWarning('KEYS_PARKED') });
+    expect(line).toContain('`strandline retry-all --pipeline shop`');
+    expect(line).toContain('"code":"KEYS_PARKED"');
   });
 
   it.each(['hashed', 'none', { secret: 'long enough' }] as const)('have no key in them when %j', (keys) => {
