@@ -28,4 +28,6 @@ export interface StartDiagnosis {
   readonly hasRun: () => boolean;
   /** What the pipeline would do about the source's error: stop with it or with another, or repair the gap. */
   readonly judge: (error: StrandlineError) => Promise<Verdict>;
+  /** Only `judge` is of interest, so the source may leave out its other checks. */
+  readonly isOnly?: boolean | undefined;
 }

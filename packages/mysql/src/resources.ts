@@ -1,5 +1,9 @@
 import {
+  advise,
   compareIdentities,
+  givingUp,
+  question,
+  strandline,
   type PipelineResource,
   type ResourcesRequest,
   type SourceResources,
@@ -36,7 +40,17 @@ export function findResources(
       throw new MysqlSourceError(
         'MYSQL_OFFSET_FOREIGN',
         `The saved offset belongs to ${String(foreign['table'])} on the server ${String(foreign['server'])}, and this is ${label} on ${server}. Nothing was removed.`,
-        'Correct the connection. If this server or table has replaced that one, run `strandline offsets reset` first.',
+        question(
+          'Has this server or table replaced that one?',
+          ['it is the wrong one', 'correct the connection.'],
+          [
+            'it has replaced that one',
+            givingUp(
+              advise`run ${strandline('offsets', 'reset')}, and repeat this command.`,
+              'the undelivered events',
+            ),
+          ],
+        ),
       );
     }
     const holder = await lockHolder(sql, lockName(label, pipeline));

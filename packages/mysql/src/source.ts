@@ -4,6 +4,7 @@ import {
   OwnershipLostError,
   SOURCE_SERVER,
   StrandlineError,
+  warning,
   type DatabaseIdentity,
   type DiagnosisRequest,
   type Finding,
@@ -68,6 +69,7 @@ import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog, takeRepairLock } from './table/recovery.js';
 import { isUnproven, relate, type CurrentServer } from './continuity/lineage.js';
+import { ACCOUNT, accountOf, withAccount } from './connection/account.js';
 
 /** Warnings name other tables, whose number has no limit. */
 const REMEMBERED_WARNINGS = 1_000;
@@ -118,7 +120,10 @@ export class MysqlSource implements Source {
         await this.#config.connection.killed();
         if (open.signal.aborted) throw explain(error, connector);
         if (!(error instanceof StartOverError))
-          throw await this.#unlessBalanced(explain(error, connector), open.signal);
+          throw await this.#unlessBalanced(
+            await withAccount(explain(error, connector), connector),
+            open.signal,
+          );
         this.#mayBeBalanced = error instanceof ServerChangedError;
         if (this.#mayBeBalanced) changes += 1;
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
@@ -145,8 +150,8 @@ export class MysqlSource implements Source {
         typeof from === 'object' && 'after' in from
           ? live.config
           : { ...live.config, stopsAtDrop: undefined };
-      const warning = typeof from === 'object' && 'time' in from ? timeWarningOf(live.facts) : undefined;
-      if (warning !== undefined) request.log.warn({}, warning);
+      const caution = typeof from === 'object' && 'time' in from ? timeWarningOf(live.facts) : undefined;
+      if (caution !== undefined) request.log.warn({}, caution);
       const ownLive = { ...live, config, serverId: randomServerId(live.serverId) };
       return MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
     });
@@ -200,6 +205,8 @@ export class MysqlSource implements Source {
   }
 
   diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {
+    if (request.start?.isOnly === true)
+      return dryStart(request, (open) => this.#dryOpen(open)).then(() => []);
     return this.#inSession(request, (sql, connector) =>
       diagnose(sql, { ...request, config: this.#config, connector }, () =>
         dryStart(request, (open) => this.#dryOpen(open)),
@@ -217,7 +224,7 @@ export class MysqlSource implements Source {
     const open = (connector: Connector): Promise<OutboxReader> =>
       SqlOutboxReader.open({
         connect: (avoided) => connectOutbox(connector, this.#config, avoided),
-        explain: (error) => explain(error, connector, refusal),
+        explain: (error) => withAccount(explain(error, connector, refusal), connector),
         signal: request.signal,
       });
     return this.#asObserver(request, open, refusal);
@@ -257,7 +264,7 @@ export class MysqlSource implements Source {
     try {
       return await operation(connector);
     } catch (error) {
-      throw signal.aborted ? error : explain(error, connector, refusal);
+      throw signal.aborted ? error : await withAccount(explain(error, connector, refusal), connector);
     }
   }
 
@@ -285,7 +292,7 @@ export class MysqlSource implements Source {
         ),
       );
     } catch (error) {
-      throw error instanceof DryRunEnd ? error : explain(error, connector);
+      throw error instanceof DryRunEnd ? error : await withAccount(explain(error, connector), connector);
     }
   }
 
@@ -322,7 +329,8 @@ export class MysqlSource implements Source {
       };
       for (const { table, outbox } of tablesOf(live, config)) {
         const collation = collationWarning(table, outbox);
-        if (collation !== null) live.warnOnce(collation);
+        if (collation !== null)
+          live.warnOnce(collation, warning('MYSQL_CONFIG', 'Set foldKeys on the outbox.'));
       }
       const identity = identityOf(live.facts, live);
       // A standby that was suspended can find the lock granted and already expired. Its dump would evict the new owner's.
@@ -383,7 +391,10 @@ export class MysqlSource implements Source {
     const unindexed = tablesOf(tables, config).filter(({ table }) => table.indexedId === undefined);
     if (!facts.gtids && unindexed.length > 0 && config.visibility === 'committed') {
       log.warn(
-        { table: listTables(unindexed.map(({ table }) => table.label)) },
+        {
+          table: listTables(unindexed.map(({ table }) => table.label)),
+          ...warning('MYSQL_GTID_MODE', 'Enable GTIDs, or index the id column.'),
+        },
         'an event may reach the handler before its row is visible: enable GTIDs or index the id column',
       );
     }
@@ -397,8 +408,15 @@ export class MysqlSource implements Source {
       serverId: ownerServerId(config, facts, tables, pipeline),
       pending: createPending(),
       log,
-      warnOnce: (message, position) => {
-        if (!warned.has(message)) log.warn({ table: label, position }, message);
+      warnOnce: (message, fields = {}) => {
+        const { remedy } = fields;
+        const warn = (account: string): void => {
+          const named = remedy !== undefined && { remedy: remedy.replaceAll(ACCOUNT, () => account) };
+          log.warn({ table: label, ...fields, ...named }, message);
+        };
+        if (warned.has(message)) return;
+        if (remedy?.includes(ACCOUNT) === true) void accountOf(connector).then(warn);
+        else warn(ACCOUNT);
         if (warned.size >= REMEMBERED_WARNINGS) warned.clear();
         warned.add(message);
       },

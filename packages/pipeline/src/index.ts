@@ -174,3 +174,4 @@ export {
 } from '@strandline/delivery';
 export { recordSetup, type RecordedSetup } from '@strandline/recovery';
 export { isGuarded } from '@strandline/delivery';
+export { isRefusedLogin } from './operations/start-refusal.js';

@@ -4,6 +4,7 @@ import {
   operationOf,
   SOURCE_SERVER,
   StrandlineError,
+  warning,
   type DatabaseIdentity,
   type DiagnosisRequest,
   type Finding,
@@ -12,8 +13,8 @@ import {
   type LogReader,
   type LogReaderRequest,
   type LogRecovery,
-  type LogState,
   type LogRelation,
+  type LogState,
   type Offset,
   type OffsetSeed,
   type OpenRequest,
@@ -79,6 +80,7 @@ import { queryError } from './table/outbox-session.js';
 import { dropSlot, gapOf, restartLog } from './table/recovery.js';
 import { takeRepairLock } from './table/repair-lock.js';
 import type { SessionRequest } from './continuity/session-request.js';
+import { dropStatement } from './config/remedies.js';
 
 /**
  * The Postgres source. Opening waits for the slot, loads the offset, checks continuity, starts replication and then
@@ -110,8 +112,14 @@ export class PostgresSource implements Source {
     return this.#asObserver(open, async ({ connector, slot }) => {
       if ((await withSession(connector, (sql) => readSlot(sql, slot))) === null) return true;
       open.log.warn(
-        { slot },
-        "start: 'snapshot' does not deliver the existing rows again, because the slot exists. Drop the slot before each start that needs them.",
+        {
+          slot,
+          ...warning(
+            'PG_OFFSET_MISSING',
+            `Before each start that needs them, drop the slot with ${dropStatement(slot)}.`,
+          ),
+        },
+        "start: 'snapshot' does not deliver the existing rows again, because the slot exists.",
       );
       return false;
     });
@@ -180,6 +188,7 @@ export class PostgresSource implements Source {
   }
 
   async diagnose(asked: DiagnosisRequest): Promise<readonly Finding[]> {
+    if (asked.start?.isOnly === true) return dryStart(asked, (open) => this.open(open)).then(() => []);
     // The user's `create` applies, so objects that the first start would create may be missing.
     const check = (request: SessionRequest): Promise<readonly Finding[]> =>
       diagnose({ ...request, config: this.#config }, asked, () => dryStart(asked, (open) => this.open(open)));
@@ -206,7 +215,12 @@ export class PostgresSource implements Source {
         explain: (error) => {
           if (error instanceof StrandlineError || !(error instanceof Error)) return error;
           if (isTransient(error)) return statementError(error, request.connector.target);
-          return queryError(error, names.join(', '), this.#config.outboxes.length > 0);
+          return queryError(
+            error,
+            names.join(', '),
+            this.#config.outboxes.length > 0,
+            request.connector.role,
+          );
         },
         signal: open.signal,
       }),

@@ -179,7 +179,7 @@ export class InitProject extends InitFolder {
 
   /** Runs the statement that the error prints, and starts again. */
   async followSql({ remedy }: StrandlineError): Promise<void> {
-    await this.sql(printed(remedy, /run: (.*?);/i).replace('<user>', this.name));
+    await this.sql(printed(remedy, /run: (.*?);/i));
     await this.start();
   }
 

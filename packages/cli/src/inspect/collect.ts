@@ -8,10 +8,12 @@ import {
   type LogState,
   type Offset,
   type OffsetStore,
+  type StrandlineError,
   type WaitingKey,
 } from '@strandline/core';
 import {
   internalsOf,
+  isRefusedLogin,
   type DeadLetterClient,
   type FormerOffsetView,
   type Pipeline,
@@ -25,6 +27,9 @@ import { query, valueOf, type QueryResult } from './query.js';
  */
 const OFFSETS_TIMEOUT = 8_000;
 
+/** Milliseconds. A start may watch the offset for eight seconds before its other checks. */
+const START_TIMEOUT = 20_000;
+
 /** The state of a pipeline as its stores and its source report it. */
 export interface PipelineSnapshot {
   readonly pipeline: string;
@@ -35,6 +40,8 @@ export interface PipelineSnapshot {
   readonly former?: FormerOffsetView | null;
   /** Null or absent unless another server has saved the offset. */
   readonly otherServer?: Hazard | null;
+  /** Null or absent unless the pipeline is stopped, and a start would not continue from its offset. */
+  readonly refusal?: StrandlineError | null;
   readonly instances: QueryResult<readonly InstanceReport[]>;
   /** When an operator last changed the offset. Read only if a process has failed. */
   readonly replacedAt?: string | undefined;
@@ -84,6 +91,23 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
     parkedKeys,
     stored,
   };
+}
+
+/** For `status`: also finds out whether a stopped pipeline could start. */
+export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapshot> {
+  const state = await collectState(pipeline);
+  const hasRun = (valueOf(state.offset) ?? state.former ?? null) !== null;
+  const isActive = valueOf(state.instances)?.some((one) => ['running', 'standby'].includes(one.state));
+  const isStopped = hasRun && isActive === false && valueOf(state.log)?.isOwned !== true;
+  const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
+  return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline) } : state;
+}
+
+/** Null also if it cannot be found out. */
+export async function startRefusalOf(pipeline: Pipeline): Promise<StrandlineError | null> {
+  const ask = async (signal: AbortSignal): Promise<StrandlineError | null | undefined> =>
+    internalsOf(pipeline)?.startRefusal?.(signal);
+  return valueOf(await query(ask, START_TIMEOUT)) ?? null;
 }
 
 /** An offset store of an older release has no controls. */

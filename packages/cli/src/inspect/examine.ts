@@ -1,9 +1,10 @@
 import { pasteable, type Finding } from '@strandline/core';
-import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
+import { isRefusedLogin, type DeadLetterClient, type Pipeline } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
-import { collectState } from './collect.js';
+import { collectState, startRefusalOf } from './collect.js';
 import { query, valueOf, type QueryResult } from './query.js';
 import { reportOf, type StatusReport } from './report.js';
+import { withOneCause, withOneLogin } from './one-cause.js';
 
 /** The components that a finding can concern, in output order. */
 export const COMPONENTS = ['pipeline', 'source', 'offsets', 'deadLetters', 'handler'] as const;
@@ -91,7 +92,8 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
   const found = await Promise.all(
     checks.map(async ([place, check]) => findingsOf(place, await query(check, QUERY_TIMEOUT))),
   );
-  return { pipeline: name, findings: found.flat().map((finding) => pasteable(finding, name)) };
+  const findings = await withOneLogin(withOneCause(found.flat()), () => startRefusalOf(pipeline));
+  return { pipeline: name, findings: findings.map((finding) => pasteable(finding, name)) };
 }
 
 /** The lag in seconds. Without an owner, the age of the saved offset serves as the estimate. */
@@ -110,6 +112,7 @@ function findingsOf(place: Component, result: QueryResult<readonly Finding[]>): 
       result: 'fail',
       found: `cannot query ${LABELS[place]}${code === null ? '' : `: ${code}`}`,
       why: 'The pipeline depends on it, and its checks could not run.',
+      ...(code !== null && (/^(PG|MYSQL)_/.test(code) || isRefusedLogin(code)) && { causeCode: code }),
       ...more,
       remedy: message,
     },

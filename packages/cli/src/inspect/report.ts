@@ -19,6 +19,7 @@ import { lagOf, type Lag } from './lag.js';
 import type { PipelineSnapshot } from './collect.js';
 import { valueOf, type QueryResult, type FailedQuery } from './query.js';
 import { storeFactsOf } from './store-facts.js';
+import { withStartCause } from './one-cause.js';
 
 const MAX_LISTED_HOLDS = 10;
 
@@ -109,7 +110,9 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
         key: one.key && shortKey(one.key),
         entry: shortKey(one.entry),
       })) ?? null,
-    unasked: failedQueries(snapshot).map((one) => pasteable(one, pipeline)),
+    unasked: failedQueries(snapshot)
+      .map((one) => withStartCause(one, snapshot.refusal))
+      .map((one) => pasteable(one, pipeline)),
   };
   const waiting = [...instances.standbys, ...instances.others].map((one) => one.details);
   const opening = (details === null ? waiting : [details]).find(
@@ -130,6 +133,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     stores: {
       ...storeFactsOf(rest, log?.isOwned === true, failuresOf(instances.others, snapshot)),
       otherServer: snapshot.otherServer,
+      refusal: snapshot.refusal,
     },
   });
   const problems = problemDetails

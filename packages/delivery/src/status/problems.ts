@@ -1,4 +1,11 @@
-import { advise, pasteable, strandline, type Hazard, type Remedy } from '@strandline/core';
+import {
+  advise,
+  pasteable,
+  strandline,
+  type Hazard,
+  type Remedy,
+  type StrandlineError,
+} from '@strandline/core';
 import { byReplay, entryKey } from '../state/replay-holds.js';
 import { releaseCommand } from '../support/key-commands.js';
 import { groupProblems } from './group-problems.js';
@@ -16,6 +23,7 @@ import {
 } from '../support/problem-codes.js';
 import { count, problem, span, type Found, type Overrides } from './problem-text.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
+import { problemOf } from '../support/errors.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
 interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'offsetsReached'> {
@@ -50,6 +58,8 @@ export interface StoreFacts {
   readonly former?: Remedy & { readonly name: string; readonly hasCheckpoint: boolean };
   /** The offset was saved from another server, of which this one may be a physical copy. */
   readonly otherServer?: Hazard | null | undefined;
+  /** The error with which a start would stop. */
+  readonly refusal?: StrandlineError | null | undefined;
   /** The latest first. */
   readonly failures: readonly (Remedied & {
     readonly process: string;
@@ -162,18 +172,26 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
     const [name, follows] = PLACES[place];
     yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows, ...adviceFor(remedied) });
   }
-  yield* failures.map(failed);
+  yield* failures.map((failure, index) => failed(failure, index, stores.refusal));
   if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
   else if (noOwner === 'not reporting')
     yield problem(
       'OWNER_NOT_REPORTING',
       "a process holds the pipeline's slot or lock, but does not report as its owner",
     );
-  else if (noOwner !== null && former !== undefined) yield awaitsConfirmation(former);
-  else if (noOwner !== null && otherServer)
+  else if (noOwner !== null && former !== undefined) yield awaitsConfirmation(former, stores.refusal);
+  else if (
+    noOwner === 'stopped' &&
+    stores.refusal &&
+    !(otherServer && stores.refusal.code === 'PIPELINE_IDENTITY')
+  ) {
+    const { refusal } = stores;
+    const message = `${NO_OWNER.stopped}, and it cannot continue from its offset (${refusal.code}). ${problemOf(refusal)}`;
+    yield problem('NO_OWNER', message, { action: refusal, causeCode: refusal.code });
+  } else if (noOwner !== null && otherServer)
     yield problem(
       'NO_OWNER',
-      `no process is running the pipeline here, and the saved position is another server's. ${otherServer.problem}`,
+      `no process is running the pipeline here, and the saved position is another server's (PIPELINE_IDENTITY). ${otherServer.problem}`,
       { action: otherServer, causeCode: 'PIPELINE_IDENTITY' },
     );
   else if (noOwner !== null) {
@@ -185,17 +203,24 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
     yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
 }
 
-function awaitsConfirmation(former: NonNullable<StoreFacts['former']>): Found {
+function awaitsConfirmation(
+  former: NonNullable<StoreFacts['former']>,
+  refusal: StoreFacts['refusal'],
+): Found {
   const found = former.hasCheckpoint ? 'its progress is that of' : 'this database may have replaced';
   return problem(
     'NO_OWNER',
-    `no process is running the pipeline here, and ${found} another database (${former.name})`,
-    { action: former },
+    `no process is running the pipeline here, and ${found} another database (${former.name})${refusal ? `, so a start stops with ${refusal.code}` : ''}`,
+    refusal ? { action: refusal, causeCode: refusal.code } : { action: former },
   );
 }
 
 /** A failed process is reported for a minute. Its remedy may have been followed meanwhile, and must not be offered again. */
-function failed(failure: StoreFacts['failures'][number], index: number): Found {
+function failed(
+  failure: StoreFacts['failures'][number],
+  index: number,
+  refusal: StoreFacts['refusal'],
+): Found {
   const { process, error, isOutdated = false, causeCode } = failure;
   const cause = error === null ? '' : `: ${error}`;
   if (index > 0)
@@ -204,10 +229,13 @@ function failed(failure: StoreFacts['failures'][number], index: number): Found {
       causeCode,
       follows: ['FAILED'],
     });
-  if (!isOutdated) return problem('FAILED', `the pipeline failed on ${process}${cause}`, adviceFor(failure));
+  // The next start would stop at another fault, which comes first.
+  const advice =
+    refusal && refusal.code !== causeCode ? { action: refusal, causeCode: refusal.code } : adviceFor(failure);
+  if (!isOutdated) return problem('FAILED', `the pipeline failed on ${process}${cause}`, advice);
   return problem('FAILED', `the pipeline failed on ${process}, before its offset was last changed${cause}`, {
-    action: advise`That may be resolved. Start it with ${strandline('run')}, which checks again`,
-    causeCode,
+    action: refusal ?? advise`That may be resolved. Start it with ${strandline('run')}, which checks again`,
+    causeCode: refusal?.code ?? causeCode,
   });
 }
 

@@ -59,7 +59,7 @@ export type MysqlErrorCode =
   | 'MYSQL_PURGED'
   /**
    * The binlog does not reach back to the start of a replay or tail. Start later. For the future, configure `history` or keep
-   * the binlog longer. If `verify` reports it, run `verify --repair`.
+   * the binlog longer. `verify` reports a purged binlog with this code, and its `causeCode`.
    */
   | 'MYSQL_HISTORY_GONE'
   /**

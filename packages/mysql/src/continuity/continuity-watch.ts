@@ -53,7 +53,7 @@ export class ContinuityWatch {
       position,
       verified: this.#verified,
     });
-    if (now.warning !== null) warnOnce(now.warning);
+    if (now.warning !== null) warnOnce(...now.warning);
     this.#coverage = now;
     this.#verified = position;
     this.#due = false;

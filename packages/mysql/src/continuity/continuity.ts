@@ -1,4 +1,4 @@
-import { advise, type Logger } from '@strandline/core';
+import { advise, warning, type Logger } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { mariadbPosition, readLogStart } from '../catalog/binlog.js';
 import { tableType } from '../catalog/definitions.js';
@@ -65,11 +65,14 @@ export async function checkContinuity(request: ContinuityRequest): Promise<Conti
   const check = { ...request, facts, watermark, files: await LogFiles.read(sql, facts.server) };
   const sameLog = await checkFile(check);
   const start = verified === undefined ? await resumeAt(check, sameLog) : await keepReading(check, sameLog);
-  const warning =
+  const caution: typeof coverage.warning =
     table !== null && type === null
-      ? 'The outbox table no longer exists under its configured name.'
+      ? [
+          'The outbox table no longer exists under its configured name.',
+          warning('MYSQL_TABLE_MISSING', 'Create it again, or correct outbox.table.'),
+        ]
       : coverage.warning;
-  return { ...coverage, warning, facts, start };
+  return { ...coverage, warning: caution, facts, start };
 }
 
 /** Whether the server still has the position's file. A reset or a restore reuses file names, and GTIDs with them. */

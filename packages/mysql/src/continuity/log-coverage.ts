@@ -1,3 +1,4 @@
+import { advise, warning } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { binlogOff, logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
 import { excludingFilter } from '../catalog/replication-filters.js';
@@ -6,15 +7,16 @@ import { isPassingReader, READ_ONLY_VARIABLES, readVariables, type ServerFacts }
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { completeUpTo, LOG_OTHER_NODES, recoverAfter } from '../config/remedies.js';
+import { completeUpTo, LOG_OTHER_NODES, recover } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
+import type { Warn } from '../protocol/live-log-options.js';
 
 export interface Coverage {
   /** The end of the log before the settings were read: the check is valid up to here. */
   readonly end: FilePosition;
   readonly isReplica: boolean;
   /** A possible gap that the check could not rule out. */
-  readonly warning: string | null;
+  readonly warning: Parameters<Warn> | null;
 }
 
 /**
@@ -39,7 +41,10 @@ export async function checkCoverage(
     new MysqlSourceError(
       'MYSQL_NOT_LOGGED',
       `The server does not log inserts into ${table?.label ?? 'the outbox tables'}: ${problem}.${completeUpTo(position)}`,
-      recoverAfter(`${remedy} Rows inserted meanwhile stay missing from this server's binlog.`),
+      recover({
+        around: (steps) =>
+          advise`${remedy} Rows inserted meanwhile stay missing from this server's binlog. If you stay with this server, ${steps}`,
+      }),
       { position, transient },
     );
   const mayPass = async (): Promise<boolean> =>
@@ -82,16 +87,27 @@ export async function checkCoverage(
   };
 }
 
-function warningOf({ galera }: ServerFacts, filters: readonly string[], mayHaveMore: boolean): string | null {
+function warningOf(
+  { galera }: ServerFacts,
+  filters: readonly string[],
+  mayHaveMore: boolean,
+): Parameters<Warn> | null {
   // No error, because it works as long as the application writes on this node only.
   if (galera?.logsOthers === false)
-    return `Rows inserted on other Galera nodes are not in this node's binlog, and are not delivered. ${LOG_OTHER_NODES}`;
+    return [
+      "Rows inserted on other Galera nodes are not in this node's binlog, and are not delivered.",
+      warning('MYSQL_NOT_LOGGED', LOG_OTHER_NODES),
+    ];
   if (filters.length > 0)
-    return (
+    return [
       `The replication filter ${filters.join(' and ')} excludes the outbox: ` +
-      "rows inserted on that channel's source are not delivered."
-    );
+        "rows inserted on that channel's source are not delivered.",
+      warning('MYSQL_NOT_LOGGED', 'If the application writes events there, connect to that server.'),
+    ];
   return mayHaveMore
-    ? 'Only the default replication connection is checked for filters. To check all, run: grant replica monitor on *.* to <user>;'
+    ? [
+        'Only the default replication connection is checked for filters.',
+        warning('MYSQL_PRIVILEGE', 'To check all, run: grant replica monitor on *.* to <user>;'),
+      ]
     : null;
 }

@@ -1,4 +1,4 @@
-import type { Asked, DiagnosisRequest } from '@strandline/core';
+import { advise, strandline, type Asked, type DiagnosisRequest, type Remedy } from '@strandline/core';
 import { DiagnosticQueries, DIAGNOSTIC_TIMEOUT, type StartOutcome } from '@strandline/source-kit';
 import { errnoOf, MYSQL_TIME_LIMITS, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES, readBinlogStatus } from '../catalog/binlog.js';
@@ -108,16 +108,10 @@ export async function collectFacts(
     prepared: await queries.ask(() => countPrepared(sql)),
     keptHours:
       keepHours(service, 0) === null ? { answer: null } : await queries.ask(() => readRdsRetention(sql)),
-    start: withAccount(await dryStart(), server.user),
+    start: await dryStart(),
     isBalanced: await config.connection.connections.isBalanced(),
   };
   return { facts, tables };
-}
-
-/** The errors of a start do not know the account that their grants are for. */
-function withAccount({ code, verdict }: StartOutcome, account: string): StartOutcome {
-  const remedy = verdict?.remedy?.replaceAll('<user>', () => account) ?? null;
-  return { code, verdict: verdict && { ...verdict, remedy } };
 }
 
 async function serverState(sql: MysqlClient, host: string): Promise<ServerState> {
@@ -149,10 +143,7 @@ const NEEDED = /the (.+?) privilege\(s\) for this operation/;
 const TABLE_DENIED = /command denied to user .* for table [`']?([^`'\s]+?)[`']?\.?[`']?([^`'\s]*)[`']?$/;
 
 /** The reason and remedy to report for a query that failed. */
-export function explainFailure(
-  error: unknown,
-  { user }: ServerState,
-): { readonly unasked: string; readonly remedy: string } {
+export function explainFailure(error: unknown, { user }: ServerState): Remedy & { readonly unasked: string } {
   const { message } = error instanceof Error ? error : new Error(String(error));
   if (errnoOf(error) === ER_XAER_RMERR)
     return { unasked: message, remedy: asGrantor(`grant xa_recover_admin on *.* to ${user};`) };
@@ -165,6 +156,6 @@ export function explainFailure(
     return { unasked: message, remedy: asGrantor(`grant select on mysql.rds_configuration to ${user};`) };
   return {
     unasked: message,
-    remedy: "Check the server's load and the network, and run strandline doctor again.",
+    ...advise`Check the server's load and the network, and run ${strandline('doctor')} again.`,
   };
 }

@@ -1,4 +1,4 @@
-import { integerText, type Position } from '@strandline/core';
+import { advise, integerText, strandline, type Position } from '@strandline/core';
 import { parseSnapshotPosition, type SnapshotPosition } from '@strandline/source-kit';
 import { MysqlSourceError } from '../config/errors.js';
 import { withGtid, type Executed } from './gtids.js';
@@ -63,8 +63,7 @@ export function parsePosition(text: Position): MysqlPosition {
   throw new MysqlSourceError(
     'MYSQL_POSITION',
     `${JSON.stringify(text)} is not a MySQL position.`,
-    'Use a position that Strandline printed, for example in `strandline tail`. ' +
-      'If this value came from the saved offset, check that no other source uses the same pipeline name.',
+    advise`Use a position that Strandline printed, for example in ${strandline('tail')}. If this value came from the saved offset, check that no other source uses the same pipeline name.`,
   );
 }
 

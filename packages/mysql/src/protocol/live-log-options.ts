@@ -1,4 +1,4 @@
-import type { Logger, Position } from '@strandline/core';
+import type { Logger, Position, Remedy } from '@strandline/core';
 import type { ServerFacts } from '../catalog/server.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -24,5 +24,11 @@ export interface LiveLogOptions extends SourceTables {
   readonly rollbacks?: { last: Position | null };
   readonly log: Logger;
   /** Logs a warning unless it was logged before. */
-  readonly warnOnce: (message: string, position?: string) => void;
+  readonly warnOnce: Warn;
 }
+
+/** The fields have a code and a remedy if the operator must act. */
+export type Warn = (
+  message: string,
+  fields?: Partial<Remedy> & { readonly code?: string; readonly position?: string },
+) => void;

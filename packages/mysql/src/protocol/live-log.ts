@@ -1,3 +1,4 @@
+import { advise, warning } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import type { LiveLogOptions } from './live-log-options.js';
 import { Assembler } from './assembler.js';
@@ -14,9 +15,9 @@ import { faultOf } from './log-errors.js';
 import { compareFiles, formatPosition, type FilePosition } from '../position/position.js';
 import type { GroupStart, DumpPlan } from '../position/dump-plan.js';
 import { TableMappers } from './table-mappers.js';
+import { setOffset } from '../config/remedies.js';
 
-const SKIPPED =
-  'The server filtered or skipped a replicated transaction after this position. If that inserted outbox rows, set the offset back to the position and read the primary.';
+const SKIPPED = 'The server filtered or skipped a replicated transaction after this position.';
 
 /** Why a live log ended. */
 interface Failure {
@@ -111,7 +112,13 @@ export class LiveLog {
         resumesAt: resumes?.server === facts.server ? resumes.at : null,
         sequences: this.#sequences,
         skipped: (position) => {
-          warnOnce(SKIPPED, position);
+          warnOnce(SKIPPED, {
+            position,
+            ...warning(
+              'MYSQL_NOT_LOGGED',
+              advise`If that inserted outbox rows, stop the pipeline, connect it to the primary, and run ${setOffset(position)}, which repeats the events since.`,
+            ),
+          });
         },
         rollbacks,
         gtids: facts.gtids,

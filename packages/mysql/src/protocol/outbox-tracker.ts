@@ -1,3 +1,4 @@
+import { advise, strandline, warning } from '@strandline/core';
 import type { MatchedTables } from '../catalog/outboxes.js';
 import { mentionsAny } from '../catalog/outbox-writers.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
@@ -5,6 +6,7 @@ import { effectsOf, sourceOf, type Effect, type Write } from '../catalog/stateme
 import { sameName, type TableFacts } from '../catalog/table.js';
 import type { Flavour } from '../position/gtids.js';
 import { changedByStatement, replacedByView, SEE_PROGRAMS, type Gap } from './log-errors.js';
+import type { Warn } from './live-log-options.js';
 
 /** A statement in the log other than transaction control. */
 export interface LoggedStatement {
@@ -32,12 +34,12 @@ interface Outbox extends Pick<
 export class OutboxTracker {
   readonly #table: Outbox;
   readonly #flavour: Flavour;
-  readonly #warn: (message: string) => void;
+  readonly #warn: Warn;
   #renamedTo: QualifiedName | null = null;
   /** A view has the configured name. */
   #behindView = false;
 
-  constructor(table: Outbox, flavour: Flavour, warn: (message: string) => void) {
+  constructor(table: Outbox, flavour: Flavour, warn: Warn) {
     this.#table = table;
     this.#flavour = flavour;
     this.#warn = warn;
@@ -86,6 +88,10 @@ export class OutboxTracker {
         if (this.isOutbox(effect.target))
           this.#warn(
             'A partition or tablespace of the outbox was replaced; the rows that came with it are not delivered.',
+            warning(
+              'MYSQL_TABLE_CHANGED',
+              advise`If they are events, run ${strandline('verify')}, which lists them.`,
+            ),
           );
         return;
       default:
@@ -125,7 +131,8 @@ export class OutboxTracker {
     if (this.#isSuspect(others, statement)) return changedByStatement(verb, 'hidden');
     const names = others.map(({ schema, name }) => `${schema}.${name}`).join(', ');
     this.#warn(
-      `A write to ${names} was logged as a statement. It shows no sign of an outbox insert, but this user cannot see triggers, views and routines. To have them checked, run: ${SEE_PROGRAMS}`,
+      `A write to ${names} was logged as a statement. It shows no sign of an outbox insert, but this user cannot see triggers, views and routines.`,
+      warning('MYSQL_STATEMENT', `To have them checked, run: ${SEE_PROGRAMS}`),
     );
     return null;
   }

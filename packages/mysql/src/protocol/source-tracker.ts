@@ -1,9 +1,11 @@
+import { advise, strandline, warning } from '@strandline/core';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import type { Flavour } from '../position/gtids.js';
 import { DropTracker } from './drop-tracker.js';
 import type { Gap } from './log-errors.js';
 import { OutboxTracker, type LoggedStatement } from './outbox-tracker.js';
+import type { Warn } from './live-log-options.js';
 
 /** Follows the tables of both `outbox` and `outboxes` through the statements of one dump. */
 export class SourceTracker {
@@ -12,12 +14,12 @@ export class SourceTracker {
   readonly #drops: DropTracker | null;
   /** The pipeline that must stop where the outbox was dropped. Without one, that is a warning. */
   readonly #stopping: string | null;
-  readonly #warn: (message: string) => void;
+  readonly #warn: Warn;
 
   constructor(
     { table, outboxes }: SourceTables,
     flavour: Flavour,
-    warn: (message: string) => void,
+    warn: Warn,
     stopping: string | null = null,
   ) {
     this.#drops = table && new DropTracker(table);
@@ -49,7 +51,10 @@ export class SourceTracker {
   apply(statement: LoggedStatement): Gap | null {
     if (this.#drops?.apply(statement.query, statement.schema) === true) {
       if (this.#stopping !== null) throw this.#drops.error(this.#stopping);
-      this.#warn(this.#drops.problem);
+      this.#warn(
+        this.#drops.problem,
+        warning('MYSQL_TABLE_CHANGED', advise`Run ${strandline('verify')}, which lists any missed rows.`),
+      );
     }
     const gaps = [this.#single?.apply(statement), this.#several?.apply(statement)];
     return gaps[0] ?? gaps[1] ?? null;

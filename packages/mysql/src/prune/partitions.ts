@@ -13,6 +13,7 @@ import { queryRows } from '../connection/connection.js';
 import type { TableFacts } from '../catalog/table.js';
 import { hasPrepared } from '../catalog/undecided-xa.js';
 import type { AgeTest } from './row-time.js';
+import { readAccount } from '../connection/account.js';
 
 /** to_days('1970-01-01') */
 const DAYS_BEFORE_1970 = 719_528;
@@ -51,7 +52,7 @@ export class Partitions {
     const prepared = await hasPrepared(this.#sql);
     if (prepared === null) {
       this.#refuse(
-        'the user cannot list prepared XA transactions. Run: grant xa_recover_admin on *.* to <user>;',
+        `the user cannot list prepared XA transactions. Run: grant xa_recover_admin on *.* to ${await readAccount(this.#sql)};`,
       );
     }
     if (prepared !== false) return [];

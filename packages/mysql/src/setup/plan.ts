@@ -160,7 +160,7 @@ function wantedGrants(
     server.grants.hasLiteralNames && wildcards.some(({ like }) => literalOf(like.schema) === null);
   const matchedWhy = missesNewTenants
     ? 'Lets the user read the outboxes. With partial_revokes, a grant cannot name a pattern, so each tenant that is ' +
-      `created later needs: grant select on <database>.* to ${needs.account}; or run strandline setup again.`
+      `created later needs: grant select on <database>.* to ${needs.account}; or another set-up.`
     : 'Lets the user read every table of these databases, including outboxes that are created later.';
   return [
     {

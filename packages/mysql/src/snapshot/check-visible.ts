@@ -1,3 +1,4 @@
+import { warning } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { findHiddenTables } from '../catalog/hidden-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
@@ -15,5 +16,5 @@ export async function checkTablesVisible(
   if (hidden === null) return;
   const problem = `The start snapshot may miss tables. ${hidden.problem}`;
   if (hidden.isLikely) throw new MysqlSourceError('MYSQL_PRIVILEGE', problem, `Run: ${hidden.remedy}`);
-  warnOnce(`${problem} Run: ${hidden.remedy}`);
+  warnOnce(problem, warning('MYSQL_PRIVILEGE', `Run: ${hidden.remedy}`));
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@strandline/core';
-import { listTables } from '@strandline/source-kit';
+import { listTables, openTransaction } from '@strandline/source-kit';
 import { backquoteName, mysqlErrorKind, quoteTable, type MysqlClient } from '@strandline/sql';
 import { mariadbPosition, readLogEnd, snapshotPosition } from '../catalog/binlog.js';
 import type { ServerFacts } from '../catalog/server.js';
@@ -77,7 +77,7 @@ async function lockTables(
       if (kind !== 'locked') throw error;
     }
     log.warn(
-      { table: labelsOf(tables), attempt: attempt + 1 },
+      { table: labelsOf(tables), attempt: attempt + 1, ...openTransaction('information_schema.innodb_trx') },
       'the start snapshot is waiting for an open transaction that has written to the outbox',
     );
     await sleep(LOCK_PAUSE, undefined, { signal });

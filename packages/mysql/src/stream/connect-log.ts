@@ -86,6 +86,6 @@ export async function checkBeforeDump(
     if (lineage.kind === 'unrelated' && lineage.refusal !== undefined) throw lineage.refusal;
   }
   const continuity = await checkContinuity({ ...server, table, outboxes, log, position });
-  if (continuity.warning !== null) warnOnce(continuity.warning);
+  if (continuity.warning !== null) warnOnce(...continuity.warning);
   return continuity;
 }

@@ -88,7 +88,9 @@ export async function recordLate(live: LogOptions, pipeline: string): Promise<vo
     });
   } catch (error) {
     if (isTransient(error) || !(error instanceof Error)) throw error;
-    warnOnce(error.message);
+    if (error instanceof MysqlSourceError)
+      warnOnce(error.message.replace(error.remedy, '').trim(), warning(error.code, error));
+    else warnOnce(error.message);
   }
 }
 

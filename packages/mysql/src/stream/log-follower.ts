@@ -14,6 +14,7 @@ import type { MysqlPending } from '../protocol/pending.js';
 import type { PositionOrder } from '../position/position-order.js';
 import { formatPosition, parseLogPosition, parsePosition, type LogPosition } from '../position/position.js';
 import { VisibilityGate } from './visibility-gate.js';
+import { withAccount } from '../connection/account.js';
 
 /** Milliseconds that `release` waits for a query to end. */
 const LAST_QUERY = 200;
@@ -228,7 +229,7 @@ export class LogFollower {
     if (!(error instanceof StrandlineError) && (isTransient(error) || this.#mayAdapt(error, position)))
       return connectError(error, live.connector.target);
     const refusal = streamError(error, position);
-    return isTransient(refusal) ? refusal : explain(refusal);
+    return isTransient(refusal) ? refusal : withAccount(await explain(refusal), live.connector);
   }
 
   /**

@@ -25,6 +25,7 @@ import {
 } from '@strandline/delivery';
 import { checkFirstStart, isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
 import { checkRepairCost } from './diagnose-repair.js';
+import { explainRefusal } from './start-refusal.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
 
@@ -48,16 +49,14 @@ export async function diagnoseSource(
     load: () => claim.load().then((offset) => offset && inLog(offset)),
     hasRun: claim.hasRun,
     judge: async (error) => {
-      const refusal = claim.explain(error) as StrandlineError;
-      if (claim.progress.offset === null || !repairsGaps || !(await onGap.mayRepair(refusal))) {
-        await onGap.explain(refusal, null);
-        return failWith(refusal);
-      }
-      const { found, remedy } = failWith(refusal);
-      return warn(
-        `${found} With onGap: 'repair', the next start repairs this gap if that is safe.`,
-        `Start the pipeline. If it stops, the error names the condition that failed. ${remedy ?? ''}`,
-      );
+      const refusal = await explainRefusal(config, claim, error, { signal, log });
+      const verdict = failWith(refusal);
+      if (claim.progress.offset === null || !repairsGaps || !(await onGap.mayRepair(refusal))) return verdict;
+      return {
+        ...verdict,
+        result: 'warn',
+        found: `${verdict.found} With onGap: 'repair', the next start repairs this gap if that is safe.`,
+      };
     },
   };
   // The checks of the stores report why the offset cannot be loaded.

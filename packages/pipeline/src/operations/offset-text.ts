@@ -1,4 +1,11 @@
-import { NEWER_FORMAT_REMEDY, newerFormatProblem, type Offset, type OffsetChange } from '@strandline/core';
+import {
+  advise,
+  NEWER_FORMAT_REMEDY,
+  newerFormatProblem,
+  strandline,
+  type Offset,
+  type OffsetChange,
+} from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import { z } from 'zod';
 
@@ -54,6 +61,6 @@ function invalidExport(problem: string): PipelineError {
   return new PipelineError(
     'PIPELINE_IMPORT',
     `The text to import ${problem}.`,
-    'Import the output of strandline offsets export for this pipeline, written by this release or an older one.',
+    advise`Import the output of ${strandline('offsets', 'export')}, written by this release or an older one.`,
   );
 }

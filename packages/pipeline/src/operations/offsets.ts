@@ -1,4 +1,6 @@
 import {
+  advise,
+  strandline,
   StrandlineError,
   type InstanceReport,
   type LogState,
@@ -246,7 +248,7 @@ export class OffsetOperations implements OffsetClient {
     throw new PipelineError(
       'PIPELINE_OFFSET_MOVED',
       `Another process changed the offset of the pipeline ${name} during this command. Nothing was changed.`,
-      'Check it with strandline offsets show, and run the command again if it still applies.',
+      advise`Check it with ${strandline('offsets', 'show')}, and run the command again if it still applies.`,
     );
   }
 
@@ -276,7 +278,7 @@ export class OffsetOperations implements OffsetClient {
     return new PipelineError(
       'PIPELINE_NO_OFFSET',
       `The pipeline ${this.#context.name} ${what}.`,
-      'Check the pipeline name and the offset store with strandline offsets show.',
+      advise`Check the pipeline name and the offset store with ${strandline('offsets', 'show')}.`,
     );
   }
 }

@@ -1,3 +1,4 @@
+import { databaseOf, gapWaysOf, makePasteable, StrandlineError, warning } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   declareFailover,
@@ -13,13 +14,14 @@ import {
   acceptReformatted,
   asGap,
   CHANGED_IDS,
-  checkFirstStart,
   Comparison,
   distinct,
   HistoryNotes,
+  OnGap,
   openContext,
   planRepair,
   refuteLog,
+  setRemedy,
   standingDoubts,
   verdictOf,
   withRepairLock,
@@ -35,6 +37,8 @@ import {
 } from '@strandline/recovery';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
 import { isActive, mustNotRun } from './offsets.js';
+import { findStartRefusal, isRefusedLogin } from './start-refusal.js';
+import { withAdvice, withCause, withRepairAdvice } from './verify-advice.js';
 
 /** Milliseconds. */
 const REPORTS_EXPIRE_WITHIN = 15_000;
@@ -51,7 +55,13 @@ export class VerifyOperations {
     this.#config = { ...config, offsets: context.offsets };
   }
 
-  verify({ onMissing, accept = false, signal, ...options }: VerifyOptions): Promise<VerifyReport> {
+  async verify(options: VerifyOptions): Promise<VerifyReport> {
+    const report = await this.#compare(options);
+    const signal = this.#signalOf(options.signal);
+    return withAdvice(report, await refusalAt(report, this.#config, signal), this.#context.name);
+  }
+
+  #compare({ onMissing, accept = false, signal, ...options }: VerifyOptions): Promise<VerifyReport> {
     return this.#with('read', signal, async (context) => {
       if (options.acceptReformatted === true) await this.#context.identity.check();
       const reformatted = options.acceptReformatted === true && {
@@ -72,8 +82,11 @@ export class VerifyOperations {
     });
   }
 
-  repair({ failover = false, ...options }: RepairOptions): Promise<RepairReport> {
-    return failover ? this.#failOver(options) : this.#repair(options);
+  async repair({ failover = false, ...options }: RepairOptions): Promise<RepairReport> {
+    return withRepairAdvice(
+      await (failover ? this.#failOver(options) : this.#repair(options)),
+      this.#context.name,
+    );
   }
 
   /** A supervisor may restart a refused process, which takes over as soon as the failover is declared, and makes the repair itself. */
@@ -132,22 +145,34 @@ export class VerifyOperations {
     context: VerifyContext,
     { review = refuseRisks, ...options }: RepairOptions,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
+    let refusal: StrandlineError | null = null;
     const approve: PlanRequest['approve'] = async ({ report, orderProblem: problem }, isAgain) => {
       if (isAgain) return;
+      if (report.gap !== null) refusal = await findStartRefusal(this.#config, context.signal);
       if (problem !== null)
-        context.log.warn({ problem }, 'the repair may deliver rows of one key out of order');
+        context.log.warn(
+          {
+            problem,
+            ...warning(
+              'PIPELINE_CONFIG',
+              'Set outbox.snapshotOrder to columns that give the order of the rows.',
+            ),
+          },
+          'the repair may deliver rows of one key out of order',
+        );
       // A supervisor may keep starting processes that stop at the gap.
       const harmless = report.gap === null ? [] : ['starting'];
       await mustNotRun(this.#context, harmless);
-      await review(report);
+      await review(withCause(report, refusal, context.pipeline));
       // The review may have taken long.
       await mustNotRun(this.#context, harmless);
     };
-    const { at, ...planned } = await withRepairLock(context, async (locked) => {
+    const { at, ...plan } = await withRepairLock(context, async (locked) => {
       const error = await refuteLog(locked, 'repair');
       const refuted = error && asGap(error, 'unusable');
       return planRepair({ ...locked, refuted }, { ...options, approve });
     });
+    const planned = { ...plan, found: withCause(plan.found, refusal, context.pipeline) };
     const { sqlInstances } = this.#context;
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
     return { ...planned, ...(await deliverRepair(this.#config, context, at, { ...options, sqlInstances })) };
@@ -175,16 +200,21 @@ export class VerifyOperations {
     const signal = this.#signalOf(given);
     const ended = new AbortController();
     const config = inOperation(this.#config, () => ended.signal);
-    const result = identity.checkEnvironment(intent).then(async () => {
-      const context = await openContext(config, signal, log);
-      try {
-        return await work(context);
-      } catch (error) {
-        throw await withFirstStart(error, config, signal);
-      } finally {
-        await context.outbox.close();
-      }
-    });
+    const result = identity
+      .checkEnvironment(intent)
+      .then(async () => {
+        const context = await openContext(config, signal, log);
+        try {
+          return await work(context);
+        } finally {
+          await context.outbox.close();
+        }
+      })
+      .catch(async (thrown: unknown) => {
+        const error = await withStartRemedy(thrown, this.#config, signal);
+        makePasteable(error, this.#context.name);
+        throw error;
+      });
     const end = (): void => {
       ended.abort();
     };
@@ -216,12 +246,44 @@ async function remainingDoubts(
   return [];
 }
 
-/** A database that has moved without its SQL store has no offset, and setting one would lead nowhere. A first start knows the way out. */
-async function withFirstStart(error: unknown, config: PipelineConfig, signal: AbortSignal): Promise<unknown> {
-  if (!(error instanceof PipelineError) || error.code !== 'VERIFY_UNAVAILABLE') return error;
-  const refusal = await checkFirstStart(config, SILENT_LOG, { signal }).catch((cause: unknown) => cause);
-  if (!(refusal instanceof PipelineError) || refusal.transient) return error;
-  return new PipelineError(error.code, `${problemOf(error)} ${problemOf(refusal)}`, refusal.remedy, {
+/** The error with which a start would stop at the gap, or at the missing rows. */
+async function refusalAt(
+  { gap, missing }: VerifyReport,
+  config: PipelineConfig,
+  signal: AbortSignal,
+): Promise<StrandlineError | null> {
+  if ((gap === null && missing === 0) || databaseOf(config.source) === undefined) return null;
+  const refusal = await findStartRefusal(config, signal);
+  if (refusal !== null || gap !== null) return refusal;
+  // Only the table shows that a new server's log omits rows.
+  return new OnGap(config, signal, SILENT_LOG).rehearse().then(
+    () => null,
+    (error: unknown) =>
+      error instanceof StrandlineError && !error.transient ? (error as StrandlineError) : null,
+  );
+}
+
+/**
+ * What keeps `verify` from working often stops a start too, whose error knows the way out. For example, a database that has moved
+ * without its SQL store has no offset, and setting one would lead nowhere.
+ */
+async function withStartRemedy(
+  error: unknown,
+  config: PipelineConfig,
+  signal: AbortSignal,
+): Promise<unknown> {
+  if (!(error instanceof StrandlineError) || error.transient || signal.aborted) return error;
+  const { code } = error as StrandlineError;
+  const isUnavailable = code === 'VERIFY_UNAVAILABLE';
+  if (!isUnavailable && !/^(PG|MYSQL|LETTERS)_/.test(code)) return error;
+  const refusal = await findStartRefusal(config, signal);
+  if (refusal === null) return error;
+  if (refusal.code === code) return gapWaysOf(error) === undefined ? refusal : error;
+  if (isRefusedLogin(code) && isRefusedLogin(refusal.code))
+    return Object.assign(setRemedy(error as StrandlineError, refusal), { causeCode: refusal.code });
+  if (!isUnavailable) return error;
+  return new PipelineError(code, `${problemOf(error)} ${problemOf(refusal)}`, refusal, {
     cause: refusal,
+    causeCode: refusal.causeCode ?? refusal.code,
   });
 }

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { openTransaction } from '@strandline/source-kit';
 import { invariant, type Logger } from '@strandline/core';
 import { codeOf, endClient, quoteName } from '@strandline/sql';
 import type pg from 'pg';
@@ -89,7 +90,7 @@ export async function createSlotOn(
   signal.addEventListener('abort', abort, { once: true });
   const warning = setTimeout(() => {
     log.warn(
-      { slot: name },
+      { slot: name, ...openTransaction('pg_stat_activity') },
       'waiting for open transactions to end before the slot can be created (see backend_xid in pg_stat_activity)',
     );
   }, WARN_AFTER);

@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import type { QualifiedTable } from '@strandline/source-kit';
 import { codeOf, postgresErrorKind, quoteName } from '@strandline/sql';
 import type pg from 'pg';
@@ -272,8 +273,7 @@ export function publicationMissing(name: string, tables: readonly MappedTable[],
   return new PostgresSourceError(
     'PG_PUBLICATION_MISSING',
     `The publication ${name} does not exist${cause === undefined ? '' : ', and this user may not create it'}.`,
-    `Run as the table's owner, before the slot is created: ${createPublicationStatement(name, tables)}; ` +
-      'The owner needs CREATE on the database for that; `strandline doctor` prints the grant.',
+    advise`Run as the table's owner, before the slot is created: ${createPublicationStatement(name, tables)}; The owner needs CREATE on the database for that; ${strandline('doctor')} prints the grant.`,
     { cause },
   );
 }

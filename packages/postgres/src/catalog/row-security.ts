@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import type { QualifiedTable } from '@strandline/source-kit';
 import { quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
@@ -75,7 +76,7 @@ export async function checkRowsVisible(
   throw new PostgresSourceError(
     'PG_PRIVILEGE',
     `Row-level security has begun to hide rows of ${name} from this role.`,
-    'Run the statement that `strandline doctor` prints.',
+    advise`Run ${strandline('doctor')}, and then the statement that it prints.`,
   );
 }
 

@@ -68,7 +68,7 @@ export type PostgresErrorCode =
   | 'PG_SLOT_LIMIT'
   /**
    * The slot does not retain the WAL that a replay or tail needs. Start later. For the future, configure `history` or `retention`.
-   * If `verify` reports it, run `verify --repair`.
+   * `verify` reports a lost slot with this code, and its `causeCode`.
    */
   | 'PG_HISTORY_GONE'
   /**

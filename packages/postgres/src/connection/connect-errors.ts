@@ -13,6 +13,14 @@ import {
 import { directAddress, grantReplication, serviceOfHost } from '../config/advice.js';
 import { PostgresSourceError } from '../config/errors.js';
 
+/** `connectError` for a caller that knows the role. */
+export function loginError(
+  cause: unknown,
+  { target, role }: { readonly target: string; readonly role: string },
+): PostgresSourceError {
+  return connectError(cause, target, grantReplication(serviceOfHost(target), role));
+}
+
 /**
  * Explains a failed connection attempt or a failed first command.
  *

@@ -10,7 +10,7 @@ import {
   View,
 } from '@strandline/sql';
 import pg from 'pg';
-import { connectError } from './connect-errors.js';
+import { loginError } from './connect-errors.js';
 import { connectToApplication, isPooled, makeReusable, withSettings } from './session-settings.js';
 
 /**
@@ -50,6 +50,8 @@ const REPLICATION = { replication: 'database' };
 export interface Connector {
   /** `host:port/database`, without credentials. */
   readonly target: string;
+  /** The login's role, as it stands in a statement. */
+  readonly role: string;
   /** The name of these sessions in pg_stat_activity: `strandline/<pipeline>/<instance>`. */
   readonly applicationName: string;
   readonly connections: Connections;
@@ -102,7 +104,9 @@ export function createConnector(
     keepAliveInitialDelayMillis: 10_000,
   };
   const withQueryTimeout = { ...clientConfig, query_timeout: options.answerTimeout };
-  const target = `${endpoint.address}/${new pg.Client(endpoint.options).database ?? ''}`;
+  const { database = '', user = '' } = new pg.Client(endpoint.options);
+  const target = `${endpoint.address}/${database}`;
+  const role = /^[a-z_][a-z_\d]*$/.test(user) ? user : pg.escapeIdentifier(user);
   let resolved: (() => pg.ClientConfig) | undefined;
 
   const { connections } = endpoint;
@@ -112,7 +116,7 @@ export function createConnector(
   const view = (): View | undefined => connections.viewOf(operation);
 
   const explain = (cause: unknown): never => {
-    throw connectError(cause, target);
+    throw loginError(cause, { target, role });
   };
   const open = async (session: SessionSettings, signal?: AbortSignal): Promise<PostgresLogin> => {
     const login = await connectToApplication(endpoint, session, STARTUP, signal);
@@ -143,6 +147,7 @@ export function createConnector(
 
   return {
     target,
+    role,
     applicationName,
     get replicationConfig() {
       invariant(resolved !== undefined, 'A stream was started before a session had chosen its host.');

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { openTransaction } from '@strandline/source-kit';
 import type { Logger } from '@strandline/core';
 import { codeOf, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
@@ -95,7 +96,10 @@ export async function waitForWriters(
   let open = await writers();
   for (let round = 0; open.length > 0; round += 1) {
     if (round === 10)
-      log.warn({ xids: open }, 'the publication changed: delivery waits for open outbox transactions');
+      log.warn(
+        { xids: open, ...openTransaction('pg_stat_activity') },
+        'the publication changed: delivery waits for open outbox transactions',
+      );
     await sleep(POLL_INTERVAL, undefined, { signal: audit.signal });
     const still = new Set(await writers());
     open = open.filter((xid) => still.has(xid));

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Position } from '@strandline/core';
+import { advise, type Position } from '@strandline/core';
 import { describeTablesByOid, tableRenamed } from '../catalog/table.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { refreshSession, type CheckedSession } from './session.js';
@@ -43,7 +43,7 @@ async function explain(
   return new PostgresSourceError(
     'PG_PUBLICATION_CHANGED',
     `${problem} Rows inserted since this change are not in the stream.`,
-    `${hasRemedy ? `${cause.remedy} Then restart.` : 'Publish the inserts of the outbox again, and restart.'} The pipeline resumes if no row was missed, and otherwise reports how to recover.`,
+    advise`${hasRemedy ? advise`${cause} Then restart.` : 'Publish the inserts of the outbox again, and restart.'} The pipeline resumes if no row was missed, and otherwise reports how to recover.`,
     { position, cause },
   );
 }

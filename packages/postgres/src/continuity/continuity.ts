@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Position } from '@strandline/core';
+import { advise, strandline, warning, type Position } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
 import { findRecreated } from '../catalog/dropped-outbox.js';
@@ -165,7 +165,15 @@ async function checkCoverage(
     }
     // TRUNCATE and VACUUM FULL are far more likely, and must not stop the pipeline.
     if (result.outcome === 'unknown') {
-      const fields = { table: table.name, position, reason: result.reason };
+      const fields = {
+        table: table.name,
+        position,
+        reason: result.reason,
+        ...warning(
+          'PG_TABLE_UNLOGGED',
+          advise`If it was unlogged meanwhile, run ${strandline('verify')}, which lists any missed rows.`,
+        ),
+      };
       log.warn(
         fields,
         'the outbox was rewritten, and the log could not be checked for rows that were unlogged',

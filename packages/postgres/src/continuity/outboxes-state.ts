@@ -1,4 +1,4 @@
-import type { SourceIdentity } from '@strandline/core';
+import { warning, type SourceIdentity } from '@strandline/core';
 import { DryRunEnd, listTables, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
 import { findMatches, findWritten, type MatchedTable } from '../catalog/outboxes.js';
@@ -66,7 +66,7 @@ export async function readOutboxes(
   }
   if (missing.length > 0) {
     log.warn(
-      { tables: missing.map(({ table }) => table.name), remedy },
+      { tables: missing.map(({ table }) => table.name), ...warning('PG_PUBLICATION_MISMATCH', remedy) },
       'new outbox tables are not in the publication; the pipeline stops if a row is inserted before they are added',
     );
   }

@@ -1,4 +1,4 @@
-import type { OffsetSeed } from '@strandline/core';
+import { warning, type OffsetSeed } from '@strandline/core';
 import { endDryRun, logTableChanges, movedTable, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
 import type { PostgresConfig } from '../config/config.js';
@@ -167,7 +167,13 @@ function checkMapping({ config, log }: SessionRequest, table: TableFacts, saved:
     if (!table.layout.includes(null) && tableOid === String(table.oid) && tableSince === undefined)
       throw error;
     log.warn(
-      { reason: (error as Error).message },
+      {
+        reason: (error as Error).message,
+        ...warning(
+          'PG_COLUMN_MISSING',
+          'Once the backlog is delivered, correct the mapping, or add the column.',
+        ),
+      },
       'a mapped column is missing: rows without it are undeliverable',
     );
   }

@@ -1,4 +1,4 @@
-import type { Asked, DiagnosisRequest } from '@strandline/core';
+import { advise, strandline, type Asked, type DiagnosisRequest } from '@strandline/core';
 import {
   DiagnosticQueries,
   DIAGNOSTIC_TIMEOUT,
@@ -201,8 +201,8 @@ async function visitOtherHosts(
         { address, slot: { answer: await standbySlot(sql, slot, fork) }, listed: await readListedSlots(sql) },
       ];
     } catch (error) {
-      const remedy = `Run strandline doctor again when ${address} accepts this connection, or remove it from the URL.`;
-      return [{ address, slot: { unasked: `${address}: ${(error as Error).message}`, remedy } }];
+      const remedy = advise`Run ${strandline('doctor')} again when ${address} accepts this connection, or remove it from the URL.`;
+      return [{ address, slot: { unasked: `${address}: ${(error as Error).message}`, ...remedy } }];
     } finally {
       if (sql !== undefined) await endClient(sql);
     }

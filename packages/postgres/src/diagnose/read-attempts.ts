@@ -3,7 +3,6 @@ import {
   failWith,
   pass,
   StrandlineError,
-  warn,
   type DiagnosisRequest,
   type Finding,
   type Verdict,
@@ -44,7 +43,7 @@ export async function attemptReads(
       isDue: true,
       run: async (): Promise<Verdict | null> => {
         const verdict = await selectVerdict(sql, request, tables, server);
-        return verdict?.result === 'fail' && !isNeeded ? warn(verdict.found, verdict.remedy ?? '') : verdict;
+        return verdict?.result === 'fail' && !isNeeded ? { ...verdict, result: 'warn' } : verdict;
       },
     },
   ]);
@@ -78,7 +77,7 @@ async function selectVerdict(
       if (!(error instanceof Error) || isTransientKind(kind) || kind === 'time-limit') throw error;
       if (kind === 'table-missing') continue;
       if (kind !== 'privilege' && !(error instanceof StrandlineError && error.code === 'PG_PRIVILEGE'))
-        return failWith(refusalOf(error, mapped));
+        return failWith(refusalOf(error, mapped, role));
       denied.push(mapped);
       reason ??= error;
     }
@@ -86,14 +85,16 @@ async function selectVerdict(
   const [first] = denied;
   if (first === undefined || reason === undefined) return pass(`${role} has read ${namesOf(tables)}`);
   const grants = await missingGrants(sql, denied, server);
-  if (grants === '') return failWith(refusalOf(reason, first));
+  if (grants === '') return failWith(refusalOf(reason, first, role));
   const cause =
     reason instanceof StrandlineError ? failWith(reason as StrandlineError).found : reason.message;
   return fail(`${role} cannot read ${namesOf(denied)} (${cause})`, grants);
 }
 
-function refusalOf(error: Error, { table }: MappedTable): StrandlineError {
-  return error instanceof StrandlineError ? (error as StrandlineError) : queryError(error, table.name, false);
+function refusalOf(error: Error, { table }: MappedTable, role: string): StrandlineError {
+  return error instanceof StrandlineError
+    ? (error as StrandlineError)
+    : queryError(error, table.name, false, role);
 }
 
 /** The server names only the first missing privilege of a query, so the catalog supplies the remedy. */

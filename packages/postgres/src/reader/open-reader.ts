@@ -1,4 +1,11 @@
-import type { LogReader, LogReaderRequest, LogStart, Position, SourceIdentity } from '@strandline/core';
+import {
+  warning,
+  type LogReader,
+  type LogReaderRequest,
+  type LogStart,
+  type Position,
+  type SourceIdentity,
+} from '@strandline/core';
 import type { DecoderSink, ResumePoint } from '../protocol/decoder.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
@@ -196,7 +203,11 @@ async function checkReach(
   if (reach === 'no') throw historyGone(slot, begins, time.text);
   if (reach === 'yes') return true;
   log.warn(
-    { time: time.text, begins: logPosition(begins, 0) },
+    {
+      time: time.text,
+      begins: logPosition(begins, 0),
+      ...warning('PG_HISTORY_GONE', 'To be sure of a range, start at a bookmark, or configure history.'),
+    },
     'the log has no transaction older than the start time, so it may not reach back that far',
   );
   return false;

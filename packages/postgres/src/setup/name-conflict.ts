@@ -1,4 +1,4 @@
-import type { SourceIdentity } from '@strandline/core';
+import { advise, joined, strandline, type RemedyLike, type SourceIdentity } from '@strandline/core';
 import {
   nameInUse,
   optional,
@@ -18,6 +18,7 @@ import { findOtherPipeline } from '../continuity/whose-offset.js';
 import { namedRole, step } from './executors.js';
 import { publicationOf, slotOf, type Needs } from './needs.js';
 import type { SetupServer } from './server.js';
+import { dropStatement } from '../config/remedies.js';
 
 /**
  * Throws `SETUP_CHOICE` if the offset, the slot or the publication that is named after the pipeline serves something else. Two
@@ -82,11 +83,13 @@ export async function formerSlotSteps(sql: pg.Client, server: SetupServer, choic
 
 /** After a restore with swapped names, the slot stays with the former database. A new pipeline name would skip the waiting events. */
 function slotTaken({ name, database, isInThisDatabase, reader }: SlotFacts, problem: string): Error {
-  const remedies = ["If something else uses it, give the source another slot with postgres({ slot: '…' })."];
+  const remedies: RemedyLike[] = [
+    "If something else uses it, give the source another slot with postgres({ slot: '…' }).",
+  ];
   if (isInThisDatabase && reader !== null) remedies.unshift('If this pipeline reads it, stop it first.');
   if (!isInThisDatabase && database !== null && reader === null)
     remedies.unshift(
-      `If this database has replaced ${database}, drop the slot (select pg_drop_replication_slot('${name}');), repeat this command, and run \`strandline verify --repair\`.`,
+      advise`If this database has replaced ${database}, drop the slot with ${dropStatement(name)}, repeat this command, and run ${strandline('verify', '--repair')}.`,
     );
-  return new SetupError('SETUP_CHOICE', `The replication slot ${name} ${problem}.`, remedies.join(' '));
+  return new SetupError('SETUP_CHOICE', `The replication slot ${name} ${problem}.`, joined(remedies));
 }

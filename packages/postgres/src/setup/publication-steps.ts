@@ -45,7 +45,7 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
   }
   const drop = step(
     `select pg_drop_replication_slot('${slotOf(choice)}');`,
-    'A slot with this name exists without its publication and cannot be read. If the pipeline has run, strandline verify --repair delivers its missing rows afterwards.',
+    'A slot with this name exists without its publication and cannot be read. If the pipeline has run, its next start says how to deliver the missing rows.',
     namedRole(server.mayReplicate ? server.user : choice.role, 'if nothing else uses the slot'),
   );
   const hasWildcard = wildcardsOf(choice).length > 0;

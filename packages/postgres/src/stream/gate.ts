@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Position, SourceBatch } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { visibilityDelay } from '@strandline/source-kit';
+import { openTransaction, visibilityDelay } from '@strandline/source-kit';
 import type pg from 'pg';
 import {
   coverageStatement,
@@ -209,7 +209,7 @@ export class Gate implements DecoderSink {
     if (changing === 'publication') {
       if (this.#attempts === WARN_AFTER)
         request.log.warn(
-          { publication: request.publication },
+          { publication: request.publication, ...openTransaction('pg_stat_activity') },
           'delivery waits for an open transaction that alters the publication',
         );
       return;

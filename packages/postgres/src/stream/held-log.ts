@@ -1,4 +1,4 @@
-import type { Logger, RetentionStatus } from '@strandline/core';
+import { warning, type Logger, type RetentionStatus } from '@strandline/core';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import type { WalFacts } from '../catalog/wal.js';
 import { Retention } from './retention.js';
@@ -40,7 +40,15 @@ export class HeldLog {
     const fields = { slot, reachesBackTo: formatLsn(released), ...config };
     if (yielded && !before) {
       log.warn(
-        { ...fields, maxSlotWalKeepSize: facts.serverLimit, safeWalSize: facts.safe },
+        {
+          ...fields,
+          maxSlotWalKeepSize: facts.serverLimit,
+          safeWalSize: facts.safe,
+          ...warning(
+            'PG_HISTORY_GONE',
+            'Raise retention.bytes and max_slot_wal_keep_size, or lower retention.age.',
+          ),
+        },
         'WAL is growing faster than the retention setting allows; bookmarks and replays reach back less far than configured',
       );
     }

@@ -1,4 +1,4 @@
-import type { Logger, RetentionStatus } from '@strandline/core';
+import { advise, strandline, warning, type Logger, type RetentionStatus } from '@strandline/core';
 import { FAILOVER_SLOTS_SINCE, readListedSlots, readStandbyFlush, withheldBy } from '../catalog/standbys.js';
 import type { CheckedSession } from '../continuity/session.js';
 import type { Lsn } from '../position/lsn.js';
@@ -72,7 +72,10 @@ export class LogRelease {
     if (cause === undefined) this.#log.info({}, 'Postgres no longer withholds events');
     else
       this.#log.warn(
-        { remedy: 'Start the standby, or correct the setting: strandline doctor prints the statement.' },
+        warning(
+          'PG_SYNC_STANDBY',
+          advise`Start the standby, or correct the setting: ${strandline('doctor')} prints the statement.`,
+        ),
         `Postgres withholds all events: ${cause}`,
       );
   }

@@ -1,6 +1,6 @@
 import { advise, strandline, StrandlineError } from '@strandline/core';
 import { codeOf, postgresErrorKind } from '@strandline/sql';
-import { connectError, isTransient, isWaitedOut, statementError } from '../connection/connect-errors.js';
+import { isTransient, isWaitedOut, loginError, statementError } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { hasLostItsLog } from '../continuity/copied-slot.js';
 import type { SessionRequest } from '../continuity/session-request.js';
@@ -22,7 +22,7 @@ export async function explainStreamFailure(error: unknown, request: SessionReque
   // The stream's own login can be the first one since a password or a privilege has changed.
   const isLogin = (error as { readonly routine?: string }).routine === 'InitPostgres';
   if (isLogin || ['login', 'locked-out', 'tls'].includes(postgresErrorKind(error)))
-    return connectError(error, connector.target);
+    return loginError(error, connector);
   if (postgresErrorKind(error) === 'object-state') {
     const isGone = await withSession(connector, (sql) => hasLostItsLog(sql, request)).catch(() => false);
     if (isGone) return slotLost(slot, error.message, error);

@@ -1,5 +1,7 @@
 import {
+  advise,
   rowBytes,
+  strandline,
   type OrderedRows,
   type OutboxEvent,
   type Position,
@@ -368,12 +370,17 @@ function candidateOf({ name, typeName, isSerial }: TableFacts['columns'][number]
 }
 
 /** Explains why the server refused a query of the table. */
-export function queryError(cause: Error, table: string, isSeveral: boolean): PostgresSourceError {
+export function queryError(
+  cause: Error,
+  table: string,
+  isSeveral: boolean,
+  role: string,
+): PostgresSourceError {
   if (postgresErrorKind(cause) === 'privilege') {
     return new PostgresSourceError(
       'PG_PRIVILEGE',
       `The server denied reading the table ${table} (${cause.message}).`,
-      `${isSeveral ? 'Run the grant statements that `strandline doctor` prints.' : `Run: grant select on ${table} to <user>;`} With row-level security, the role also needs bypassrls or a policy, which \`strandline doctor\` prints.`,
+      advise`${isSeveral ? advise`Run ${strandline('doctor')}, and then the grants that it prints.` : `Run: grant select on ${table} to ${role};`} With row-level security, the role also needs bypassrls or a policy, which ${strandline('doctor')} prints.`,
       { cause },
     );
   }

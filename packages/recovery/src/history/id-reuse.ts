@@ -1,11 +1,15 @@
 import {
+  advise,
   comparableKey,
   isRedelivery,
   isReusableId,
   recordedTimeOf,
+  strandline,
+  warning,
   type EventOrigin,
   type HistoryEntry,
   type RecordedId,
+  type RemedyLike,
   type SourceIdentity,
 } from '@strandline/core';
 import { isLogPosition, outboxServerOf, type SessionContext } from '@strandline/delivery';
@@ -16,9 +20,15 @@ import type { OwnedHistory } from './owned-history.js';
 /** The most ids that one write looks up. Ids that start over collide by the dozen, so a sample finds them. */
 const SAMPLE = 32;
 
-const REMEDY =
-  'Move the id counter past the highest id that the table ever had (Postgres: setval; MySQL and MariaDB: alter table … auto_increment), ' +
-  'and empty the table with DELETE from now on. Insert the events that a receiver has dropped again, and run `strandline verify --accept`.';
+const REMEDY = advise`Move the id counter past the highest id that the table ever had (Postgres: setval; MySQL and MariaDB: alter table … auto_increment), and empty the table with DELETE from now on. Insert the events that a receiver has dropped again, and run ${strandline('verify', '--accept')}.`;
+
+export function idsReused(remedy: RemedyLike): ReturnType<typeof warning> {
+  return warning(
+    /** A warning: new rows have the ids of earlier events, so a receiver may drop them. Advance the id's counter, and follow the message. */
+    'HISTORY_IDS_REUSED',
+    remedy,
+  );
+}
 
 interface Suspect {
   /** Its number in the recorder's queue. */
@@ -117,10 +127,10 @@ export class IdReuse {
     const problem =
       `New rows of ${table} have the ids of earlier events, such as ${id}, as happens after TRUNCATE or when a dump is loaded. They were delivered with the ` +
       'same idempotency keys, so a receiver that deduplicates by that key or by the id may have dropped them. An inbox has applied them as new events, unless it has warned that it skipped them.';
-    if (!isNoted || !this.#hasWarned) log.warn({ table, id, position }, `${problem} ${REMEDY}`);
+    if (!isNoted || !this.#hasWarned) log.warn({ table, id, position, ...idsReused(REMEDY) }, problem);
     this.#hasWarned = true;
     if (isNoted) return;
-    const doubt = { code: 'reused-ids', problem: `${problem} ${REMEDY}` } as const;
+    const doubt = { code: 'reused-ids', problem: `${problem} ${REMEDY.remedy}` } as const;
     await notes.setDoubt('reused ids', doubt, { isAccepted: false });
   }
 }

@@ -1,5 +1,6 @@
 import {
   advise,
+  givingUp,
   isUndeliverable,
   NO_COLUMNS,
   restoreEvent,
@@ -12,6 +13,7 @@ import {
 } from '@strandline/core';
 import {
   currentRows,
+  deadLettersCommand,
   firstRows,
   identify,
   parkable,
@@ -157,7 +159,9 @@ function retriedEventOf(entry: HistoryEntry, row: OutboxEvent | null): OutboxEve
       new PipelineError(
         'PIPELINE_UNDELIVERABLE',
         problem,
-        'Give the event up with strandline dead-letters skip.',
+        key === null
+          ? 'Skip its dead letter, which gives up the event.'
+          : givingUp(advise`Run ${deadLettersCommand('skip', key)}.`, 1),
         {
           position,
         },

@@ -3,6 +3,7 @@ import {
   isUndeliverable,
   keyChecksumOf,
   UNDELIVERABLE_CHECKSUM,
+  warning,
   type IdListStore,
   type Logger,
   type Offset,
@@ -192,7 +193,11 @@ export class Baseline {
       } catch (error) {
         if (signal.aborted) return;
         log.warn(
-          { err: errorFields(error) },
+          {
+            err: errorFields(error),
+            ...(!isRetryable(error) &&
+              warning('VERIFY_UNAVAILABLE', 'Correct the cause in err, and restart the pipeline.')),
+          },
           'cannot record the existing outbox rows: verify is unavailable meanwhile',
         );
         if (!isRetryable(error)) return;

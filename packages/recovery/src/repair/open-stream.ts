@@ -1,4 +1,4 @@
-import type { Offset, OpenRequest, SourceStream } from '@strandline/core';
+import { advise, strandline, type Offset, type OpenRequest, type SourceStream } from '@strandline/core';
 import { inLog, PipelineError, repairOf, repairPosition, type PipelineConfig } from '@strandline/delivery';
 import { planLost, RepairPlan } from './plan.js';
 import { RepairStream } from './repair-stream.js';
@@ -21,7 +21,7 @@ export async function openStream(
         throw new PipelineError(
           'PIPELINE_OFFSET_MOVED',
           'Another process has finished the repair, or has moved the offset.',
-          'Run `strandline verify` again.',
+          advise`Run ${strandline('verify')} again.`,
         );
       return offset && inLog(offset);
     },

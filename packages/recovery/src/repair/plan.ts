@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import type { IdListStore, OutboxEvent } from '@strandline/core';
+import { advise, question, strandline, type IdListStore, type OutboxEvent } from '@strandline/core';
 import { PipelineError, type RepairPosition } from '@strandline/delivery';
 import { checksumOf } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
@@ -143,6 +143,13 @@ export function planLost({ log }: RepairPosition): Error {
   return new PipelineError(
     'VERIFY_PLAN_LOST',
     'The offset is in a repair, but the SQL store does not have its list of rows.',
-    `Check that deadLetters names the same database as before. Otherwise run \`strandline offsets set '${log}'\`, and then \`strandline verify --repair\`.`,
+    question(
+      'Does deadLetters name the same database as before?',
+      ['it names another one', 'correct it.'],
+      [
+        'it does',
+        advise`run ${strandline('offsets', 'set', log)}, and then ${strandline('verify', '--repair')}.`,
+      ],
+    ),
   );
 }

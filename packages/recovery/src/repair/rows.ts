@@ -1,4 +1,11 @@
-import { isUndeliverable, type Logger, type OutboxEvent } from '@strandline/core';
+import {
+  advise,
+  isUndeliverable,
+  strandline,
+  warning,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
@@ -13,6 +20,7 @@ import {
 import { markOf, planLost, type RepairPlan } from './plan.js';
 import type { ReusedIds } from './reused-ids.js';
 import { readStartPage } from './start-rows.js';
+import { eventsLost } from '../support/events-lost.js';
 
 /** Milliseconds. */
 const RETRY_DELAY = 1_000;
@@ -73,10 +81,21 @@ export async function readPage(at: RepairPosition, rows: PageRequest): ReturnTyp
 
 /** The row was deliverable when the repair was planned. If it no longer is, `verify` goes on listing it. */
 function deliverable(event: OutboxEvent | null, id: string, { log, parks }: PageRequest): OutboxEvent[] {
-  if (event === null) log.error({ id }, 'a missing row was deleted before the repair could deliver it');
+  if (event === null)
+    log.error(
+      { id, ...eventsLost('If the event is needed, write it again.') },
+      'a missing row was deleted before the repair could deliver it',
+    );
   else if (isUndeliverable(event) && !parks)
     log.error(
-      { id, err: errorFields(event.undeliverable('')) },
+      {
+        id,
+        err: errorFields(event.undeliverable('')),
+        ...warning(
+          'PIPELINE_UNDELIVERABLE',
+          advise`Correct the row, stop the pipeline, and run ${strandline('verify', '--repair')}.`,
+        ),
+      },
       'the repair leaves out an undeliverable row',
     );
   else return [event];

@@ -9,6 +9,7 @@ import {
 import { REFORMATTED, Restorer } from '../history/restore.js';
 import { planLost } from './plan.js';
 import type { StartPlan } from './start-plan.js';
+import { eventsLost } from '../support/events-lost.js';
 
 const ROWS_GONE = 'Outbox rows were deleted or changed before they were delivered. The log has their ids.';
 
@@ -50,7 +51,10 @@ export async function readStartPage(
         ]),
         { key },
       );
-    log.error({ id, key }, 'a row was deleted or changed before this pipeline could deliver it');
+    log.error(
+      { id, key, ...eventsLost('If the event is needed, write it again.') },
+      'a row was deleted or changed before this pipeline could deliver it',
+    );
   }
   if (failed.length > 0 && !start.note.omissions.includes(ROWS_GONE))
     await start.update({ omissions: [...start.note.omissions, ROWS_GONE] });

@@ -1,9 +1,12 @@
 import {
+  advise,
   asSentence,
   isUndeliverable,
   recordedTimeOf,
   REPAIR_STEPS,
+  strandline,
   StrandlineError,
+  warning,
   type LogReader,
   type LogRecovery,
   type LogStart,
@@ -36,6 +39,8 @@ import { Comparison } from './comparison.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { passedBy, type IsPassed } from './late-rows.js';
 import type { LogGap, MissingRow } from './report.js';
+import { idsReused } from '../history/id-reuse.js';
+import { RENUMBER } from './findings.js';
 
 /*
  * A source accepts an offset by the server's signals: its timeline, its GTIDs, the position of its slot. After a failover those
@@ -66,6 +71,11 @@ export async function isUnproven(
   return false;
 }
 
+const RUN_VERIFY = warning(
+  'PIPELINE_LOG_INCOMPLETE',
+  advise`Run ${strandline('verify')}, which lists any missed rows.`,
+);
+
 /** Null if the server needs no check, or the log has passed it. The source may still find that the log begins too late. */
 export async function refuteLog(
   context: VerifyContext,
@@ -81,7 +91,7 @@ export async function refuteLog(
       throw error;
     if (context.recovery.gapOf(error) === null)
       context.log.warn(
-        { err: errorFields(error) },
+        { err: errorFields(error), ...RUN_VERIFY },
         'the server has changed, and its log cannot be checked; run verify',
       );
     return null;
@@ -146,7 +156,7 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
     }
     if (report.gap !== null) return null;
     if (serverDoubt !== null) {
-      log.warn({}, serverDoubt.problem);
+      log.warn(idsReused(RENUMBER), serverDoubt.problem.replace(RENUMBER.remedy, '').trim());
       await timeline.notes.setDoubt('reused ids', serverDoubt, { isAccepted: false });
     }
     // `isBounded` is a released field.
@@ -157,7 +167,7 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       );
     else
       log.warn(
-        { missing: unexplained },
+        { missing: unexplained, ...RUN_VERIFY },
         'the server has changed, and the missing rows seem to be those of an earlier gap; run verify',
       );
     return null;

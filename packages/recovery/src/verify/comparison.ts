@@ -1,6 +1,9 @@
 import {
+  advise,
   compareIdentities,
   isUndeliverable,
+  strandline,
+  warning,
   type HistoryEntry,
   type OffsetChange,
   type OutboxEvent,
@@ -102,7 +105,13 @@ export class Comparison {
       if (replaceable.length === 0 || outbox.avoid === undefined) {
         if (problem === null && dispute !== null)
           log.warn(
-            { dispute },
+            {
+              dispute,
+              ...warning(
+                'PIPELINE_CONFIG',
+                'If it does, set outbox.snapshotOrder to columns that give the order of the rows.',
+              ),
+            },
             'a repair follows the counter; check that the application takes no ids in blocks',
           );
         return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
@@ -369,7 +378,10 @@ export class Comparison {
         .sort()
         .join();
     if (names(await loadBaseline(this.#context)) !== names(baseline))
-      throw unavailable('it has just recorded the existing rows again', 'Run `strandline verify` again.');
+      throw unavailable(
+        'it has just recorded the existing rows again',
+        advise`Run ${strandline('verify')} again.`,
+      );
     return baseline;
   }
 

@@ -1,3 +1,4 @@
+import { advise, strandline } from '@strandline/core';
 import type { Doubt } from '../history/notes.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { LogGap } from './report.js';
@@ -33,13 +34,15 @@ export const CHANGED_IDS: Doubt = {
     'The type of the id column has changed, so the rows that existed then cannot be matched with the history.',
 };
 
+export const RENUMBER = advise`If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run ${strandline('verify', '--repair', '--accept')}.`;
+
 /** No repair delivers such rows, because it would repeat the old ones among them. */
 export function unsureRows(example: string): Doubt {
   return {
     code: 'reused-ids',
     problem:
       `Ids seem to have been reused, and rows such as ${example} cannot be told from the earlier events that had their ids. They count as delivered, so a repair leaves them out. ` +
-      'If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run `strandline verify --repair --accept`.',
+      RENUMBER.remedy,
   };
 }
 

@@ -1,9 +1,11 @@
 import {
+  advise,
   asSentence,
   databaseOf,
   gapWaysOf,
   movedOrCopied,
   REPAIR_STEPS,
+  strandline,
   StrandlineError,
   type Remedy,
 } from '@strandline/core';
@@ -11,6 +13,8 @@ import { decodeProgress, loadProgress, type PipelineConfig, type SavedProgress }
 import { listsOf } from '../history/notes.js';
 import { setRemedy } from '../support/add-to-problem.js';
 import { loadBaseline, loadOffset, PLACE_AND_REPAIR } from './context.js';
+
+const UNDO_PLACING = advise`Run ${strandline('offsets', 'reset')}, because the pipeline has never run in this database. Then start it, which checks whether the database has moved.`;
 
 /**
  * Leaves the error of a gap with the one remedy that works for this pipeline. It makes the checks of `verify`, so that it never advises
@@ -22,6 +26,10 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
   if (ways === undefined) return;
   const progress = await loadProgress(config);
   const { offset, former } = progress;
+  if (await isPlacedAfterMove(config, progress)) {
+    setRemedy(error, UNDO_PLACING);
+    return;
+  }
   const repair = await repairSteps(config, progress);
   const hasTable = databaseOf(config.source)?.settings().tables.length !== 0;
   const steps = repair ?? (hasTable ? ways.reread : (ways.withoutTable ?? ways.reread));
@@ -34,6 +42,16 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
     const better = repair === null && !mustReread ? ways.withoutHistory : undefined;
     setRemedy(error, better ?? (ways.around ?? asSentence)(steps));
   }
+}
+
+/** A database has moved without its SQL store, and `offsets set` has hidden that from the checks of a first start. */
+async function isPlacedAfterMove(
+  { environment }: PipelineConfig,
+  { offset, owner }: SavedProgress,
+): Promise<boolean> {
+  if (environment === undefined || owner !== null || offset === null || decodeProgress(offset).isCommitted)
+    return false;
+  return (await environment.formerOffsets()).length > 0;
 }
 
 /** Null if the history cannot tell which rows are missing. */

@@ -15,6 +15,7 @@ import { HistoryRecorder, type RecentEvent } from '../history/recorder.js';
 import { entriesBetween, isLogSpan } from '../history/spans.js';
 import type { TimelineRequest } from '../history/timeline.js';
 import type { LoneDoubt } from '../ledger/records.js';
+import { eventsLost } from '../support/events-lost.js';
 
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
@@ -104,7 +105,12 @@ function doubtOf({ offset }: ReadEvents): LoneDoubt {
 function list({ opening }: LostEventsRequest, lost: readonly RecentEvent[], isComplete: boolean): string {
   const ids = lost.map(({ id }) => id);
   opening.log.error(
-    { ids, keys: lost.map(({ key }) => key), isComplete },
+    {
+      ids,
+      keys: lost.map(({ key }) => key),
+      isComplete,
+      ...eventsLost('Review their effects, which Strandline cannot undo.'),
+    },
     'these events were delivered, and the database has lost their commits',
   );
   const more =

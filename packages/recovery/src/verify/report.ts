@@ -1,4 +1,4 @@
-import type { GapKind } from '@strandline/core';
+import type { GapKind, RemedyCommand } from '@strandline/core';
 import type { Doubt } from '../history/notes.js';
 import type { Verdict } from '../coverage/coverage.js';
 
@@ -17,6 +17,8 @@ export interface LogGap {
   readonly kind: GapKind;
   /** The code of the source's error. */
   readonly code: string;
+  /** The report's `causeCode`. */
+  readonly causeCode?: string;
   readonly problem: string;
 }
 
@@ -49,6 +51,12 @@ export interface VerifyReport {
   readonly gap: LogGap | null;
   /** Sentences that say why a repair needs confirmation. Empty if it does not. */
   readonly risks: readonly string[];
+  /** Present if a start stops, or has to repair a gap: the code of its error, such as `PG_SLOT_MISSING`. */
+  readonly causeCode?: string;
+  /** The next step. Absent if there is none. */
+  readonly remedy?: string;
+  /** Present if the remedy names commands. */
+  readonly commands?: readonly RemedyCommand[];
   /** Only with `acceptReformatted`. */
   readonly reformatted?: Reformatted;
 }
@@ -100,4 +108,8 @@ export interface RepairReport {
    * the remaining rows wait for held or halted keys, or for keys that have failed and cannot be parked yet.
    */
   readonly state: 'completed' | 'interrupted' | 'paused' | 'blocked';
+  /** The next step. Absent if there is none. */
+  readonly remedy?: string;
+  /** Present if the remedy names commands. */
+  readonly commands?: readonly RemedyCommand[];
 }

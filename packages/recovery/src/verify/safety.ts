@@ -33,8 +33,7 @@ export async function whyUnsafe(
   if (risks.length > 0) return `It needs confirmation. ${risks.join(' ')}`;
   if (gaps.some(({ isCovered }) => !isCovered) && missing > 0)
     return 'The offset was moved past an earlier part of the log, whose rows a repair would deliver too.';
-  if (undeliverable > 0)
-    return `${String(undeliverable)} of the missing rows cannot be turned into events; \`strandline verify\` lists them.`;
+  if (undeliverable > 0) return `${String(undeliverable)} of the missing rows cannot be turned into events.`;
   return orderProblem && `It needs a column that gives the order of the missing rows. ${orderProblem}`;
 }
 

@@ -1,8 +1,17 @@
-import { answerOf, findingsOf, type Asked, type Finding, type Verdict } from '@strandline/core';
+import {
+  advise,
+  answerOf,
+  findingsOf,
+  strandline,
+  type Asked,
+  type Finding,
+  type Remedy,
+  type Verdict,
+} from '@strandline/core';
 import { within } from '@strandline/core/timing';
 
 /** Describes a failed query, with a remedy. */
-type Explain = (error: unknown) => { readonly unasked: string; readonly remedy: string };
+type Explain = (error: unknown) => Remedy & { readonly unasked: string };
 
 /** Milliseconds for all diagnostic queries of one server together. */
 const TOTAL_TIMEOUT = 8_000;
@@ -12,7 +21,7 @@ export const DIAGNOSTIC_TIMEOUT = 2_500;
 
 const TIMED_OUT = {
   unasked: 'the server did not answer in time',
-  remedy: "Check the server's load and the network, and run strandline doctor again.",
+  ...advise`Check the server's load and the network, and run ${strandline('doctor')} again.`,
 };
 
 /** A check that tries an operation on the server, instead of judging facts from its catalog. */

@@ -1,6 +1,8 @@
 import {
+  advise,
   failWith,
   pass,
+  strandline,
   StrandlineError,
   warn,
   type DiagnosisRequest,
@@ -61,7 +63,10 @@ export async function dryStart(
     );
   } catch (error) {
     const found = `could not be checked: ${error instanceof Error ? error.message : String(error)}`;
-    return { code: null, verdict: warn(found, 'Run strandline doctor again, or start the pipeline.') };
+    return {
+      code: null,
+      verdict: warn(found, advise`Run ${strandline('doctor')} again, or start the pipeline.`),
+    };
   }
 }
 

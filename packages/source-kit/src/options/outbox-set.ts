@@ -1,4 +1,4 @@
-import type { Logger, SourceIdentity } from '@strandline/core';
+import { warning, type Logger, type SourceIdentity } from '@strandline/core';
 import type { OutboxTable } from './outbox-options.js';
 import { formatTableName, tableLabel, type QualifiedTable } from './table-name.js';
 import { TablePattern } from './table-pattern.js';
@@ -67,7 +67,16 @@ export class OutboxSet<Outbox extends OutboxTable = OutboxTable> {
     const known = new Set(savedPatterns(saved).map(({ text }) => text));
     for (const { text, table } of this.unmatched(tables.map(({ qualified }) => qualified))) {
       if (table !== null && !known.has(text)) throw checks.missing(text);
-      checks.log.warn({ table: text }, 'no table matches this entry of outboxes');
+      checks.log.warn(
+        {
+          table: text,
+          ...warning(
+            'PIPELINE_CONFIG',
+            'Unless its table is yet to be created, correct the entry, or grant select on the table.',
+          ),
+        },
+        'no table matches this entry of outboxes',
+      );
     }
     for (const table of tables)
       if (!known.has(this.entryOf(table.qualified)?.pattern.text ?? '')) checks.columns(table);

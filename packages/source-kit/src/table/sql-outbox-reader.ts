@@ -48,7 +48,7 @@ export interface ConnectedOutbox {
 
 interface OutboxDriver {
   connect(avoided: Avoided): Promise<ConnectedOutbox>;
-  /** Turns a client library's error into the source's. */
+  /** Turns a client library's error into the source's, or a promise of it. */
   explain(error: unknown): unknown;
   readonly signal: AbortSignal;
 }
@@ -153,7 +153,7 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox {
       yield* scan(await this.#connected());
       isDone = true;
     } catch (error) {
-      throw this.#explain(error);
+      throw await this.#explain(error);
     } finally {
       this.#running -= 1;
       // A scan that was left early still occupies its connection.
@@ -182,7 +182,7 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox {
       return await query(await this.#connected());
     } catch (cause) {
       await this.#disconnect();
-      const error = this.#explain(cause);
+      const error = await this.#explain(cause);
       if (retry && error instanceof StrandlineError && error.transient)
         return await this.#query(query, false);
       throw error;

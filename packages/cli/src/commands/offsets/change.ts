@@ -1,4 +1,4 @@
-import { bytesText, SNAPSHOT_PREFIX } from '@strandline/core';
+import { advise, bytesText, pasteable, SNAPSHOT_PREFIX, strandline } from '@strandline/core';
 import type { OffsetMove, Review, OffsetClient } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
@@ -13,8 +13,7 @@ export interface ChangeOptions extends PipelineOptions {
   readonly force?: true;
 }
 
-const INBOX =
-  'If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run strandline rebuild.';
+const INBOX = advise`If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run ${strandline('rebuild')}.`;
 
 /** Runs an offset change after the user confirms its effect, and prints the result. */
 export async function change(
@@ -27,19 +26,19 @@ export async function change(
     streams.stdout,
     asJson === true
       ? json({ pipeline, ...move })
-      : `${pipeline}: ${positionText(move.from)} → ${positionText(move.to)}\n${effect(move)}\n`,
+      : `${pipeline}: ${positionText(move.from)} → ${positionText(move.to)}\n${effect(move, pipeline)}\n`,
   );
 }
 
 function question(pipeline: string, move: OffsetMove): string {
-  return `Move the offset of ${pipeline} from ${positionText(move.from)} to ${positionText(move.to)}? ${effect(move)}`;
+  return `Move the offset of ${pipeline} from ${positionText(move.from)} to ${positionText(move.to)}? ${effect(move, pipeline)}`;
 }
 
 function positionText(position: string | null): string {
   return position === null ? 'no offset' : printable(position);
 }
 
-function effect({ from, to, direction, bytes }: OffsetMove): string {
+function effect({ from, to, direction, bytes }: OffsetMove, pipeline: string): string {
   const log = bytes === null ? '' : ` (${bytesText(bytes)} of log)`;
   if (direction === 'back') return `Events between the two positions will be delivered again${log}.`;
   if (
@@ -50,7 +49,8 @@ function effect({ from, to, direction, bytes }: OffsetMove): string {
     return 'The unfinished snapshot or repair is given up. Unhandled events up to the new position will be skipped.';
   if (direction === 'forward') return `Unhandled events between the two positions will be skipped${log}.`;
   if (direction === 'none') return 'No events will be redelivered or skipped.';
-  if (to === null) return `The pipeline will start as if it had never run. ${INBOX}`;
+  if (to === null)
+    return `The pipeline will start as if it had never run. ${pasteable(INBOX, pipeline).remedy}`;
   if (from === null) return 'Events after the new position will be delivered.';
   return 'The two positions cannot be compared, so events may be redelivered or skipped.';
 }

@@ -1,4 +1,4 @@
-import { bytesText } from '@strandline/core';
+import { bytesText, makePasteable, remedyOf } from '@strandline/core';
 import type { OffsetView } from '@strandline/pipeline';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
@@ -11,7 +11,8 @@ export async function show(
 ): Promise<void> {
   const view = await client.show();
   const { offset, former, replaced, log, trouble } = view;
-  const fault = trouble && { code: trouble.code, message: trouble.message, remedy: trouble.remedy };
+  makePasteable(trouble, pipeline);
+  const fault = trouble && { code: trouble.code, message: trouble.message, ...remedyOf(trouble) };
   await written(
     streams.stdout,
     options.json === true

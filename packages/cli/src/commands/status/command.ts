@@ -6,7 +6,7 @@ import type { CommandContext, CommandRunner } from '../../command-kit/runner.js'
 import { untilStopped } from '../../process/signals.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
-import { collectState } from '../../inspect/collect.js';
+import { collectStatus } from '../../inspect/collect.js';
 import { reportOf, type StatusReport } from '../../inspect/report.js';
 import { statusText } from './text.js';
 
@@ -45,7 +45,7 @@ async function status(
   const isTerminal = stdout.isTTY === true;
   const colors = colorsFor(stdout);
   const refresh = (): Promise<StatusReport[]> =>
-    Promise.all(pipelines.map(async (pipeline) => reportOf(await collectState(pipeline))));
+    Promise.all(pipelines.map(async (pipeline) => reportOf(await collectStatus(pipeline))));
   const text = (reports: readonly StatusReport[]): string =>
     options.json === true
       ? json({ pipelines: reports })

@@ -1,3 +1,4 @@
+import { asSentence, pasteable, REPAIR_STEPS } from '@strandline/core';
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
 import { amount, printable, table } from '../../output/text.js';
 
@@ -12,7 +13,7 @@ export function rowText({ id, key, type, undeliverable }: MissingRow): string {
 }
 
 export function reportText(pipeline: string, report: VerifyReport): string {
-  const { gap, missing, undeliverable, reformatted } = report;
+  const { missing, undeliverable, reformatted } = report;
   const counts: readonly (readonly [number, string])[] = [
     [report.delivered, 'delivered'],
     [report.deadLetters, 'stored as dead letters'],
@@ -28,7 +29,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     [missing, 'missing'] as const,
   ];
   const notes = [
-    'Parked and skipped events count as delivered; strandline dead-letters list shows them. Filtered and discarded events count too.',
+    'Parked, skipped, filtered and discarded events count as delivered.',
     'Rows that have been deleted from the table cannot be checked.',
     ...(reformatted === undefined ? [] : [`Accepted ${amount(reformatted.accepted, 'reformatted row')}.`]),
     ...(reformatted === undefined || reformatted.refused === 0
@@ -36,9 +37,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
       : [
           `Refused ${amount(reformatted.refused, 'changed row')}: the id was reused, the log since has had a gap, the pipeline has not caught up, or the payload is not JSON.`,
         ]),
-    ...(gap === null
-      ? []
-      : [`The log has a gap after the saved offset (${gap.code}). ${printable(gap.problem)}`]),
+    ...causeText(report),
     ...(missing === 0
       ? []
       : [
@@ -55,37 +54,40 @@ export function reportText(pipeline: string, report: VerifyReport): string {
   );
 }
 
-export function adviceText({ gap, missing, undeliverable, doubts }: VerifyReport): string {
-  if (gap === null && missing === undeliverable) return doubtsText(doubts);
-  return `${doubts.map(({ problem }) => `${problem}\n`).join('')}Stop the pipeline, run \`strandline verify --repair\`, and start it again.\n`;
+function causeText({ gap, causeCode = gap?.code }: VerifyReport): string[] {
+  if (gap === null) return causeCode === undefined ? [] : [`A start stops with ${causeCode}.`];
+  const cause = causeCode === gap.code ? '' : `, caused by ${String(causeCode)}`;
+  return [`The log has a gap after the saved offset (${gap.code}${cause}). ${printable(gap.problem)}`];
+}
+
+export function adviceText(report: VerifyReport): string {
+  const { gap, missing, undeliverable, doubts, remedy } = report;
+  if (gap === null && missing === undeliverable) return doubtsText(report);
+  // A pipeline of an older release gives no remedy.
+  const { remedy: repair } = pasteable(asSentence(REPAIR_STEPS), undefined);
+  return `${doubts.map(({ problem }) => `${problem}\n`).join('')}${remedy ?? repair}\n`;
 }
 
 export function risksText({ risks }: VerifyReport): string {
   return `The repair has risks:\n${risks.map((risk) => `  ${printable(risk)}\n`).join('')}`;
 }
 
-function doubtsText(doubts: VerifyReport['doubts']): string {
+function doubtsText({ doubts, remedy }: Pick<VerifyReport, 'doubts' | 'remedy'>): string {
   if (doubts.length === 0) return '';
   const problems = doubts.map(({ problem }) => `  ${problem}\n`).join('');
-  // The problem of hidden tables has its own remedy, and cannot be accepted.
-  const advice = doubts.every(({ code }) => code === 'hidden-tables')
-    ? ''
-    : 'Check your own records, then run `strandline verify --accept`.\n';
-  return `Cannot tell whether every event was delivered:\n${problems}${advice}`;
+  return `Cannot tell whether every event was delivered:\n${problems}${remedy === undefined ? '' : `${remedy}\n`}`;
 }
 
-const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, string>> = {
-  interrupted: 'The repair was interrupted.',
-  paused:
-    'The pipeline is paused, or an unfinished replay holds all keys; `strandline status` says which. Resume the pipeline, or run that replay or rebuild again.',
-  blocked:
-    'The remaining rows wait for keys that are held or have failed; release them, or correct the handler. If an unfinished rebuild holds them, run it again instead.',
-};
-
-export function repairText({ found, rows, settled, state, doubts }: RepairReport): string {
-  if (state !== 'completed')
-    return `Repaired ${String(settled)} of ${amount(rows, 'row')}. ${UNFINISHED[state]} Then run the same command, or start the pipeline.\n`;
-  if (rows === 0 && found.gap === null) return `Nothing to repair.\n${doubtsText(doubts)}`;
+export function repairText(report: RepairReport): string {
+  const {
+    found,
+    rows,
+    settled,
+    state,
+    remedy = 'Run the same command again, or start the pipeline.',
+  } = report;
+  if (state !== 'completed') return `Repaired ${String(settled)} of ${amount(rows, 'row')}. ${remedy}\n`;
+  if (rows === 0 && found.gap === null) return `Nothing to repair.\n${doubtsText(report)}`;
   const late =
     found.gap !== null && rows > found.missing
       ? ', including those committed before the log was restarted'
@@ -93,6 +95,6 @@ export function repairText({ found, rows, settled, state, doubts }: RepairReport
   return (
     `Repaired ${amount(rows, 'row')}${late}, in the order of ${printable(found.order)}. ` +
     'Any that failed, or whose key is parked, are dead letters.\nStart the pipeline to continue with live events.\n' +
-    doubtsText(doubts)
+    doubtsText(report)
   );
 }

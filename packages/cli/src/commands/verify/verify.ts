@@ -116,7 +116,12 @@ class VerifyOutput {
     await this.found(report);
     if (!this.#json) return this.#write(repaired === null ? adviceText(report) : repairText(repaired));
     const repair = repaired === null ? undefined : { ...repaired, found: undefined };
-    const outcome = repaired && { verdict: repaired.verdict, doubts: repaired.doubts };
+    const outcome = repaired && {
+      verdict: repaired.verdict,
+      doubts: repaired.doubts,
+      remedy: repaired.remedy,
+      commands: repaired.commands,
+    };
     const fields = JSON.stringify({
       pipeline: this.#pipeline,
       ...report,

@@ -1,0 +1,91 @@
+import {
+  databaseOf,
+  failWith,
+  StrandlineError,
+  type DiagnosisRequest,
+  type StartDiagnosis,
+} from '@strandline/core';
+import {
+  IdentityGuard,
+  inLog,
+  OffsetClaim,
+  PipelineError,
+  SILENT_LOG,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { adviseSetup, checkFirstStart, OnGap } from '@strandline/recovery';
+
+/*
+ * `verify` and `status` meet a fault in their own way: a reader finds that a slot is missing with `PG_HISTORY_GONE`, where a start
+ * stops with `PG_SLOT_MISSING`. So that one cause has one name and one remedy, they ask what a start would say.
+ */
+
+/** For a caller that has not checked the environment. At a new address this watches the offset, as a start does. */
+export async function findAnyRefusal(
+  config: PipelineConfig,
+  signal: AbortSignal,
+): Promise<StrandlineError | null> {
+  // The later checks meet the same failure of a store.
+  const objections = await new IdentityGuard(config, { signal, log: SILENT_LOG })
+    .objections('start')
+    .catch(() => []);
+  const refusal = objections.find(({ refuses }) => refuses);
+  return refusal === undefined
+    ? findStartRefusal(config, signal)
+    : new PipelineError(refusal.code ?? 'PIPELINE_IDENTITY', refusal.problem, refusal);
+}
+
+/**
+ * The error that the checks of a start end with, also at a gap that `onGap` would try to repair. Null if they pass, or cannot be made.
+ * It changes nothing, and does not read the outbox.
+ */
+export async function findStartRefusal(
+  config: PipelineConfig,
+  signal: AbortSignal,
+): Promise<StrandlineError | null> {
+  if (config.partitioned !== undefined || databaseOf(config.source) === undefined) return null;
+  const claim = new OffsetClaim(config);
+  const thrown = await checkStart(config, claim, { signal, log: SILENT_LOG }).catch(
+    (error: unknown) => error,
+  );
+  if (!(thrown instanceof StrandlineError) || thrown.transient) return null;
+  const hasRun = (claim.progress.owner?.checkpoint ?? null) !== null;
+  if (config.environment !== undefined) adviseSetup(thrown as StrandlineError, config, hasRun);
+  return explainRefusal(config, claim, thrown as StrandlineError, { signal, log: SILENT_LOG });
+}
+
+/** The source and the SQL store usually share a login, and each reports its refusal with a code of its own. */
+export function isRefusedLogin(code: string | null | undefined): boolean {
+  return /^(PG|MYSQL)_(AUTHENTICATION|DATABASE_MISSING)$|^LETTERS_CONFIG$/.test(code ?? '');
+}
+
+/** Gives an error of a dry run the code and the remedy with which it would stop the pipeline. */
+export async function explainRefusal(
+  config: PipelineConfig,
+  claim: OffsetClaim,
+  error: StrandlineError,
+  { signal, log }: Pick<DiagnosisRequest, 'signal' | 'log'>,
+): Promise<StrandlineError> {
+  const refusal = claim.explain(error) as StrandlineError;
+  await new OnGap(config, signal, log).explain(refusal, null);
+  return refusal;
+}
+
+async function checkStart(
+  config: PipelineConfig,
+  claim: OffsetClaim,
+  { signal, log }: Pick<DiagnosisRequest, 'signal' | 'log'>,
+): Promise<StrandlineError | null> {
+  const { name: pipeline, source, offsets } = config;
+  // Under `defaults` this asks the source, whose error comes before the SQL store's.
+  await offsets.load(pipeline);
+  await checkFirstStart(config, log, { signal });
+  const load: StartDiagnosis['load'] = () => claim.load().then((offset) => offset && inLog(offset));
+  // With `startFrom`, the source does not make the first offset.
+  if (config.startFrom !== undefined && (await load()) === null) return null;
+  let refusal: StrandlineError | null = null;
+  const judge: StartDiagnosis['judge'] = (error) => Promise.resolve(failWith((refusal = error)));
+  const start = { load, hasRun: claim.hasRun, judge, isOnly: true };
+  await source.diagnose({ pipeline, signal, log, offset: null, lag: null, start });
+  return refusal;
+}

@@ -1,0 +1,73 @@
+import {
+  advise,
+  joined,
+  pasteable,
+  remedyOf,
+  strandline,
+  type Remedy,
+  type StrandlineError,
+} from '@strandline/core';
+import type { Doubt, RepairReport, VerifyReport } from '@strandline/recovery';
+
+const REPAIR = strandline('verify', '--repair');
+const ACCEPT = strandline('verify', '--accept');
+/** A doubt is stored as a text, which may name these commands. */
+const IN_DOUBTS = joined([ACCEPT, strandline('verify', '--repair', '--accept')]);
+
+const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, Remedy>> = {
+  interrupted: advise`The repair was interrupted. Run ${REPAIR} again, or start the pipeline.`,
+  paused: advise`The pipeline is paused, or an unfinished replay holds all keys. Start the pipeline, which delivers the rest when that has ended. Then run ${strandline('status')}, which says how to end it.`,
+  blocked: advise`The remaining rows wait for keys that are held or have failed. Start the pipeline, which delivers them when their keys are free. Then run ${strandline('status')}, which says what each key needs.`,
+};
+
+/**
+ * Adds the next step to a report.
+ *
+ * @param refusal the error with which a start would stop
+ */
+export function withAdvice(
+  report: VerifyReport,
+  refusal: StrandlineError | null,
+  pipeline: string,
+): VerifyReport {
+  const { gap, missing, undeliverable, doubts } = report;
+  const repair = advise`Stop the pipeline, run ${REPAIR}, and start it again.`;
+  const remedy = gap === null && missing === undeliverable ? forDoubts(doubts) : remedyOf(refusal ?? repair);
+  return pasteable({ ...withCause(report, refusal, pipeline), ...remedy }, pipeline);
+}
+
+/** For the report that precedes a repair, which is its remedy. */
+export function withCause(
+  report: VerifyReport,
+  refusal: StrandlineError | null,
+  pipeline: string,
+): VerifyReport {
+  const causeCode = refusal?.causeCode ?? refusal?.code ?? report.gap?.code;
+  return {
+    ...report,
+    doubts: pasteableDoubts(report.doubts, pipeline),
+    risks: report.risks.map((risk) => withFlags(risk, pipeline)),
+    ...(causeCode !== undefined && { causeCode, gap: report.gap && { ...report.gap, causeCode } }),
+  };
+}
+
+export function withRepairAdvice(report: RepairReport, pipeline: string): RepairReport {
+  const { state, doubts } = report;
+  const remedy = state === 'completed' ? forDoubts(doubts) : UNFINISHED[state];
+  return pasteable({ ...report, doubts: pasteableDoubts(doubts, pipeline), ...remedy }, pipeline);
+}
+
+/** The problem of hidden tables has its own remedy, and cannot be accepted. */
+function forDoubts(doubts: readonly Doubt[]): Remedy | null {
+  return doubts.every(({ code }) => code === 'hidden-tables')
+    ? null
+    : advise`Check your own records, then run ${ACCEPT}.`;
+}
+
+function pasteableDoubts(doubts: readonly Doubt[], pipeline: string): readonly Doubt[] {
+  return doubts.map((doubt) => ({ ...doubt, problem: withFlags(doubt.problem, pipeline) }));
+}
+
+function withFlags(text: string, pipeline: string): string {
+  return pasteable({ ...IN_DOUBTS, remedy: text }, pipeline).remedy;
+}
