@@ -43,7 +43,7 @@ test.each([
 ])('an offset that %s fails with the error of the start', async (_, watermarks) => {
   expect(await dryStart(request(...watermarks), open)).toEqual({
     code: 'PURGED',
-    verdict: { result: 'fail', found: 'PURGED: It is gone.', remedy: 'Repair.' },
+    verdict: { result: 'fail', found: 'PURGED: It is gone.', remedy: 'Repair.', causeCode: 'PURGED' },
   });
 });
 

@@ -83,7 +83,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400
       await server.pay(name, 2);
       const refusal = await live.refusal();
       expect(refusal).toContain('PIPELINE_STORE_BEHIND');
-      await live.does(`offsets set ${/offsets set '([^']+)'/.exec(refusal)?.[1] ?? ''} --yes`);
+      await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(refusal)?.[1] ?? ''} --yes`);
       await live.delivers(3);
       expect([await live.names(), live.handled]).toEqual([names, [1, 2, 3]]);
 

@@ -159,7 +159,7 @@ test('an emptied store stops the pipeline, until the remedy is run', async () =>
   const { code, remedy } = await refusal(app);
   expect(code).toBe('PIPELINE_STORE_BEHIND');
 
-  const [, position] = /offsets set '(.*)'/.exec(remedy) ?? [];
+  const [, position] = /offsets set '?([^'` ]+)/.exec(remedy) ?? [];
   expect((await app.command(`offsets set ${String(position)} --yes`)).code).toBe(0);
   await app.deliver([2]);
   expect(app.handled()).toEqual(['1', '2']);

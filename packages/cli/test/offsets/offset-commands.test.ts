@@ -110,7 +110,7 @@ const MOVES: readonly (readonly [OffsetMove, string, string])[] = [
   ],
   [
     { from: '0/20:0', to: null, direction: null, bytes: null },
-    'to no offset? The pipeline will start as if it had never run. If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run `strandline rebuild`.',
+    'to no offset? The pipeline will start as if it had never run. If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run `strandline rebuild --pipeline orders`.',
     'orders: 0/20:0 → no offset\n',
   ],
   [

@@ -159,9 +159,7 @@ function retriedEventOf(entry: HistoryEntry, row: OutboxEvent | null): OutboxEve
       new PipelineError(
         'PIPELINE_UNDELIVERABLE',
         problem,
-        key === null
-          ? 'Skip its dead letter, which gives up the event.'
-          : givingUp(advise`Run ${deadLettersCommand('skip', key)}.`, 1),
+        givingUp(advise`Run ${deadLettersCommand('skip', key)}.`, 1),
         {
           position,
         },

@@ -46,7 +46,7 @@ export class Operator {
         if (outcome.kind === 'failed' && outcome.code === 'VERIFY_UNAVAILABLE') await this.#skipGap(code);
         // After a lost plan, the error says where to set the offset before another repair.
         const position =
-          outcome.kind === 'failed' ? /offsets set '(.+?)'/.exec(outcome.message)?.[1] : undefined;
+          outcome.kind === 'failed' ? /offsets set '?([^'` ]+)/.exec(outcome.message)?.[1] : undefined;
         if (position !== undefined) {
           const set = await this.#persist(() => this.#setOffset({ position }));
           if (set.kind === 'failed') await this.#skipGap(code);
