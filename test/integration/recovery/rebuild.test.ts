@@ -132,7 +132,7 @@ describe.each(sourceKinds)('on %s, with discard marks as 0.4.0 wrote them, a reb
     await app.stop();
     await replace(5, 'unread');
 
-    const remedy = 'replay --key <key> --from earliest --from-table --allow-incomplete';
+    const remedy = 'replay --key twice --from earliest --from-table --allow-incomplete';
     for (const [scope, code] of [
       ['', 1],
       [' --key twice --key unread', 5],
@@ -143,7 +143,7 @@ describe.each(sourceKinds)('on %s, with discard marks as 0.4.0 wrote them, a reb
     expect(app.handled('twice').join()).toBe('1,3,2');
     expect(app.handled('unread').join()).toBe('4,0,4,5');
 
-    expect(await run(app, remedy.replace('<key>', 'twice'))).toMatchObject({ complete: false });
+    expect(await run(app, remedy)).toMatchObject({ complete: false });
     expect(app.handled('twice').join()).toBe('1,3,2,0,1,3,2');
   });
 });

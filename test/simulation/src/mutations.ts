@@ -883,7 +883,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a replay leaves out a deleted row silently',
     file: 'recovery/replay/route.js',
-    line: 'omissions.add(unrestorableError(first, count - 1, omissions.mode));',
+    line: 'omissions.add(unrestorableError(first, count - 1, omissions));',
     becomes: ';',
   },
   {
@@ -1103,7 +1103,7 @@ const projections: readonly Mutation[] = [
   {
     name: 'pruning ignores pins',
     file: 'recovery/prune/history-guard.js',
-    line: 'pinned.push(pipeline);',
+    line: 'pinned.push({ pipeline, replays: await pinningReplays(store, pipeline, holds) });',
     becomes: ';',
   },
   {

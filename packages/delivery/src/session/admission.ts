@@ -175,8 +175,11 @@ function stoppedAt(
   event: UndeliverableEvent,
   { deadLetters }: Pick<PipelineConfig, 'deadLetters'>,
 ): StrandlineError {
-  const skip = strandline('offsets', 'skip', event.position, ...(deadLetters ? ['--dead-letter'] : []));
-  const skipping = givingUp(advise`run ${skip}, and start the pipeline again.`, 1);
+  const keep = deadLetters ? ['--dead-letter'] : [];
+  const skipping = givingUp(
+    advise`run ${strandline('offsets', 'skip', event.position, ...keep)}, and start the pipeline again.`,
+    1,
+  );
   const { remedy, commands } =
     deadLetters === undefined
       ? advise`If this event cannot be corrected, ${skipping}`

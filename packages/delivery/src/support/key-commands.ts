@@ -9,7 +9,8 @@ export function releaseCommand(key: string): Remedy {
 }
 
 export function deadLettersCommand(action: 'retry' | 'skip', key: string): Remedy {
-  const state = action === 'retry' ? ['--state', 'waiting'] : [];
   const ofKey = key.startsWith('-') ? [`--key=${printableKey(key)}`] : ['--key', printableKey(key)];
-  return strandline('dead-letters', action, ...state, ...ofKey);
+  return action === 'retry'
+    ? strandline('dead-letters', 'retry', '--state', 'waiting', ...ofKey)
+    : strandline('dead-letters', 'skip', ...ofKey);
 }

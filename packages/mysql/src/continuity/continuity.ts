@@ -1,4 +1,4 @@
-import { advise, warning, type Logger } from '@strandline/core';
+import { advise, givingUp, warning, type Logger } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { mariadbPosition, readLogStart } from '../catalog/binlog.js';
 import { tableType } from '../catalog/definitions.js';
@@ -165,7 +165,10 @@ function becameView({ label }: TableFacts, position: string): Error {
   return new MysqlSourceError(
     'MYSQL_TABLE_MISSING',
     `${label} has become a view.`,
-    advise`Give the table its name back, or set outbox.table to the table behind the view. Then run ${setOffset(position)}, the last position known to be complete.`,
+    givingUp(
+      advise`Give the table its name back, or set outbox.table to the table behind the view. Then run ${setOffset(position)}, the last position known to be complete.`,
+      'any events before that position that are still unhandled',
+    ),
     { position },
   );
 }

@@ -1,4 +1,4 @@
-import { advise } from '@strandline/core';
+import { advise, givingUp } from '@strandline/core';
 import { backquoteTable, mysqlErrorKind, mysqlLiteral, quoteTable, type MysqlClient } from '@strandline/sql';
 import { findStartTables, type StartTables } from '../catalog/own-database.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
@@ -106,7 +106,10 @@ export class StartRecord {
       'MYSQL_OFFSET_MISSING',
       `The first start of the pipeline ${this.#pipeline} cannot be recorded (${cause instanceof Error ? cause.message : String(cause)}).`,
       mysqlErrorKind(cause) === 'read-only'
-        ? advise`Connect to the primary. To read from a read-only server, remove firstStart and give a new pipeline its offset with ${setOffset('now')}.`
+        ? givingUp(
+            advise`Connect to the primary. To read from a read-only server, remove firstStart and give a new pipeline its offset with ${setOffset('now')}.`,
+            'the rows that are in the outbox now',
+          )
         : `Run: grant create, select, insert on ${backquoteTable(this.#table)} to ${account};`,
       { cause },
     );

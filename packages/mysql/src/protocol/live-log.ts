@@ -1,4 +1,4 @@
-import { advise, warning } from '@strandline/core';
+import { advise, givingUp, warning } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import type { LiveLogOptions } from './live-log-options.js';
 import { Assembler } from './assembler.js';
@@ -116,7 +116,10 @@ export class LiveLog {
             position,
             ...warning(
               'MYSQL_NOT_LOGGED',
-              advise`If that inserted outbox rows, stop the pipeline, connect it to the primary, and run ${setOffset(position)}, which repeats the events since.`,
+              givingUp(
+                advise`If that inserted outbox rows, stop the pipeline, connect it to the primary, and run ${setOffset(position)}, which repeats the events since.`,
+                'any events before that position that are still unhandled',
+              ),
             ),
           });
         },

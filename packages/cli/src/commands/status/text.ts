@@ -273,10 +273,13 @@ function moreKeys({ pipeline, stuckKeys, heldKeys, parkedKeys }: StatusReport): 
   const more = (count: number, state: string, command: string): string[] => {
     const rest = count - stuckKeys.filter((one) => one.state === state).length;
     return count > LISTED_KEYS && rest > 0
-      ? [`  (and ${amount(rest, `more ${state} key`)}: ${commandHint(pipeline, command, 'list')})\n`]
+      ? [`  (and ${amount(rest, `more ${state} key`)}: ${command})\n`]
       : [];
   };
-  return [...more(parkedKeys ?? 0, 'parked', 'dead-letters'), ...more(heldKeys?.count ?? 0, 'held', 'keys')];
+  return [
+    ...more(parkedKeys ?? 0, 'parked', commandHint(pipeline, 'dead-letters', 'list')),
+    ...more(heldKeys?.count ?? 0, 'held', commandHint(pipeline, 'keys', 'list')),
+  ];
 }
 
 /** A rate limit or a mistake is no reason to exit with 1, but it is the reason why nothing arrives. */
