@@ -97,6 +97,8 @@ class Shop {
     await waitUntil(
       'it is ready or has ended',
       () => command.child.exitCode !== null || command.stderr.includes('ready: '),
+      // At a new address, a start first watches the offset.
+      { deadlineMs: 60_000 },
     );
     return command;
   }
