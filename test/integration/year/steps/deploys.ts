@@ -8,7 +8,7 @@ async function roll(team: Team, environment: Environment, signal: 'SIGTERM' | 'S
   await environment.start();
   await team.operator.keepRunning(environment);
   environment.note(`${signal} for the former process`);
-  await environment.processes.stop(signal, Math.min(old, environment.processes.count - 1));
+  await environment.processes.stop(signal, old);
 }
 
 /** `setup && deploy`. The new process stands by. With `standby`, another one stays beside it for the next steps. */
