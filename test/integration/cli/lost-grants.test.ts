@@ -19,13 +19,18 @@ const LOSE_STORE = {
   mysql: ['revoke all on `strandline\\_shop`.* from strandline'],
 };
 
+interface Fields {
+  readonly code?: string;
+  readonly commands?: readonly RemedyCommand[];
+  readonly err?: Fields;
+}
+
 /** The commands of the first JSON line that has the code, in the line itself or in its error. */
 function commandsIn(stderr: string, code: string): readonly RemedyCommand[] {
   const lines = stderr
     .split('\n')
     .slice(0, -1)
     .filter((line) => line.startsWith('{'));
-  type Fields = { code?: string; commands?: RemedyCommand[]; err?: Fields };
   const all = lines.map((line) => JSON.parse(line) as Fields).flatMap((line) => [line, line.err]);
   return all.find((one) => one?.code === code)?.commands ?? [];
 }
@@ -71,7 +76,9 @@ test.each(['postgres', 'mysql'] as const)(
     const refusal = folder.start(['run'], { env });
     expect(await refusal.exitCode()).toBe(1);
     expect(refusal.stderr).toContain('strandline: LETTERS_SCHEMA');
-    expect(refusal.stderr).toContain("Run `strandline setup`, with an administrator in --url or DATABASE_URL.");
+    expect(refusal.stderr).toContain(
+      'Run `strandline setup`, with an administrator in --url or DATABASE_URL.',
+    );
     const { pipelines } = JSON.parse((await folder.ask(['doctor', '--json'], env)).stdout) as {
       pipelines: { findings: Finding[] }[];
     };

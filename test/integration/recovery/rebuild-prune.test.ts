@@ -91,8 +91,15 @@ describe.each(sourceKinds)('on %s', (kind) => {
       });
       await failRebuild(stage, request);
       skipAhead(30 * DAY);
-      for (const pipeline of [owner, stage.define(), other])
-        expect(await prune(pipeline)).toMatchObject(WAITS);
+      for (const pipeline of [owner, stage.define()]) expect(await prune(pipeline)).toMatchObject(WAITS);
+      // It cannot know the name of the rebuild either.
+      expect(await prune(other)).toMatchObject({
+        outcome: 'heldBack',
+        figures: {
+          rowsDeleted: 0,
+          heldBack: [{ commands: [{ args: ['keys', 'list', '--pipeline', stage.name] }] }],
+        },
+      });
 
       expect(await rebuiltIds(stage, request)).toEqual(ids);
       expect((await prune(other)).figures.rowsDeleted).toBe(3);
@@ -182,9 +189,13 @@ test('a round that has not listed a new pipeline spares the rows that it starts 
   const { stage } = setup;
   const startFrom = { pipeline: stage.name, at: 'earliest', fromTable: true } as const;
   const start = (): Promise<Pipeline> => stage.start({ name: `${stage.name}_v2`, startFrom });
-  expect(await prune(stage.define({ source: pausingAt(stage.source(), 'load', start) }))).toMatchObject(
-    WAITS,
-  );
+  expect(await prune(stage.define({ source: pausingAt(stage.source(), 'load', start) }))).toMatchObject({
+    outcome: 'heldBack',
+    figures: {
+      rowsDeleted: 0,
+      heldBack: [{ why: expect.stringContaining('startFrom is running') as string }],
+    },
+  });
   await waitUntil('it has delivered them', () => stage.handled.length === 6);
 });
 

@@ -1,4 +1,4 @@
-import { forPipeline, pasteable, strandline } from '@strandline/core';
+import { forPipeline, pasteable, strandline, type Remedy } from '@strandline/core';
 import { problemOf } from '@strandline/delivery';
 import { expect, test } from 'vitest';
 import { blockers } from '../../src/prune/blockers.js';
@@ -11,7 +11,7 @@ import {
 } from '../../src/replay/incomplete.js';
 
 const stretch = { after: '1', through: '2' };
-const argsOf = ({ commands = [] }) => commands.map(({ args }) => args.join(' '));
+const argsOf = ({ commands = [] }: Remedy): string[] => commands.map(({ args }) => args.join(' '));
 
 test('the last resort of a rebuild names its own hold', () => {
   expect(argsOf(gapError(stretch, { mode: 'strict rebuild', name: 'fix' }))).toEqual([
@@ -48,14 +48,15 @@ test('pruning names the pipeline that holds it back in each command, and says wh
   const pruner = {
     outbox: 'outbox',
     relationOf: () => 'reads',
-    heldBack: async () => [
-      {
-        who: 'pipeline mails',
-        at: null,
-        why: 'run `strandline doctor`',
-        ...{ commands: strandline('doctor').commands },
-      },
-    ],
+    heldBack: () =>
+      Promise.resolve([
+        {
+          who: 'pipeline mails',
+          at: null,
+          why: 'run `strandline doctor`',
+          commands: strandline('doctor').commands,
+        },
+      ]),
   };
   const mails = { pipeline: 'mails', identity: {}, offset: { watermark: '1' }, atCheckpoint: false };
   const [awaited, behind] = await blockers(pruner, '2', [mails], [], ['billing']).then((all) => [

@@ -99,6 +99,6 @@ function inUse(problem: string, advice: RemedyLike): Error {
   return new PipelineError(
     'PIPELINE_IDENTITY',
     `${problem} testPipeline needs a database that only tests use.`,
-    `Pass that database's URL as the option url. ${advice}`,
+    advise`Pass that database's URL as the option url. ${advice}`,
   );
 }
