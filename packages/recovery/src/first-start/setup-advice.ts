@@ -43,9 +43,15 @@ export function adviseSetup(error: StrandlineError, config: PipelineConfig, hasR
   Object.assign(error, both, { message: `${problemOf(error)} ${both.remedy}` });
 }
 
-function setupRemedy(code: string, { name, source }: PipelineConfig, hasRun: boolean): Remedy | null {
+function setupRemedy(
+  code: string,
+  { name, source, environment }: PipelineConfig,
+  hasRun: boolean,
+): Remedy | null {
+  // The SQL store of `defaults` has the source's login, and in a running pipeline either may be the first to be refused.
+  const isStoreRefused = code === 'LETTERS_CONFIG' && environment?.isStoreImplied === true;
   // A server does not say whether the role is missing or its password is wrong.
-  if (/^(PG|MYSQL)_AUTHENTICATION$/.test(code)) {
+  if (isStoreRefused || /^(PG|MYSQL)_AUTHENTICATION$/.test(code)) {
     const variable = variableWith((value) => value === databaseOf(source)?.settings().url);
     return question(
       "Has the role's password changed, or is this database not set up?",
