@@ -14,7 +14,7 @@ export interface Played {
 }
 
 /** Takes a new team through a year, at whose end no key is stuck and every event has taken effect. */
-export async function play(plan: Plan, releases: Releases): Promise<Played> {
+export async function play(plan: Plan, releases: Pick<Releases, 'modules'>): Promise<Played> {
   const [steps, transcript] = [[] as Taken[], new Transcript()];
   const played = { sequence: { beginning: plan.beginning, steps }, transcript };
   await using team = new Team(plan.beginning, releases, transcript);

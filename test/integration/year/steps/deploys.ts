@@ -24,14 +24,14 @@ export const deploy: Step = {
   },
 };
 
-/** The config is shared, so every environment gets the pipeline. Events are written between its set-up and its start. */
+/** The config is shared, so every environment gets the pipeline, and production last. Events are written between its set-up and its start. */
 export const addPipeline: Step = {
   name: 'add-pipeline',
   weight: 2,
   choices: ({ repository }) => (repository.pipelines.length === 1 ? [['rolling'], ['restart']] : []),
   async run(team, how) {
     team.repository.addPipeline('billing');
-    for (const environment of team.environments) {
+    for (const environment of team.environments.toReversed()) {
       environment.touch('new pipeline');
       await team.setUp(environment);
       await environment.application.write();

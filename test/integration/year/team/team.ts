@@ -31,10 +31,10 @@ export class Team implements Shared, AsyncDisposable {
   readonly environments: Environment[] = [];
   release: Release;
   redis!: RedisServer;
-  readonly #releases: Releases;
+  readonly #releases: Pick<Releases, 'modules'>;
   readonly #servers: AsyncDisposable[] = [];
 
-  constructor(beginning: Beginning, releases: Releases, transcript: Transcript) {
+  constructor(beginning: Beginning, releases: Pick<Releases, 'modules'>, transcript: Transcript) {
     this.beginning = beginning;
     this.release = beginning.release;
     this.#releases = releases;

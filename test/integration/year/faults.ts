@@ -1,0 +1,80 @@
+/** Faults that the year must catch. Each is put into a copy of the installed package, which is bundled but not minified. */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+
+type Edit = readonly [pattern: RegExp, replacement: string];
+
+export interface Fault {
+  readonly name: string;
+  readonly edits: readonly Edit[];
+  /** It passes without the fault. */
+  readonly sequence: string;
+  readonly caughtAs: RegExp;
+}
+
+/** The bundler may add a number to a name. */
+function atStartOf(name: string, statement: string): Edit {
+  return [new RegExp(`function ${name}\\d*\\(.*\\) \\{`, 'g'), `$& ${statement}`];
+}
+
+const LOST = /every event takes effect once/;
+
+export const FAULTS: readonly Fault[] = [
+  {
+    name: 'as in 0.6.0, a second pipeline is told to reset every pipeline',
+    edits: [
+      atStartOf('isKnownEnvironment', 'return false;'),
+      [/\("setup", "--new-environment"\)/g, '("setup", "--reset")'],
+      [/ && !own\.includes\("--reset"\)/g, ''],
+    ],
+    sequence: 'postgres 17: restore-to-staging(new-server,both,setup) add-pipeline(rolling)',
+    caughtAs: /in production/,
+  },
+  {
+    name: 'as in 0.6.0, a restore with swapped names is told to rename the pipeline',
+    edits: [
+      [
+        /const drop = step\d*\(\s*`select pg_drop_replication_slot\(.\$\{slot\.name/g,
+        `throw Object.assign(new Error('The slot is taken. Choose another pipeline name.'), { code: 'SETUP_CHOICE', remedy: 'Choose another pipeline name.' }); $&`,
+      ],
+    ],
+    sequence: 'postgres 17: swap-names(production,setup)',
+    caughtAs: /cannot follow a message/,
+  },
+  {
+    name: 'a moved database is told to continue from now',
+    edits: [
+      [
+        /(REPAIR_STEPS\d* = advise\d*`run \$\{strandline\d*)\("verify", "--repair"\)/g,
+        '$1("offsets", "set", "now")',
+      ],
+    ],
+    sequence: 'mariadb: move(production,both,start)',
+    caughtAs: LOST,
+  },
+  {
+    name: 'a reset does not say that it gives up events',
+    edits: [atStartOf('givingUp', 'return steps;')],
+    sequence: 'postgres 17: restore-to-staging(in-place,both,start)',
+    caughtAs: /gives up events, and says so|every event takes effect once/,
+  },
+  {
+    name: "a physical copy takes production's offset",
+    edits: [atStartOf('physicalCopy', 'return null;')],
+    sequence: 'postgres 17: physical-copy(start)',
+    caughtAs: /untouched environment never stops|no foreign or earlier event/,
+  },
+];
+
+/** Throws if the package no longer has the code that an edit changes. */
+export function putIn(modules: string, { edits }: Fault): void {
+  const folder = path.join(modules, 'strandline', 'packages', 'strandline', 'dist');
+  const files = readdirSync(folder)
+    .filter((name) => name.endsWith('.js'))
+    .map((name) => path.join(folder, name));
+  for (const [pattern, replacement] of edits) {
+    const found = files.filter((file) => readFileSync(file, 'utf8').search(pattern) !== -1);
+    if (found.length === 0) throw new Error(`The package has no ${String(pattern)}.`);
+    for (const file of found) writeFileSync(file, readFileSync(file, 'utf8').replace(pattern, replacement));
+  }
+}
