@@ -14,7 +14,7 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
 import { inLog, repairOf } from '../support/position.js';
 import { ownersOf, recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
-import { carryOver } from './moved-progress.js';
+import { carryOver, type FormerProgress } from './moved-progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 import { databaseToRecord } from './url-database.js';
 import { refuseWithoutTable } from './waiting-letters.js';
@@ -26,7 +26,7 @@ import { refuseWithoutTable } from './waiting-letters.js';
 const NO_REVISION = -1;
 
 /** Is given the offset that is about to be claimed, and throws to prevent that. */
-type Approve = (saved: Offset | null) => Promise<void>;
+type Approve = (saved: Offset | null, former?: FormerProgress) => Promise<void>;
 
 /**
  * Loads and claims the offset for a source that opens. The source is given the position to resume at, from whichever
@@ -187,7 +187,7 @@ export class OffsetClaim {
   async #requireHere({ identity }: OffsetSeed): Promise<ClaimedProgress> {
     const progress = await this.#require();
     if (progress.former === undefined) return progress;
-    await this.#approve?.(progress.saved);
+    await this.#approve?.(progress.saved, progress.former);
     // With the former address, the copy would look like an offset that another server saves.
     const { carried: from } = progress.former;
     const carried = from && { ...from, identity: withRecords(from.identity, this.#owners(progress.saved)) };

@@ -1,7 +1,7 @@
 import type { Facts, Intent, Objection, Rule } from './facts.js';
 import { formerDatabase, orphanedHistory, otherStore } from './rules/first-start.js';
 import { foreignOffset, replacedOffset } from './rules/offset.js';
-import { physicalCopy } from './rules/physical-copy.js';
+import { copiedVolume, physicalCopy } from './rules/physical-copy.js';
 import { unprovenReader } from './rules/pruning.js';
 import { offsetInUse, offsetOfAnotherServer, sharedName } from './rules/removal.js';
 import { sharedEnvironment } from './rules/shared-environment.js';
@@ -18,6 +18,7 @@ const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
   force: [physicalCopy, replacedOffset],
   'take over': [physicalCopy],
   claim: [physicalCopy],
+  'carry over': [copiedVolume],
   'first claim': [otherStore, sharedName],
   'first start': [orphanedHistory, formerDatabase],
   'starting line': [otherTables, changedTable, copiedRows],

@@ -21,6 +21,7 @@ import type { SavedElsewhere } from '../config/config.js';
  * - `replace` sets or resets the offset, and `force` does so with `--force`.
  * - `take over` precedes another attempt of a start, its repair, or a command that ignores the offset's identity.
  * - `claim` is the moment at which a start has the source's lock, and raises the epoch.
+ * - `carry over` follows that in a database which has another one's checkpoint, and whose log continues it.
  * - `first claim` precedes the first claim of the SQL store, and `first start` a start that has found no progress in either store.
  * - `starting line` is a start that is about to deliver the rows since a set-up.
  * - `prune` deletes rows that another pipeline may need.
@@ -37,6 +38,7 @@ export type Intent =
   | 'force'
   | 'take over'
   | 'claim'
+  | 'carry over'
   | 'first claim'
   | 'first start'
   | 'starting line'
@@ -102,6 +104,10 @@ export interface Facts {
   readonly seenHere: { readonly servers: readonly string[]; readonly hasOwner: boolean };
   /** Whether a process has the source's lock on this server, and whether the offset is for an unrelated log. */
   readonly log: { readonly isOwned: boolean; readonly isUnrelated: boolean };
+  /** Who saved the offset of the database whose checkpoint this one has. Null once this one has an offset of its own. */
+  readonly formerOwner: (Owner & Pick<LastOwner, 'isRecent'>) | null;
+  /** That offset changes while it is watched. */
+  readonly isFormerBeingSaved: boolean;
 
   /** The pipeline has a checkpoint among the application's tables, where `deadLetters` keeps it unless it is given a schema. */
   readonly hasOtherStore: boolean;

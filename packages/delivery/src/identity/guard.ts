@@ -1,5 +1,6 @@
 import type { Offset } from '@strandline/core';
 import { within } from '@strandline/core/timing';
+import type { FormerProgress } from '../checkpoint/moved-progress.js';
 import type { ProgressConfig } from '../checkpoint/progress.js';
 import type { Intent, Objection } from './facts.js';
 import { enforce, judge, type Readers } from './judge.js';
@@ -46,9 +47,15 @@ export class IdentityGuard {
     await (mayRefuse ? checked : within(PATIENCE, checked));
   }
 
-  /** Checks the offset that is about to be claimed. */
-  approveClaim(saved: Offset | null): Promise<void> {
-    return this.check('claim', this.#owners.readers({ isDiagnosis: false, saved }));
+  /** Checks the offset that is about to be claimed, and the former one if the claim is about to copy that. */
+  async approveClaim(saved: Offset | null, former?: FormerProgress): Promise<void> {
+    await this.check('claim', this.#owners.readers({ isDiagnosis: false, saved }));
+    if (former !== undefined) await this.approveCarryOver(former);
+  }
+
+  /** Writes nothing. */
+  approveCarryOver(former: FormerProgress): Promise<void> {
+    return this.check('carry over', this.#owners.formerReaders(former));
   }
 
   /** Writes nothing. */

@@ -1,5 +1,6 @@
 import { databaseOf, type LogReaderRequest, type Offset, type OffsetSeed } from '@strandline/core';
 import { isOtherLog } from '../checkpoint/log-relation.js';
+import type { FormerProgress } from '../checkpoint/moved-progress.js';
 import type { ProgressConfig } from '../checkpoint/progress.js';
 import { isGuarded } from '../config/defaults.js';
 import { errorFields } from '../support/error-fields.js';
@@ -57,7 +58,7 @@ export class OwnerFacts {
         fencedAddress,
         fencedServer,
         isCommitted: saved !== null && decodeProgress(saved).isCommitted,
-        isRecent: saved !== null && Date.now() - Date.parse(saved.savedAt) < RECENT,
+        isRecent: saved !== null && isRecent(saved),
       };
     };
     const runningServer = async (): Promise<string> => {
@@ -86,6 +87,15 @@ export class OwnerFacts {
     };
   }
 
+  formerReaders({ place, saved, isUnconfirmed }: FormerProgress): Readers {
+    return {
+      formerOwner: () =>
+        isUnconfirmed && saved !== null ? { ...ownerOf(saved), isRecent: isRecent(saved) } : null,
+      isFormerBeingSaved: async () =>
+        saved !== null && (await nextSave(() => place.load(), saved, this.#request.signal)) !== null,
+    };
+  }
+
   /** Never rejects: a copy may be read-only, and is then refused only while the offset is being saved. */
   async recordRefusal(): Promise<void> {
     await this.#refusal.store().catch((error: unknown) => {
@@ -110,4 +120,8 @@ export class OwnerFacts {
 function ownerOf({ identity }: OffsetSeed): Owner {
   const { ownerAddress: address, ownerServer: server } = recordsOf(identity);
   return { address, server };
+}
+
+function isRecent({ savedAt }: Offset): boolean {
+  return Date.now() - Date.parse(savedAt) < RECENT;
 }

@@ -172,7 +172,7 @@ export class LogRunner implements Runner {
     if (lifecycle.hasWorked && isGuarded(config)) await guard?.check('take over');
     const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
-    const claim = new OffsetClaim(config, isNewServer, guard && ((saved) => guard.approveClaim(saved)));
+    const claim = new OffsetClaim(config, isNewServer, guard?.approveClaim.bind(guard));
     const stream = await this.#openStream(claim).catch(async (error: unknown): Promise<undefined> => {
       if (error instanceof OwnershipLostError) return;
       // Another server's offset looks like a gap or a restore, and a repair would replace it.

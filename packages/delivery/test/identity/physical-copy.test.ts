@@ -99,3 +99,17 @@ test("a copy with its own SQL store is told to leave production's Redis, and onl
   );
   expect(objection?.commands?.map(({ givesUp }) => givesUp)).toEqual([0, 'unknown']);
 });
+
+const snapshot = (change: Partial<Facts> = {}): Partial<Facts> =>
+  copy({ formerOwner: PRODUCTION, isFormerBeingSaved: true, ...change });
+
+// prettier-ignore
+test.each<Story>([
+  ['a snapshot beside production', snapshot(),                                           'refuse'],
+  ['a new container on the same volume', snapshot({ isFormerBeingSaved: false }),        'go'],
+  ['a failover behind the same address', snapshot({ address: 'db:3306' }),               'go'],
+  ['a move that has been confirmed', snapshot({ formerOwner: null }),                    'go'],
+  ['a snapshot with other defaults', snapshot({ ...UNGUARDED, isFormerBeingSaved: false }), 'warn'],
+])('with an offset of its own: %s', (_story, facts, expected) => {
+  expect(answersTo(['carry over'], facts)).toEqual([expected]);
+});

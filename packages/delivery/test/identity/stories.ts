@@ -37,6 +37,8 @@ export const OWN: Facts = {
   wasRefused: false,
   seenHere: { servers: [], hasOwner: false },
   log: { isOwned: false, isUnrelated: false },
+  formerOwner: null,
+  isFormerBeingSaved: false,
 
   hasOtherStore: false,
   hasHistory: false,

@@ -137,9 +137,10 @@ export async function diagnoseStores(
 /** For `setup`: the checks of a start that read the whole outbox. It throws their refusal, and any failure of a store. */
 export async function rehearseStart(config: PipelineConfig, { signal, log }: DoctorRequest): Promise<void> {
   if (config.partitioned !== undefined) return;
-  await requireProgress(config);
+  const { former } = await requireProgress(config);
   await checkFirstStart(config, log, { signal, withRows: true });
   await new OnGap(config, signal, log).rehearse();
+  if (former !== undefined) await new IdentityGuard(config, { signal, log }).approveCarryOver(former);
 }
 
 async function checkEnvironment(

@@ -44,6 +44,26 @@ export function physicalCopy(intent: Intent, facts: Facts): Objection | null {
   return objection(facts, `is being saved from ${serverOf(next)}`);
 }
 
+/**
+ * MariaDB derives its identity from the machine, so a snapshot of production's disk has another one, and an offset of its own. Its binlog
+ * continues production's checkpoint, exactly as in a new container on the same volume. The copy cannot harm production's offset, but it
+ * would deliver the events that were waiting there. The two differ only in whether the original still runs.
+ */
+export function copiedVolume(_intent: Intent, facts: Facts): Objection | null {
+  const { formerOwner: owner, address, config } = facts;
+  if (owner?.address === undefined || owner.address === address || !owner.isRecent) return null;
+  if (config.isGuarded && !facts.isFormerBeingSaved) return null;
+  return {
+    refuses: config.isGuarded,
+    problem: `This database has the progress of the pipeline ${config.pipeline} on ${serverOf(owner)}, where it ${config.isGuarded ? 'still runs' : 'ran in the last minutes'}. Both would deliver the events that were waiting there.`,
+    ...question(
+      'Has this server replaced that one, or is it a copy?',
+      ['this server has replaced that one, as in a failover', 'stop the pipeline there, and start it here.'],
+      [COPY, resetting(config.pipeline)],
+    ),
+  };
+}
+
 /** Whether an owner with another address, or none, has read the server behind this one. */
 function isHere(intent: Intent, facts: Facts, { address, server }: Owner): boolean {
   // After a restart or a failover, an owner names the former server until it has reconnected.
