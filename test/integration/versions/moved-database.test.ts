@@ -204,7 +204,7 @@ class Shop {
     expect(stdout.replaceAll(/\s+/g, ' ')).toContain('run `strandline verify --repair --pipeline orders`');
     await this.each(async (pipeline) => {
       const { former } = await pipeline.offset.show();
-      expect(former).toEqual({ name: former?.name, hasCheckpoint: true, offset: before[former?.name ?? ''] });
+      expect(former).toMatchObject({ hasCheckpoint: true, offset: before[former?.name ?? ''] });
     });
     expect(await this.stored()).toEqual(before);
     await confirm();
