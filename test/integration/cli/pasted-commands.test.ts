@@ -156,6 +156,29 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
     await delivered('orders', '1');
   });
 
+  test('status has the whole remedy of a parked row without a key', async () => {
+    const { start, status } = await deployment('keyless');
+    await runSql(
+      server.url('keyless'),
+      `alter table outbox ${kind === 'postgres' ? 'alter aggregate_id drop not null' : 'modify aggregate_id varchar(50)'}`,
+    );
+    await start(`strandline run ${FLAGS} --pipeline orders`).says('ready: ');
+    await runSql(server.url('keyless'), "insert into outbox (payload) values ('{}')");
+    expect(await status('(parked)', '--pipeline orders')).toMatch(/Last error: [^…\n]*nullKey[^…\n]*\n/);
+  });
+
+  test('status gives one remedy for a pipeline that is not set up', async () => {
+    const { paste } = await deployment('bare');
+    await server.recreate('bare', 'schema');
+    await runSql(
+      server.url('bare'),
+      kind === 'postgres' ? 'drop schema strandline cascade' : 'drop database strandline_bare',
+    );
+    const text = await paste(`strandline status ${FLAGS} --pipeline orders`, 1);
+    expect(text.match(/^ {2}! /gm), text).toHaveLength(1);
+    await paste(`${printed(text, 'setup')} --url '${server.url('bare')}'`);
+  });
+
   test('status and health have the remedy of a process whose password was changed', async () => {
     const { folder, start, status } = await deployment('rotated');
     const run = start(`strandline run ${FLAGS} --pipeline orders --admin 127.0.0.1:0`);

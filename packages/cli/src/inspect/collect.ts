@@ -98,7 +98,9 @@ export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapsho
   const state = await collectState(pipeline);
   const hasRun = (valueOf(state.offset) ?? state.former ?? null) !== null;
   const isActive = valueOf(state.instances)?.some((one) => ['running', 'standby'].includes(one.state));
-  const isStopped = hasRun && isActive === false && valueOf(state.log)?.isOwned !== true;
+  // One that has never run is asked only if its source has a fault, such as a missing set-up.
+  const hasFault = 'error' in state.log && /^(?!.*_UNREACHABLE$)./.test(state.log.error.code ?? '');
+  const isStopped = (hasRun || hasFault) && isActive === false && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
   return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline) } : state;
 }

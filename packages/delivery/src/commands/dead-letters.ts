@@ -3,15 +3,16 @@ import {
   pagesOf,
   requireDuration,
   shortError,
+  withoutCredentials,
   type DeadLetter,
-  type DeadLetterStoreClient,
-  type Duration,
-  type Finding,
   type DeadLetterCounts,
   type DeadLetterFilter,
   type DeadLetterLimits,
   type DeadLetterOutcome,
   type DeadLetterOverview,
+  type DeadLetterStoreClient,
+  type Duration,
+  type Finding,
   type MigrationReport,
   type OutboxEvent,
   type WaitingKey,
@@ -155,10 +156,7 @@ export class DeadLetterOperations implements DeadLetterClient {
         client.overview?.waitingKeys?.(name, keys ?? null, keys?.length ?? LISTED_KEYS) ??
         listedKeys(client, name, keys),
     );
-    // A stored message can be long, and may quote a URL with a password.
-    return found
-      .flat()
-      .map((one) => ({ ...one, error: one.error && shortError(Object.assign(new Error(), one.error)) }));
+    return found.flat().map((one) => ({ ...one, error: shownError(one) }));
   }
 
   /** Returns one result for each partition. */
@@ -287,4 +285,13 @@ async function idsByKey(
 
 function filterOf({ olderThan, group: _group, ...rest }: DeadLetterQuery): DeadLetterFilter {
   return olderThan === undefined ? rest : { ...rest, olderThan: requireDuration(olderThan, 'olderThan') };
+}
+
+/** A handler's message can be long, and may quote a URL with a password. That of an undeliverable row is ours, and ends with its remedy. */
+function shownError({ reason, error }: WaitingKey): WaitingKey['error'] {
+  if (error === null) return null;
+  const short = shortError(Object.assign(new Error(), error));
+  return reason === 'undeliverable'
+    ? { ...short, message: withoutCredentials(error.message.split('\n')[0] ?? '') }
+    : short;
 }

@@ -168,26 +168,31 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
 
 function* storeProblems(stores: StoreFacts): Generator<Found> {
   const { errors, failures, noOwner, former, otherServer, hasUnreadableOwner, unownedPartitions } = stores;
+  const { refusal } = stores;
   for (const { place, error, ...remedied } of errors) {
-    const [name, follows] = PLACES[place];
+    const [name, outages] = PLACES[place];
+    // A start would meet the same fault, and its remedy is the one to follow.
+    const follows = refusal ? [...outages, 'NO_OWNER' as const] : outages;
     yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows, ...adviceFor(remedied) });
   }
-  yield* failures.map((failure, index) => failed(failure, index, stores.refusal));
+  yield* failures.map((failure, index) => failed(failure, index, refusal));
+  const isTold = refusal && failures[0]?.causeCode === refusal.code;
+  const follows = isTold ? (['FAILED'] as const) : [];
   if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
   else if (noOwner === 'not reporting')
     yield problem(
       'OWNER_NOT_REPORTING',
       "a process holds the pipeline's slot or lock, but does not report as its owner",
     );
-  else if (noOwner !== null && former !== undefined) yield awaitsConfirmation(former, stores.refusal);
+  else if (noOwner !== null && former !== undefined)
+    yield { ...awaitsConfirmation(former, refusal), follows };
   else if (
-    noOwner === 'stopped' &&
-    stores.refusal &&
-    !(otherServer && stores.refusal.code === 'PIPELINE_IDENTITY')
+    (noOwner === 'stopped' || noOwner === 'no offset') &&
+    refusal &&
+    !(otherServer && refusal.code === 'PIPELINE_IDENTITY')
   ) {
-    const { refusal } = stores;
-    const message = `${NO_OWNER.stopped}, and it cannot continue from its offset (${refusal.code}). ${problemOf(refusal)}`;
-    yield problem('NO_OWNER', message, { action: refusal, causeCode: refusal.code });
+    const message = `${NO_OWNER.stopped}, and a start meets ${refusal.code}. ${problemOf(refusal)}`;
+    yield problem('NO_OWNER', message, { action: refusal, causeCode: refusal.code, follows });
   } else if (noOwner !== null && otherServer)
     yield problem(
       'NO_OWNER',

@@ -9,7 +9,7 @@ import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { completeUpTo, LOG_OTHER_NODES, recover } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
-import type { Warn } from '../protocol/live-log-options.js';
+import type { Warn } from '../protocol/warn.js';
 
 export interface Coverage {
   /** The end of the log before the settings were read: the check is valid up to here. */

@@ -1,10 +1,11 @@
-import type { Logger, Position, Remedy } from '@strandline/core';
+import type { Logger, Position } from '@strandline/core';
 import type { ServerFacts } from '../catalog/server.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
 import type { Connector } from '../connection/connection.js';
 import type { LogPoint, LogPosition } from '../position/position.js';
 import type { MysqlPending } from './pending.js';
+import type { Warn } from './warn.js';
 
 export interface LiveLogOptions extends SourceTables {
   readonly connector: Connector;
@@ -26,9 +27,3 @@ export interface LiveLogOptions extends SourceTables {
   /** Logs a warning unless it was logged before. */
   readonly warnOnce: Warn;
 }
-
-/** The fields have a code and a remedy if the operator must act. */
-export type Warn = (
-  message: string,
-  fields?: Partial<Remedy> & { readonly code?: string; readonly position?: string },
-) => void;

@@ -6,7 +6,7 @@ import { effectsOf, sourceOf, type Effect, type Write } from '../catalog/stateme
 import { sameName, type TableFacts } from '../catalog/table.js';
 import type { Flavour } from '../position/gtids.js';
 import { changedByStatement, replacedByView, SEE_PROGRAMS, type Gap } from './log-errors.js';
-import type { Warn } from './live-log-options.js';
+import type { Warn } from './warn.js';
 
 /** A statement in the log other than transaction control. */
 export interface LoggedStatement {

@@ -5,7 +5,7 @@ import type { Flavour } from '../position/gtids.js';
 import { DropTracker } from './drop-tracker.js';
 import type { Gap } from './log-errors.js';
 import { OutboxTracker, type LoggedStatement } from './outbox-tracker.js';
-import type { Warn } from './live-log-options.js';
+import type { Warn } from './warn.js';
 
 /** Follows the tables of both `outbox` and `outboxes` through the statements of one dump. */
 export class SourceTracker {
