@@ -23,7 +23,7 @@ export interface GapWays {
 /** Registered, because a config and a command may load different copies of this package. */
 const GAP_WAYS: unique symbol = Symbol.for('strandline.gapWays');
 
-export const REPAIR_STEPS: Remedy = advise`run ${strandline('verify', '--repair')}, which delivers only the missing rows, and start the pipeline.`;
+export const REPAIR_STEPS: Remedy = advise`run ${strandline('verify', '--repair')}, which delivers the missing rows that the table still has, and start the pipeline.`;
 
 /** The remedy of an error about a gap. */
 export function gapRemedy(ways: GapWays): Remedy {

@@ -39,5 +39,5 @@ export function bringStoreAlong(
       ? ''
       : `stop ${neighbours.join(' and ')} once no dead letter waits, because all that is stored here will be discarded. The next start says how to go on. Then `;
   // No set-up follows: the role has just logged in here, and MySQL keeps the grants on a database that is dropped and created again.
-  return advise`${before}bring the SQL store along: replace ${copy}. Then run ${repair}.`;
+  return advise`${before}bring the SQL store along: replace ${copy}. Then run ${repair}. docs/runbooks/major-upgrade.md has the commands for the dump.`;
 }

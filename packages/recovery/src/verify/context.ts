@@ -48,7 +48,7 @@ export interface VerifyContext {
 }
 
 /** The steps for a pipeline that has a history, and no offset. The repair finds the rows that the new offset has passed over. */
-export const PLACE_AND_REPAIR = advise`run ${strandline('offsets', 'set', 'now')} and then ${strandline('verify', '--repair')}, which delivers only the missing rows, and start the pipeline.`;
+export const PLACE_AND_REPAIR = advise`run ${strandline('offsets', 'set', 'now')} and then ${strandline('verify', '--repair')}, which delivers the missing rows that the table still has, and start the pipeline.`;
 
 /** Throws `VERIFY_UNAVAILABLE` for a pipeline without history or without an outbox table. */
 export async function openContext(
