@@ -17,9 +17,9 @@ const outsideOwner = (pattern: RegExp) =>
   );
 
 test('only the owner logs in to a database', () => {
-  // A client that is only asked for its `database` does not connect.
+  // A client that is only asked for its `database` and `user` does not connect.
   const logIn =
-    /new (pg|driver)\.(Client|Pool)\((?!.*\)\.database)|\bcreate(Connection|Pool)\(|MysqlClient\.connect\(/;
+    /(?<!\{ database\b.*\} = )new (pg|driver)\.(Client|Pool)\((?!.*\)\.database)|\bcreate(Connection|Pool)\(|MysqlClient\.connect\(/;
   expect(sources.filter(({ text }) => logIn.test(text)).length).toBeGreaterThan(1);
   expect(outsideOwner(logIn)).toEqual([]);
 });

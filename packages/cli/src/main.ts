@@ -67,7 +67,7 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
     return runner?.exitCode ?? exitCodes.stopped;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    return error.exitCode === 0 ? print(answer, streams) : exitCodes.usage;
+    return error.exitCode === 0 ? await print(answer, streams) : exitCodes.usage;
   } finally {
     if (given !== undefined) setInvocation(undefined);
   }

@@ -2,7 +2,15 @@ import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { failWith, StrandlineError } from '../src/index.js';
-import { advise, givingUp, makePasteable, pasteable, question, strandline } from '../src/remedy/index.js';
+import {
+  advise,
+  givingUp,
+  makePasteable,
+  pasteable,
+  question,
+  strandline,
+  type Invocation,
+} from '../src/remedy/index.js';
 
 const STAGING = {
   program: 'strandline',
@@ -54,8 +62,8 @@ describe('a remedy', () => {
 });
 
 describe('a pasteable command', () => {
-  const argsOf = (args, pipeline, invocation = STAGING) =>
-    pasteable(strandline(...args), pipeline, invocation).commands[0].args.join('|');
+  const argsOf = (args: string[], pipeline: string, invocation: Invocation = STAGING) =>
+    pasteable(strandline(...args), pipeline, invocation).commands?.[0]?.args.join('|');
 
   it.each([
     [['doctor'], 'doctor|--config|a b.ts|--dotenv|.env.staging|--pipeline|orders'],
@@ -96,13 +104,13 @@ describe('a pasteable command', () => {
   });
 
   it('reaches a shell as its list of arguments', () => {
-    const words = fc.sample(fc.string({ unit: fc.constantFrom(...'a \'"`$&\\*;é-') }), {
+    const words = fc.sample(fc.string({ unit: fc.constantFrom(...'a \'"`$&\\*;é-'.split('')) }), {
       seed: 1,
       numRuns: 60,
     });
     const { remedy, commands } = pasteable(strandline('keys', 'release', '--', ...words), 'orders', STAGING);
     const script = `strandline() { printf '%s\\n' "$@"; }; ${remedy.slice(1, -1)}`;
     const received = execFileSync('sh', ['-c', script], { encoding: 'utf8' });
-    expect(received.split('\n').slice(0, -1)).toEqual(commands[0].args);
+    expect(received.split('\n').slice(0, -1)).toEqual(commands?.[0]?.args);
   });
 });

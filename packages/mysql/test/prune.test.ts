@@ -1,3 +1,4 @@
+import { remedyOf } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { withoutOwners } from '../src/catalog/binlog.js';
 import { WHOLE } from '../src/position/position.js';
@@ -103,7 +104,7 @@ describe('whether a pipeline has settled everything before the end', () => {
     const offset = { identity: { ...identity, server: B }, watermark: at(WHOLE, `${B}:2`, `${B}:1`, B) };
     const now = point(`${A}:1-12`);
     expect(notSettled(now, offset, onMysql, now, false)).toBeNull();
-    expect(notSettled(now, offset, onMysql, now, true).remedy).toMatch(
+    expect(remedyOf(notSettled(now, offset, onMysql, now, true) ?? '').remedy).toMatch(
       /another replication topology.*verify --repair/,
     );
   });

@@ -10,7 +10,7 @@ import {
 import { definePipeline, kafka, type KafkaOptions, type Pipeline, type PipelineOptions } from 'strandline';
 import { Stage } from './stage.js';
 
-type Settings = Partial<Omit<PipelineOptions, 'name' | 'source' | 'log' | 'handle'>>;
+type Settings = Partial<Omit<PipelineOptions, 'name' | 'log' | 'handle'>>;
 type Common = Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'log' | 'retry'>;
 
 export const NAME = 'shop';

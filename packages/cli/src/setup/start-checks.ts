@@ -1,4 +1,4 @@
-import { failWith, pasteable, type StrandlineError } from '@strandline/core';
+import { failWith, pasteable, StrandlineError } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import type { Configured } from '../init/configured.js';
@@ -59,9 +59,10 @@ async function rehearse(pipeline: Pipeline): Promise<ComponentFinding[]> {
     await internalsOf(pipeline)?.rehearseStart?.(new AbortController().signal);
     return [];
   } catch (error) {
-    const verdict = isStrandlineError(error)
-      ? failWith(error as StrandlineError)
-      : { found: 'a start would fail', remedy: firstLineOf(error) };
+    const verdict =
+      error instanceof StrandlineError
+        ? failWith(error as StrandlineError)
+        : { found: 'a start would fail', remedy: firstLineOf(error) };
     const finding: ComponentFinding = {
       place: 'pipeline',
       /** Appears if a start would stop at the rows since the set-up, or refuse the repair of a gap. Only `setup` makes this check. */

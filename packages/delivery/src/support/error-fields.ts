@@ -44,7 +44,7 @@ export function errorFields(error: unknown, seen = new Set<unknown>()): ErrorFie
     type: name,
     message: clean(message),
     ...(code === null ? {} : { code }),
-    ...(error instanceof StrandlineError ? ownFields(error) : {}),
+    ...(error instanceof StrandlineError ? ownFields(error as StrandlineError) : {}),
     ...(stack === null ? {} : { stack: clean(stack) }),
     ...(caused === undefined ? {} : { cause: caused }),
     ...(members.length === 0 ? {} : { errors: members }),

@@ -38,6 +38,12 @@ const EXAMPLES: Required<Pick<InstanceDetails, Exclude<OptionalField<InstanceDet
   ...RECOVERY,
   source: TROUBLED,
   storeHazard: HAZARD,
+  fault: {
+    code: 'PG_SLOT_MISSING',
+    causeCode: 'PG_SLOT_MISSING',
+    message: 'The slot is gone.',
+    remedy: 'Repair the gap.',
+  },
   sqlStoreUnwritable: true,
   inboxUnavailable: true,
   throttled: true,

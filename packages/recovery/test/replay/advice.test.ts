@@ -10,7 +10,7 @@ import {
   unclearDiscardError,
 } from '../../src/replay/incomplete.js';
 
-const stretch = { after: '1', through: '2' };
+const stretch = { step: null, after: '1', through: '2' };
 const argsOf = ({ commands = [] }: Remedy): string[] => commands.map(({ args }) => args.join(' '));
 
 test('the last resort of a rebuild names its own hold', () => {
@@ -47,14 +47,14 @@ test('a command for another pipeline keeps that name', () => {
 test('pruning names the pipeline that holds it back in each command, and says what retiring it gives up', async () => {
   const pruner = {
     outbox: 'outbox',
-    relationOf: () => 'reads',
+    relationOf: () => 'reads' as const,
     heldBack: () =>
       Promise.resolve([
         {
           who: 'pipeline mails',
           at: null,
           why: 'run `strandline doctor`',
-          commands: strandline('doctor').commands,
+          commands: strandline('doctor').commands ?? [],
         },
       ]),
   };
@@ -63,9 +63,9 @@ test('pruning names the pipeline that holds it back in each command, and says wh
     all.find(({ commands }) => commands),
     all.at(-1),
   ]);
-  expect(awaited.why).toMatch(/`strandline destroy --pipeline billing`.* This gives up /);
-  expect(awaited.commands).toEqual([
+  expect(awaited?.why).toMatch(/`strandline destroy --pipeline billing`.* This gives up /);
+  expect(awaited?.commands).toEqual([
     { args: ['destroy', '--pipeline', 'billing'], when: null, givesUp: 'unknown' },
   ]);
-  expect(behind.why).toBe('run `strandline doctor --pipeline mails`');
+  expect(behind?.why).toBe('run `strandline doctor --pipeline mails`');
 });

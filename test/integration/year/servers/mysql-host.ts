@@ -145,8 +145,8 @@ export class MysqlHost extends DatabaseHost {
     }
   }
 
-  protected end(): Promise<void> {
-    return this.#server[Symbol.asyncDispose]();
+  protected async end(): Promise<void> {
+    await this.#server[Symbol.asyncDispose]();
   }
 
   get #password(): string {
