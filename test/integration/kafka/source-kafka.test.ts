@@ -411,6 +411,21 @@ describe('a topic of Kafka', () => {
     expect(isDamaged).toBe(true);
     expect(process.failures[0]).toMatchObject({ code: 'KAFKA_BATCH', position: '0:1' });
     expect(process.keys).toEqual(['a']);
+
+    // A replay must not be told to move the live offset past the batch.
+    await using reader = await kafka({ brokers: proxy.brokers, topic: stage.topic })
+      .partition(0)
+      .reader({
+        pipeline: PIPELINE,
+        signal: new AbortController().signal,
+        log: new TestLog(),
+        from: 'earliest',
+      });
+    const batches = reader.read()[Symbol.asyncIterator]();
+    await batches.next();
+    const error = await batches.next().catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: 'KAFKA_BATCH', position: '0:1' });
+    expect(String(error)).not.toContain('offsets set');
   });
 
   describe('is looked at', () => {

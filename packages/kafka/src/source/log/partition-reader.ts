@@ -41,7 +41,7 @@ export class PartitionReader implements LogReader {
   }
 
   read(options?: ReadOptions): AsyncIterable<SourceBatch> {
-    return withReadOptions(this.#options.feed.batches(), options);
+    return withReadOptions(this.#batches(), options);
   }
 
   compare(a: Position, b: Position): number {
@@ -59,6 +59,14 @@ export class PartitionReader implements LogReader {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  async *#batches(): AsyncGenerator<SourceBatch> {
+    try {
+      yield* this.#options.feed.batches();
+    } catch (error) {
+      throw forReader(error);
+    }
   }
 
   readonly #close = (): void => {
@@ -97,14 +105,20 @@ export async function offsetFrom(
     if (reason !== null) throw reason;
     return next;
   } catch (error) {
-    // These remedies would move the pipeline's offset, and a reader's start is not that offset.
-    if (!(error instanceof KafkaSourceError) || error.commands === undefined) throw error;
-    const { code, message, remedy, position } = error;
-    throw new KafkaSourceError(
-      code,
-      message.slice(0, -remedy.length).trim(),
-      'Choose a position that this topic still has, or earliest.',
-      { position },
-    );
+    throw forReader(error);
   }
+}
+
+/** The commands of the log's errors move the pipeline's offset, and a reader's position is not that offset. */
+function forReader(error: unknown): unknown {
+  if (!(error instanceof KafkaSourceError) || error.commands === undefined) return error;
+  const { code, message, remedy, position, cause } = error;
+  return new KafkaSourceError(
+    code,
+    message.slice(0, -remedy.length).trim(),
+    code === 'KAFKA_BATCH'
+      ? 'Make a replica that can read the batch the leader, or choose a range without it.'
+      : 'Choose a position that this topic still has, or earliest.',
+    { position, cause },
+  );
 }
