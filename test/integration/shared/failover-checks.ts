@@ -63,7 +63,7 @@ export async function recoverFromLostCommits(
   const [command, ...others] = runbookCommands('failover', 'Steps after lost transactions');
   expect(others).toEqual([]);
   if (command?.kind !== 'strandline') expect.fail('The runbook has no strandline command.');
-  const repair = await stage.project.start(...command.args).exited;
+  const repair = await stage.project.start(...command.args, '--yes').exited;
   expect(repair.code, repair.stderr).toBe(UNFINISHED);
   await stage.startProcesses();
   await stage.check();

@@ -59,7 +59,7 @@ async function continueOnNewServer(): Promise<number | null> {
   const [command, ...others] = runbookCommands('major-upgrade', 'After the upgrade');
   expect(others).toEqual([]);
   const args = command?.kind === 'strandline' ? command.args : expect.fail('The runbook has no command.');
-  const { code, stdout, stderr } = await stage.project.start(...args).exited;
+  const { code, stdout, stderr } = await stage.project.start(...args, '--yes').exited;
   expect([0, 3], stdout + stderr).toContain(code);
   await stage.startProcesses();
   await stage.check();
