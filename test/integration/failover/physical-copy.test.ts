@@ -3,6 +3,7 @@ import { startMariadb, startMysql, startRedis, startReplica } from '@strandline/
 import { Cluster, runSql, TcpProxy, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { CommandFolder, CONFIG, type StrandlineCommand } from '../shared/strandline-command.js';
+import { startHost } from '../year/servers/start-host.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' };
 
@@ -80,13 +81,26 @@ function deployment(serverUrl: string, redisUrl: string, defaults = '0.7') {
       await write(n);
       await waitUntil(`event ${String(n)} is handled`, () => handled().includes(n), { deadlineMs: 60_000 });
     },
-    async refusal() {
+    async refusal(advice = 'keyPrefix') {
       const command = await run();
       expect(command.child.exitCode, command.stderr).toBe(1);
-      expect(command.stderr).toMatch(/PIPELINE_IDENTITY[^]*keyPrefix/);
+      expect(command.stderr).toMatch(new RegExp(`PIPELINE_IDENTITY[^]*${advice}`));
       return command.message;
     },
   };
+}
+
+async function setUp(serverUrl: string, redisUrl: string) {
+  await runSql(serverUrl, 'create database shop');
+  const live = deployment(serverUrl, redisUrl);
+  const id = serverUrl.startsWith('postgres') ? 'bigserial' : 'bigint auto_increment';
+  await runSql(
+    live.admin,
+    `create table outbox (id ${id} primary key, aggregate_id varchar(50) not null, payload json not null)`,
+  );
+  const { code, stdout, stderr } = await live.ask('setup', '--url', live.admin);
+  expect(code, stdout + stderr).toBe(0);
+  return live;
 }
 
 async function stop(command: StrandlineCommand): Promise<void> {
@@ -99,15 +113,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
   async function copied() {
     const [servers, redis] = [await serversOf(kind), disposed(await startRedis({ exclusive: true }))];
     const proxy = disposed(await TcpProxy.start(servers.url));
-    await runSql(servers.url, 'create database shop');
-    const live = deployment(proxy.url, redis.url);
-    const id = kind === 'postgres' ? 'bigserial' : 'bigint auto_increment';
-    await runSql(
-      live.admin,
-      `create table outbox (id ${id} primary key, aggregate_id varchar(50) not null, payload json not null)`,
-    );
-    const setUp = await live.ask('setup', '--url', live.admin);
-    expect(setUp.code, setUp.stdout + setUp.stderr).toBe(0);
+    const live = await setUp(proxy.url, redis.url);
     const first = await live.run();
     await live.delivers(1);
     await stop(first);
@@ -204,3 +210,38 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     expect(command.stderr).toContain('keyPrefix');
   });
 });
+
+test.each([
+  { answer: 'a copy', command: 1, handled: [11] },
+  { answer: 'the replacement', command: 0, handled: [2, 11] },
+])(
+  'a snapshot of a MariaDB stays refused while production is deployed, and then runs as $answer',
+  { timeout: 300_000 },
+  async ({ command, handled }) => {
+    const [host, redis] = [
+      disposed(await startHost('mariadb')),
+      disposed(await startRedis({ exclusive: true })),
+    ];
+    const live = await setUp(host.adminUrl(), redis.url);
+    const first = await live.run();
+    await live.delivers(1);
+    await stop(first);
+    await live.write(2);
+    const snapshot = deployment(disposed(await host.startPhysicalCopy()).adminUrl(), redis.url);
+    const owner = await live.run();
+    await snapshot.refusal('still runs');
+    await stop(owner);
+
+    const commands = [...(await snapshot.refusal('earlier attempt')).matchAll(/`strandline ([^`]+)`/g)];
+    const args = commands[command]?.[1]?.split(' ') ?? [];
+    const followed = await snapshot.ask(
+      ...args,
+      '--yes',
+      ...(args[0] === 'setup' ? ['--url', snapshot.admin] : []),
+    );
+    expect(followed.code, followed.stdout + followed.stderr).toBe(0);
+    await snapshot.run();
+    await snapshot.delivers(11);
+    expect(snapshot.handled()).toEqual(handled);
+  },
+);

@@ -49,5 +49,6 @@ export async function declareFailover(
     }
     request.log.warn({ address, former }, 'Declared a failover. The former owner is fenced.');
   }
-  await new StoredRefusal(config, address).lift();
+  await new StoredRefusal(config, address, 'offset').lift();
+  await new StoredRefusal(config, address, 'former offset').lift();
 }

@@ -35,7 +35,7 @@ export class IdentityGuard {
     const readers = { ...this.#owners.readers({ isDiagnosis: false }), ...known };
     const checked = this.objections(intent, readers).then(async (objections) => {
       if (objections.some(({ refuses, isLasting }) => refuses && isLasting))
-        await this.#owners.recordRefusal();
+        await this.#owners.recordRefusal(intent === 'carry over' ? 'former offset' : 'offset');
       enforce(
         objections.filter((one) => this.#isNew(one)),
         this.#context.log,
@@ -53,7 +53,6 @@ export class IdentityGuard {
     if (former !== undefined) await this.approveCarryOver(former);
   }
 
-  /** Writes nothing. */
   approveCarryOver(former: FormerProgress): Promise<void> {
     return this.check('carry over', this.#owners.formerReaders(former));
   }

@@ -9,7 +9,7 @@ import { nextSave, RECENT } from './being-saved.js';
 import type { Facts, Owner } from './facts.js';
 import type { Readers } from './judge.js';
 import { unavailable, type ReadContext } from './read-stores.js';
-import { StoredRefusal } from './stored-refusal.js';
+import { StoredRefusal, type Refused } from './stored-refusal.js';
 
 interface Occasion {
   /** It writes nothing, and has no takeover to delay. */
@@ -39,7 +39,7 @@ export class OwnerFacts {
     const { name, offsets, source } = this.#config;
     const isStrict = isGuarded(this.#config);
     const lift = async (): Promise<void> => {
-      if (!isDiagnosis) await this.#refusal.lift();
+      if (!isDiagnosis) await this.#refusal('offset').lift();
     };
     let saved: Offset | null = null;
     let last: OffsetSeed | null = null;
@@ -72,7 +72,7 @@ export class OwnerFacts {
       mayWatch: () => isStrict || isDiagnosis,
       lastOwner: () => lastOwner().catch(unavailable),
       runningServer: () => runningServer().catch(unavailable),
-      wasRefused: () => this.#refusal.exists(),
+      wasRefused: () => this.#refusal('offset').exists(),
       seenHere: () => ({ servers: [...this.#servers], hasOwner: this.#hasOwner }),
       log: async () => {
         const state = await source.inspect(this.#request).catch(unavailable);
@@ -91,20 +91,23 @@ export class OwnerFacts {
     return {
       formerOwner: () =>
         isUnconfirmed && saved !== null ? { ...ownerOf(saved), isRecent: isRecent(saved) } : null,
+      wasRefused: () => this.#refusal('former offset').exists(),
       isFormerBeingSaved: async () =>
         saved !== null && (await nextSave(() => place.load(), saved, this.#request.signal)) !== null,
     };
   }
 
   /** Never rejects: a copy may be read-only, and is then refused only while the offset is being saved. */
-  async recordRefusal(): Promise<void> {
-    await this.#refusal.store().catch((error: unknown) => {
-      this.#request.log.warn({ err: errorFields(error) }, 'Cannot record the refusal in the SQL store.');
-    });
+  async recordRefusal(refused: Refused): Promise<void> {
+    await this.#refusal(refused)
+      .store()
+      .catch((error: unknown) => {
+        this.#request.log.warn({ err: errorFields(error) }, 'Cannot record the refusal in the SQL store.');
+      });
   }
 
-  get #refusal(): StoredRefusal {
-    return new StoredRefusal(this.#config, this.#address ?? '');
+  #refusal(refused: Refused): StoredRefusal {
+    return new StoredRefusal(this.#config, this.#address ?? '', refused);
   }
 
   async #watch(saved: Offset): Promise<Owner | null> {

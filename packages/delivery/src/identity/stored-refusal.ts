@@ -3,6 +3,9 @@ import { StrandlineError, type IdListStore } from '@strandline/core';
 import type { ProgressConfig } from '../checkpoint/progress.js';
 import { isGuarded } from '../config/defaults.js';
 
+/** What the process was refused: production's offset, or a copy of it under this database's own name. Each ends in its own way. */
+export type Refused = 'offset' | 'former offset';
+
 /**
  * The note in a copy's SQL store that a process at its address was refused. It is named after that address, so it does not apply to
  * production if both use one SQL store, or if production is later restored from the copy.
@@ -12,11 +15,12 @@ export class StoredRefusal {
   readonly #pipeline: string;
   readonly #name: string;
 
-  constructor(config: ProgressConfig, address: string) {
+  constructor(config: ProgressConfig, address: string, refused: Refused) {
     // Other configs may have no history, and asking for the lists would add their table to the pipeline's.
     this.#lists = isGuarded(config) ? config.deadLetters?.idLists?.() : undefined;
     this.#pipeline = config.name;
-    this.#name = `refused:${createHash('sha256').update(address).digest('hex').slice(0, 32)}`;
+    const hash = createHash('sha256').update(address).digest('hex').slice(0, 32);
+    this.#name = `${refused === 'offset' ? 'refused' : 'refused-former'}:${hash}`;
   }
 
   async exists(): Promise<boolean> {

@@ -106,6 +106,8 @@ const snapshot = (change: Partial<Facts> = {}): Partial<Facts> =>
 // prettier-ignore
 test.each<Story>([
   ['a snapshot beside production', snapshot(),                                           'refuse'],
+  ['that snapshot while production is deployed', snapshot({ isFormerBeingSaved: false, wasRefused: true }), 'refuse'],
+  ['that snapshot after its reset', snapshot({ formerOwner: null, wasRefused: true }),   'go'],
   ['a new container on the same volume', snapshot({ isFormerBeingSaved: false }),        'go'],
   ['a failover behind the same address', snapshot({ address: 'db:3306' }),               'go'],
   ['a move that has been confirmed', snapshot({ formerOwner: null }),                    'go'],

@@ -47,19 +47,28 @@ export function physicalCopy(intent: Intent, facts: Facts): Objection | null {
 /**
  * MariaDB derives its identity from the machine, so a snapshot of production's disk has another one, and an offset of its own. Its binlog
  * continues production's checkpoint, exactly as in a new container on the same volume. The copy cannot harm production's offset, but it
- * would deliver the events that were waiting there. The two differ only in whether the original still runs.
+ * would deliver the events that were waiting there. The two differ only in whether the original still runs. This refusal lasts too.
  */
 export function copiedVolume(_intent: Intent, facts: Facts): Objection | null {
   const { formerOwner: owner, address, config } = facts;
-  if (owner?.address === undefined || owner.address === address || !owner.isRecent) return null;
-  if (config.isGuarded && !facts.isFormerBeingSaved) return null;
+  const { pipeline, isGuarded } = config;
+  if (owner?.address === undefined || owner.address === address) return null;
+  const wasRefused = isGuarded && facts.wasRefused;
+  if (!wasRefused && (!owner.isRecent || (isGuarded && !facts.isFormerBeingSaved))) return null;
+  const seen = isGuarded ? 'still runs' : 'ran in the last minutes';
   return {
-    refuses: config.isGuarded,
-    problem: `This database has the progress of the pipeline ${config.pipeline} on ${serverOf(owner)}, where it ${config.isGuarded ? 'still runs' : 'ran in the last minutes'}. Both would deliver the events that were waiting there.`,
+    refuses: isGuarded,
+    isLasting: true,
+    problem: `This database has the progress of the pipeline ${pipeline} on ${serverOf(owner)}, where ${wasRefused ? 'an earlier attempt found it running' : `it ${seen}`}. Both would deliver the events that were waiting there.`,
     ...question(
       'Has this server replaced that one, or is it a copy?',
-      ['this server has replaced that one, as in a failover', 'stop the pipeline there, and start it here.'],
-      [COPY, resetting(config.pipeline)],
+      [
+        'this server has replaced that one, as in a failover',
+        isGuarded
+          ? advise`stop the pipeline there, and run ${strandline('verify', '--repair', '--failover')}.`
+          : 'stop the pipeline there.',
+      ],
+      [COPY, resetting(pipeline)],
     ),
   };
 }
