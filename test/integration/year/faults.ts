@@ -17,8 +17,6 @@ function atStartOf(name: string, statement: string): Edit {
   return [new RegExp(`function ${name}\\d*\\(.*\\) \\{`, 'g'), `$& ${statement}`];
 }
 
-const LOST = /every event takes effect once/;
-
 export const FAULTS: readonly Fault[] = [
   {
     name: 'as in 0.6.0, a second pipeline is told to reset every pipeline',
@@ -50,7 +48,7 @@ export const FAULTS: readonly Fault[] = [
       ],
     ],
     sequence: 'mariadb: move(production,both,start)',
-    caughtAs: LOST,
+    caughtAs: /in production: .* gave up .* outside a preview or a copy/,
   },
   {
     name: 'a reset does not say that it gives up events',
@@ -62,7 +60,8 @@ export const FAULTS: readonly Fault[] = [
     name: "a physical copy takes production's offset",
     edits: [atStartOf('physicalCopy', 'return null;')],
     sequence: 'postgres 17: physical-copy(start)',
-    caughtAs: /untouched environment never stops|no foreign or earlier event/,
+    // The advised repair races with production's saves. It takes the offset, or fails each time.
+    caughtAs: /untouched environment never stops|no foreign or earlier event|within three commands/,
   },
 ];
 
