@@ -226,7 +226,7 @@ export { hashedKey, SILENT_LOG } from './telemetry/logger.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
 export { declareFailover } from './identity/failover.js';
 export { IdentityGuard } from './identity/guard.js';
-export type { Intent, TableChange } from './identity/facts.js';
+export type { Intent, Objection, TableChange } from './identity/facts.js';
 export { enforce, judge, type Readers } from './identity/judge.js';
 export { firstStartReaders } from './identity/read-first-start.js';
 export { RETIRE } from './identity/rules/pruning.js';

@@ -149,10 +149,11 @@ function commandsIn(text: string): string[] {
   return [...text.matchAll(/`strandline ([^`]+)`/g)].map(([, line = '']) => line);
 }
 
-/** The outermost objects that name a cause. */
+/** The outermost objects that name a cause, except in the reports that earlier processes have left. */
 function adviceIn(value: unknown): Advice[] {
   if (typeof value !== 'object' || value === null) return [];
-  return typeof (value as Advice).causeCode === 'string' ? [value] : Object.values(value).flatMap(adviceIn);
+  if (typeof (value as Advice).causeCode === 'string') return [value];
+  return Object.entries(value).flatMap(([name, one]) => (name === 'others' ? [] : adviceIn(one)));
 }
 
 async function owned(host: Promise<DatabaseHost>): Promise<DatabaseHost> {

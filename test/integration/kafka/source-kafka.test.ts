@@ -413,14 +413,12 @@ describe('a topic of Kafka', () => {
     expect(process.keys).toEqual(['a']);
 
     // A replay must not be told to move the live offset past the batch.
-    await using reader = await kafka({ brokers: proxy.brokers, topic: stage.topic })
-      .partition(0)
-      .reader({
-        pipeline: PIPELINE,
-        signal: new AbortController().signal,
-        log: new TestLog(),
-        from: 'earliest',
-      });
+    await using reader = await kafka({ brokers: proxy.brokers, topic: stage.topic }).partition(0).reader({
+      pipeline: PIPELINE,
+      signal: new AbortController().signal,
+      log: new TestLog(),
+      from: 'earliest',
+    });
     const batches = reader.read()[Symbol.asyncIterator]();
     await batches.next();
     const error = await batches.next().catch((thrown: unknown) => thrown);

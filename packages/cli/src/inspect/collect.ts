@@ -98,8 +98,13 @@ export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapsho
   const state = await collectState(pipeline);
   const hasRun = (valueOf(state.offset) ?? state.former ?? null) !== null;
   const isActive = valueOf(state.instances)?.some((one) => ['running', 'standby'].includes(one.state));
-  // One that has never run is asked only if its source has a fault, such as a missing set-up.
-  const hasFault = 'error' in state.log && /^(?!.*_UNREACHABLE$)./.test(state.log.error.code ?? '');
+  // One that has never run is asked only if its source or its SQL store has a fault, such as a missing set-up.
+  const hasFault = [state.log, state.letters].some(
+    (answer) =>
+      answer !== null &&
+      'error' in answer &&
+      /^(?!.*_(?:UNREACHABLE|UNAVAILABLE)$)./.test(answer.error.code ?? ''),
+  );
   const isStopped = (hasRun || hasFault) && isActive === false && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
   return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline) } : state;

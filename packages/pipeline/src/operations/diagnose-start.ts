@@ -1,5 +1,4 @@
 import {
-  fail,
   failWith,
   findingsOf,
   movedOrCopied,
@@ -25,7 +24,7 @@ import {
 } from '@strandline/delivery';
 import { checkFirstStart, isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
 import { checkRepairCost } from './diagnose-repair.js';
-import { explainRefusal } from './start-refusal.js';
+import { explainRefusal, refusalFrom } from './start-refusal.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
 
@@ -148,7 +147,8 @@ async function checkEnvironment(
   { signal, log }: DoctorRequest,
 ): Promise<Verdict | null> {
   const objection = (await new IdentityGuard(config, { signal, log }).objections('start')).at(-1);
-  return objection ? (objection.refuses ? fail : warn)(objection.problem, objection) : null;
+  if (objection === undefined) return null;
+  return objection.refuses ? failWith(refusalFrom(objection)) : warn(objection.problem, objection);
 }
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {

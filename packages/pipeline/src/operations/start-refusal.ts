@@ -11,6 +11,7 @@ import {
   OffsetClaim,
   PipelineError,
   SILENT_LOG,
+  type Objection,
   type PipelineConfig,
 } from '@strandline/delivery';
 import { adviseSetup, checkFirstStart, OnGap } from '@strandline/recovery';
@@ -30,9 +31,11 @@ export async function findAnyRefusal(
     .objections('start')
     .catch(() => []);
   const refusal = objections.find(({ refuses }) => refuses);
-  return refusal === undefined
-    ? findStartRefusal(config, signal)
-    : new PipelineError(refusal.code ?? 'PIPELINE_IDENTITY', refusal.problem, refusal);
+  return refusal === undefined ? findStartRefusal(config, signal) : refusalFrom(refusal);
+}
+
+export function refusalFrom(objection: Objection): StrandlineError {
+  return new PipelineError(objection.code ?? 'PIPELINE_IDENTITY', objection.problem, objection);
 }
 
 /**

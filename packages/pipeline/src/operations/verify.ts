@@ -37,7 +37,7 @@ import {
 } from '@strandline/recovery';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
 import { isActive, mustNotRun } from './offsets.js';
-import { findStartRefusal, isRefusedLogin } from './start-refusal.js';
+import { findAnyRefusal, findStartRefusal, isRefusedLogin } from './start-refusal.js';
 import { withAdvice, withCause, withRepairAdvice } from './verify-advice.js';
 
 /** Milliseconds. */
@@ -253,7 +253,8 @@ async function refusalAt(
   signal: AbortSignal,
 ): Promise<StrandlineError | null> {
   if ((gap === null && missing === 0) || databaseOf(config.source) === undefined) return null;
-  const refusal = await findStartRefusal(config, signal);
+  // A physical copy has a gap in production's offset, which is not its to repair.
+  const refusal = await findAnyRefusal(config, signal);
   if (refusal !== null || gap !== null) return refusal;
   // Only the table shows that a new server's log omits rows.
   return new OnGap(config, signal, SILENT_LOG).rehearse().then(
