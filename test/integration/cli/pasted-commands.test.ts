@@ -177,6 +177,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
     const text = await paste(`strandline status ${FLAGS} --pipeline orders`, 1);
     expect(text.match(/^ {2}! /gm), text).toHaveLength(1);
     await paste(`${printed(text, 'setup')} --url '${server.url('bare')}'`);
+    const next = await paste(`strandline status ${FLAGS} --pipeline orders`, 1);
+    expect(next.match(/^ {2}! .*/gm), next).toEqual([expect.stringContaining('strandline run')]);
   });
 
   test('status and health have the remedy of a process whose password was changed', async () => {

@@ -95,19 +95,25 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
 
 /** For `status`: also finds out whether a stopped pipeline could start. */
 export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapshot> {
-  const state = await collectState(pipeline);
+  const state = await withoutUnmadeTables(pipeline, await collectState(pipeline));
   const hasRun = (valueOf(state.offset) ?? state.former ?? null) !== null;
   const isActive = valueOf(state.instances)?.some((one) => ['running', 'standby'].includes(one.state));
-  // One that has never run is asked only if its source or its SQL store has a fault, such as a missing set-up.
-  const hasFault = [state.log, state.letters].some(
-    (answer) =>
-      answer !== null &&
-      'error' in answer &&
-      /^(?!.*_(?:UNREACHABLE|UNAVAILABLE)$)./.test(answer.error.code ?? ''),
-  );
+  // One that has never run is asked only if its source has a fault, such as a missing set-up.
+  const hasFault = 'error' in state.log && /^(?!.*_UNREACHABLE$)./.test(state.log.error.code ?? '');
   const isStopped = (hasRun || hasFault) && isActive === false && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
   return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline) } : state;
+}
+
+/** The first start creates the dead-letter tables, so until then they are missing only if it could not. */
+async function withoutUnmadeTables(pipeline: Pipeline, state: PipelineSnapshot): Promise<PipelineSnapshot> {
+  const { offset, letters } = state;
+  const isMissing = letters !== null && 'error' in letters && letters.error.code === 'LETTERS_SCHEMA';
+  if (!isMissing || valueOf(offset) !== null || 'error' in offset) return state;
+  const findings = valueOf(
+    await query(async () => (pipeline.deadLetters as Partial<DeadLetterClient>).diagnose?.()),
+  );
+  return findings?.some(({ result }) => result === 'fail') === false ? { ...state, letters: null } : state;
 }
 
 /** Null also if it cannot be found out. */

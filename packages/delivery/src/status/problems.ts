@@ -172,7 +172,8 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
   for (const { place, error, ...remedied } of errors) {
     const [name, outages] = PLACES[place];
     // A start would meet the same fault, and its remedy is the one to follow.
-    const follows = refusal ? [...outages, 'NO_OWNER' as const] : outages;
+    const stopsStart = refusal ?? (noOwner === 'no offset' && remedied.causeCode === 'LETTERS_SCHEMA');
+    const follows = stopsStart ? [...outages, 'NO_OWNER' as const] : outages;
     yield problem('QUERY_FAILED', `cannot query ${name}: ${error}`, { follows, ...adviceFor(remedied) });
   }
   yield* failures.map((failure, index) => failed(failure, index, refusal));
