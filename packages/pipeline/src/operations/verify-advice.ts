@@ -16,8 +16,8 @@ const IN_DOUBTS = joined([ACCEPT, strandline('verify', '--repair', '--accept')])
 
 const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, Remedy>> = {
   interrupted: advise`The repair was interrupted. Run ${REPAIR} again, or start the pipeline.`,
-  paused: advise`The pipeline is paused, or an unfinished replay holds all keys. Start the pipeline, which delivers the rest when that has ended. Then run ${strandline('status')}, which says how to end it.`,
-  blocked: advise`The remaining rows wait for keys that are held or have failed. Start the pipeline, which delivers them when their keys are free. Then run ${strandline('status')}, which says what each key needs.`,
+  paused: advise`The pipeline is paused, or an unfinished replay holds all keys. Start the pipeline, which delivers the rest when that has ended. ${strandline('status')} says how to end it.`,
+  blocked: advise`The remaining rows wait for keys that are held or have failed. Start the pipeline, which delivers them when their keys are free. ${strandline('status')} says what each key needs.`,
 };
 
 /**
