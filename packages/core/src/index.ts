@@ -81,6 +81,7 @@ export {
   rememberVariable,
   RUN_SETUP,
   resetting,
+  resettingDatabase,
   shellWord,
   strandline,
   variableWith,

@@ -28,8 +28,15 @@ export async function readConfig(
     // Imported lazily, because `health` and `init` read no config.
     const { loadConfig } = await import('./load-config.js');
     const pipelines = await loadConfig(file, warn);
-    const urls = new Set(pipelines.map(({ source }) => databaseOf(source)?.settings().url));
-    amendInvocation({ hasSeveral: pipelines.length > 1, hasOneDatabase: urls.size === 1 && !urls.has(null) });
+    const urlOf = ({ source }: Pipeline): string | null | undefined => databaseOf(source)?.settings().url;
+    const urls = new Set(pipelines.map(urlOf));
+    amendInvocation({
+      hasSeveral: pipelines.length > 1,
+      hasOneDatabase: urls.size === 1 && !urls.has(null),
+      byDatabase: [...urls]
+        .filter((url) => typeof url === 'string')
+        .map((url) => pipelines.filter((one) => urlOf(one) === url).map(({ name }) => name)),
+    });
     return { file, pipelines };
   } catch (error) {
     // The errors of this package name the file themselves.

@@ -20,7 +20,14 @@ export {
   type RemedyCommand,
   type RemedyLike,
 } from './remedy.js';
-export { AS_ADMINISTRATOR, COPY, MOVED_HERE, movedOrCopied, resetting } from './moved-or-copied.js';
+export {
+  AS_ADMINISTRATOR,
+  COPY,
+  MOVED_HERE,
+  movedOrCopied,
+  resetting,
+  resettingDatabase,
+} from './moved-or-copied.js';
 export { rememberVariable, variableWith } from './variables.js';
 export { RUN_SETUP } from './set-up.js';
 export { asSentence, gapRemedy, gapWaysOf, REPAIR_STEPS, type GapWays } from './gap-remedy.js';

@@ -1,4 +1,5 @@
-import { advise, givingUp, question, strandline, type Remedy, type RemedyLike } from './remedy.js';
+import { currentInvocation } from './invocation.js';
+import { advise, givingUp, joined, question, strandline, type Remedy, type RemedyLike } from './remedy.js';
 
 /** Follows a `setup` command. The URL has a password, so it cannot be among the arguments. */
 export const AS_ADMINISTRATOR = 'with an administrator in --url or DATABASE_URL';
@@ -27,4 +28,27 @@ export function resetting(pipeline: string, undelivered?: number): Remedy {
     advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}.`,
     undelivered ?? 'the undelivered events and dead letters that the pipeline has in this database',
   );
+}
+
+/**
+ * For a physical copy, in which nothing stops a pipeline once production's offset is out of sight. Any that is not reset would deliver
+ * the events that were waiting in production.
+ */
+export function resettingDatabase(pipeline: string): Remedy {
+  const names = currentInvocation().byDatabase?.find((each) => each.includes(pipeline));
+  if (names === undefined)
+    return joined([
+      resetting(pipeline),
+      'Every other pipeline of this database needs the same before it starts.',
+    ]);
+  if (names.length === 1) return resetting(pipeline);
+  const resets = joined(
+    names.map((name) => strandline('setup', '--reset', '--pipeline', name)),
+    ' and ',
+  );
+  const { remedy, commands = [] } = givingUp(
+    advise`run ${resets}, ${AS_ADMINISTRATOR}.`,
+    'the undelivered events and dead letters that these pipelines have in this database',
+  );
+  return { remedy, commands: commands.map((one) => ({ ...one, givesUp: 'unknown' })) };
 }

@@ -95,7 +95,7 @@ export class Operator {
           pipeline: /--pipeline (\S+)/.exec(action.text)?.[1] ?? null,
           from: message.from,
           upTo: environment.lastSerial,
-          givesUp: action === last ? instructions.givesUp : null,
+          givesUp: withoutPipeline(action) === withoutPipeline(last) ? instructions.givesUp : null,
         });
       throwViolations(environment.name, judgeIncidents(environment.life));
       if (code !== 0 && (await this.#follow(environment, { text, from, asAdministrator }))) break;
@@ -113,6 +113,11 @@ export class Operator {
     throwViolations(environment.name, judgeIncidents(environment.life));
     return incident;
   }
+}
+
+/** What a message says of its last command also holds for the same command with another pipeline. */
+function withoutPipeline(action: Action | undefined): string | undefined {
+  return action?.text.replace(/ --pipeline \S+/, '');
 }
 
 const DONE: Outcome = { code: 0, text: '' };

@@ -1,4 +1,12 @@
-import { advise, COPY, joined, question, resetting, strandline, StrandlineError } from '@strandline/core';
+import {
+  advise,
+  COPY,
+  joined,
+  question,
+  resettingDatabase,
+  strandline,
+  StrandlineError,
+} from '@strandline/core';
 import type { Facts, Intent, Objection, Owner } from '../facts.js';
 
 /*
@@ -68,7 +76,7 @@ export function copiedVolume(_intent: Intent, facts: Facts): Objection | null {
           ? advise`stop the pipeline there, and run ${strandline('verify', '--repair', '--failover')}.`
           : 'stop the pipeline there.',
       ],
-      [COPY, resetting(pipeline)],
+      [COPY, resettingDatabase(pipeline)],
     ),
   };
 }
@@ -103,7 +111,7 @@ function objection({ config, address }: Facts, state: string, cause?: 'declared'
       : `set ${offsetsVariable} to another Redis server or an unused database number, or give the offsets another keyPrefix`;
   const separate = `${where}.${store}`;
   const replace = isGuarded
-    ? advise`run ${strandline('verify', '--repair', '--failover')}, which stops the pipeline there.`
+    ? advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`
     : 'stop the pipeline there.';
   return {
     refuses: isGuarded,
@@ -118,7 +126,13 @@ function objection({ config, address }: Facts, state: string, cause?: 'declared'
         : []),
       ['this server has replaced that one, as in a failover', replace],
       // The copy's progress would otherwise deliver the events that production had yet to deliver.
-      [COPY, hasOwnStore ? joined([separate, 'Then', resetting(pipeline)]) : separate],
+      // A supervisor must not start it between the two steps.
+      [
+        COPY,
+        hasOwnStore
+          ? joined(['stop all of its processes, and', separate, 'Then', resettingDatabase(pipeline)])
+          : separate,
+      ],
     ),
   };
 }
