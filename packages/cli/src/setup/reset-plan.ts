@@ -41,7 +41,12 @@ export async function planReset(pipeline: Pipeline): Promise<ResetPlan> {
     deadLetters: deadLetters === null ? 0 : letters && letters.waiting + letters.skipped,
     canContinue: failure === undefined,
     obstacle: failure?.found ?? null,
-    canRepair: failure !== undefined && report !== null && report.gap !== null,
+    // A physical copy is refused the repair too.
+    canRepair:
+      failure !== undefined &&
+      failure.check !== 'pipeline-environment' &&
+      report !== null &&
+      report.gap !== null,
   };
 }
 

@@ -282,7 +282,15 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     );
   else if (state === 'running' && !owned)
     yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
-  if (source?.state === 'reconnecting') yield reconnecting(source.failure, source.failureRemedy);
+  const otherServer = facts.stores?.otherServer;
+  // After a failover to a new address, the owner waits for a server that will not return.
+  if (source?.state === 'reconnecting' && otherServer)
+    yield problem(
+      'SOURCE_UNREACHABLE',
+      `the owner cannot read its server, and this config leads to another one (PIPELINE_IDENTITY). ${otherServer.problem}`,
+      { action: otherServer, causeCode: 'PIPELINE_IDENTITY' },
+    );
+  else if (source?.state === 'reconnecting') yield reconnecting(source.failure, source.failureRemedy);
   else if (source?.readOnly === true)
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
   else if (source?.withheld !== undefined)

@@ -293,31 +293,32 @@ function viewOf(offset: Offset | null, state: LogState, earliest: Position | nul
 /** The states in which a process delivers no events and is not about to. */
 const INACTIVE: ReadonlySet<string> = new Set(['idle', 'stopped', 'failed']);
 
-/** Whether any process reports that it runs the pipeline or is about to. */
-export async function isActive({ name, offsets }: OperationsContext): Promise<boolean> {
-  return (await offsets.instances.list(name)).some(({ state }) => !INACTIVE.has(state));
+/** Picks the processes that may be active all the same. */
+export type IsHarmless = (report: InstanceReport) => boolean;
+
+/** The processes that report that they run the pipeline or are about to. */
+export async function activeReports(
+  offsets: Pick<OffsetStore, 'instances'>,
+  name: string,
+): Promise<InstanceReport[]> {
+  return (await offsets.instances.list(name)).filter(({ state }) => !INACTIVE.has(state));
 }
 
 /** Throws `PIPELINE_RUNNING` while the pipeline runs or stands by, here or in any process that reports itself. */
-export async function mustNotRun(
-  context: OperationsContext,
-  harmless: readonly string[] = [],
-): Promise<void> {
+export async function mustNotRun(context: OperationsContext, isHarmless?: IsHarmless): Promise<void> {
   const { name, offsets } = context;
   const { state } = context.lifecycle;
   if (!INACTIVE.has(state)) throw running(name, `is ${state} in this process`);
-  await mustNotBeReported(offsets, name, harmless);
+  await mustNotBeReported(offsets, name, isHarmless);
 }
 
 /** Throws `PIPELINE_RUNNING` while a process that runs or stands by has a report under the name. */
 export async function mustNotBeReported(
   offsets: Pick<OffsetStore, 'instances'>,
   name: string,
-  harmless: readonly string[] = [],
+  isHarmless: IsHarmless = () => false,
 ): Promise<void> {
-  const active = (await offsets.instances.list(name)).filter(
-    (report) => !INACTIVE.has(report.state) && !harmless.includes(report.state),
-  );
+  const active = (await activeReports(offsets, name)).filter((report) => !isHarmless(report));
   if (active.length > 0) throw running(name, `is active in ${active.map(describe).join(', ')}`);
 }
 

@@ -36,7 +36,7 @@ import {
   type VerifyReport,
 } from '@strandline/recovery';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
-import { isActive, mustNotRun } from './offsets.js';
+import { activeReports, mustNotRun, type IsHarmless } from './offsets.js';
 import { findAnyRefusal, findStartRefusal, isRefusedLogin } from './start-refusal.js';
 import { withAdvice, withCause, withRepairAdvice } from './verify-advice.js';
 
@@ -91,11 +91,13 @@ export class VerifyOperations {
 
   /** A supervisor may restart a refused process, which takes over as soon as the failover is declared, and makes the repair itself. */
   async #failOver(options: RepairOptions): Promise<RepairReport> {
-    const { name: pipeline, source, log } = this.#context;
+    const { name: pipeline, source, offsets, log } = this.#context;
     const request = { pipeline, signal: this.#signalOf(options.signal), log };
     await declareFailover(this.#config, request);
+    const former = await activeReports(offsets, pipeline);
     // The reports of the former owner were replicated to this server, and have yet to expire.
-    for (let waited = 0; waited < REPORTS_EXPIRE_WITHIN && (await isActive(this.#context)); waited += POLL) {
+    for (let waited = 0; waited < REPORTS_EXPIRE_WITHIN; waited += POLL) {
+      if ((await activeReports(offsets, pipeline)).length === 0) break;
       if ((await source.inspect(request)).isOwned === true) {
         const found = await this.verify(options);
         return {
@@ -109,20 +111,21 @@ export class VerifyOperations {
       }
       await pause(POLL, request.signal);
     }
-    return this.#repair(options);
+    // A process that has not taken this server's lock by now waits for the former server, and learns of the fence when that returns.
+    return this.#repair(options, ({ id }) => former.some((one) => one.id === id));
   }
 
-  #repair(options: RepairOptions): Promise<RepairReport> {
+  #repair(options: RepairOptions, isFenced: IsHarmless = () => false): Promise<RepairReport> {
     return this.#with('repair', options.signal, async (context) => {
       // A repair accepts a source that has moved, even under other names, because the history identifies the offset's
       // pipeline.
       await this.#context.identity.checkReplacement(true);
-      const first = await this.#repairOnce(context, options);
+      const first = await this.#repairOnce(context, options, isFenced);
       const { found } = first;
       let { rows, settled, state } = first;
       if (first.continued && state === 'completed' && found.verdict !== 'complete') {
         // These rows went missing after the unfinished repair was planned.
-        const second = await this.#repairOnce(context, { ...options, onMissing: undefined });
+        const second = await this.#repairOnce(context, { ...options, onMissing: undefined }, isFenced);
         [rows, settled, state] = [rows + second.rows, settled + second.settled, second.state];
       }
       const accept = options.accept === true && state === 'completed';
@@ -144,6 +147,7 @@ export class VerifyOperations {
   async #repairOnce(
     context: VerifyContext,
     { review = refuseRisks, ...options }: RepairOptions,
+    isFenced: IsHarmless,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
     let refusal: StrandlineError | null = null;
     const approve: PlanRequest['approve'] = async ({ report, orderProblem: problem }, isAgain) => {
@@ -161,11 +165,12 @@ export class VerifyOperations {
           'the repair may deliver rows of one key out of order',
         );
       // A supervisor may keep starting processes that stop at the gap.
-      const harmless = report.gap === null ? [] : ['starting'];
-      await mustNotRun(this.#context, harmless);
+      const isHarmless: IsHarmless = (one) =>
+        isFenced(one) || (report.gap !== null && one.state === 'starting');
+      await mustNotRun(this.#context, isHarmless);
       await review(withCause(report, refusal, context.pipeline));
       // The review may have taken long.
-      await mustNotRun(this.#context, harmless);
+      await mustNotRun(this.#context, isHarmless);
     };
     const { at, ...plan } = await withRepairLock(context, async (locked) => {
       const error = await refuteLog(locked, 'repair');
