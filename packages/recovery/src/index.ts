@@ -45,7 +45,7 @@ export { asGap, refuteLog } from './verify/change-of-server.js';
 export { Comparison } from './verify/comparison.js';
 export { openContext, withRepairLock, type VerifyContext } from './verify/context.js';
 export { CHANGED_IDS, standingDoubts } from './verify/findings.js';
-export { adviseSetup } from './first-start/setup-advice.js';
+export { adviseSetup, withSetupFirst } from './first-start/setup-advice.js';
 export { setRemedy } from './support/add-to-problem.js';
 export { OnGap } from './verify/on-gap.js';
 export { planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';

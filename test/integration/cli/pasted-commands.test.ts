@@ -181,6 +181,17 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
     expect(next.match(/^ {2}! .*/gm), next).toEqual([expect.stringContaining('strandline run')]);
   });
 
+  test.runIf(kind === 'postgres')('status and doctor lead an added pipeline to its set-up', async () => {
+    const { paste } = await deployment('added');
+    await runSql(server.url('added'), 'drop publication strandline_orders');
+    const status = await paste(`strandline status ${FLAGS} --pipeline orders`, 1);
+    expect(status).not.toContain('strandline run');
+    const doctor = await paste(`strandline doctor ${FLAGS} --pipeline orders`, 1);
+    expect(printed(doctor, 'setup')).toBe(printed(status, 'setup'));
+    await paste(`${printed(status, 'setup')} --url '${server.url('added')}'`);
+    await paste(`strandline doctor ${FLAGS} --pipeline orders`);
+  });
+
   test('status and health have the remedy of a process whose password was changed', async () => {
     const { folder, start, status } = await deployment('rotated');
     const run = start(`strandline run ${FLAGS} --pipeline orders --admin 127.0.0.1:0`);

@@ -96,11 +96,9 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
 /** For `status`: also finds out whether a stopped pipeline could start. */
 export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapshot> {
   const state = await withoutUnmadeTables(pipeline, await collectState(pipeline));
-  const hasRun = (valueOf(state.offset) ?? state.former ?? null) !== null;
   const isActive = valueOf(state.instances)?.some((one) => ['running', 'standby'].includes(one.state));
-  // One that has never run is asked only if its source has a fault, such as a missing set-up.
-  const hasFault = 'error' in state.log && /^(?!.*_UNREACHABLE$)./.test(state.log.error.code ?? '');
-  const isStopped = (hasRun || hasFault) && isActive === false && valueOf(state.log)?.isOwned !== true;
+  const isDown = 'error' in state.log && state.log.error.code?.endsWith('_UNREACHABLE') === true;
+  const isStopped = isActive === false && !isDown && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
   return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline) } : state;
 }

@@ -22,7 +22,15 @@ import {
   unknownLetters,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { checkFirstStart, isNew, OnGap, Origin, planLost, RepairPlan } from '@strandline/recovery';
+import {
+  checkFirstStart,
+  isNew,
+  OnGap,
+  Origin,
+  planLost,
+  RepairPlan,
+  withSetupFirst,
+} from '@strandline/recovery';
 import { checkRepairCost } from './diagnose-repair.js';
 import { explainRefusal, refusalFrom } from './start-refusal.js';
 
@@ -70,7 +78,8 @@ export async function diagnoseSource(
         );
   const prunes = config.prune !== undefined;
   const readsTable = config.history !== undefined || prunes;
-  return source.diagnose({ ...request, ...resumption, repairsGaps, readsTable, prunes });
+  const findings = await source.diagnose({ ...request, ...resumption, repairsGaps, readsTable, prunes });
+  return config.environment !== undefined && saved === null ? findings.map(withSetupFirst) : findings;
 }
 
 /** The checks that a start makes of the offset store and the SQL store. */

@@ -9,6 +9,7 @@ import {
   resetting,
   strandline,
   variableWith,
+  type Finding,
   type Remedy,
   type StrandlineError,
 } from '@strandline/core';
@@ -27,6 +28,7 @@ const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
 const RUN_SETUP = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}.`;
 
 const WITHOUT_ROLES = 'the database is new, or was moved, copied, restored or recreated';
+const IF_NEW = advise`If the pipeline or ${WITHOUT_ROLES}, ${RUN_SETUP}`;
 
 /**
  * Modifies the error in place, so that it keeps its class and code.
@@ -41,6 +43,14 @@ export function adviseSetup(error: StrandlineError, config: PipelineConfig, hasR
   if (first === null) return;
   const both = joined([first, advise`Otherwise: ${error}`], '\n');
   Object.assign(error, both, { message: `${problemOf(error)} ${both.remedy}` });
+}
+
+/** For `doctor` before the first start. A publication that is made by hand leaves the pipeline without a starting line. */
+export function withSetupFirst(finding: Finding): Finding {
+  const { check, result, remedy, commands = [] } = finding;
+  if (check !== 'postgres-publication' || result !== 'fail' || remedy === null || commands.length > 0)
+    return finding;
+  return { ...finding, ...joined([IF_NEW, `Otherwise: ${remedy}`], '\n') };
 }
 
 function setupRemedy(
@@ -62,7 +72,7 @@ function setupRemedy(
       [WITHOUT_ROLES, RUN_SETUP],
     );
   }
-  if (!hasRun && NOT_SET_UP.test(code)) return advise`If ${WITHOUT_ROLES}, ${RUN_SETUP}`;
+  if (!hasRun && NOT_SET_UP.test(code)) return IF_NEW;
   if (!DROPPED.test(code)) return null;
   return question(
     'Is this still the database that the pipeline has run in?',
