@@ -180,23 +180,27 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     expect([live.handled(), promoted.handled()]).toEqual([[1], [2, 3]]);
   });
 
-  test('a failover is declared while the former owner waits for its server', async () => {
-    const { owner, proxy, at, copyUrl } = await copied();
-    await proxy[Symbol.asyncDispose]();
-    const promoted = at(copyUrl);
-    await promoted.write(2);
-    const command = /`strandline ([^`]+)`/.exec(await promoted.refusal())?.[1] ?? '';
-    const { stdout } = await promoted.ask('status');
-    expect(stdout).toContain(command);
-    expect(stdout).not.toContain('No action needed');
+  // On MySQL and MariaDB such an owner cannot save its offset, so the new process takes over.
+  test.runIf(kind === 'postgres')(
+    'a failover is declared while the former owner waits for its server',
+    async () => {
+      const { owner, proxy, at, copyUrl } = await copied();
+      await proxy[Symbol.asyncDispose]();
+      const promoted = at(copyUrl);
+      await promoted.write(2);
+      const command = /`strandline ([^`]+)`/.exec(await promoted.refusal())?.[1] ?? '';
+      const { stdout } = await promoted.ask('status');
+      expect(stdout).toContain(command);
+      expect(stdout).not.toContain('No action needed');
 
-    const declared = await promoted.ask(...command.split(' '), '--yes');
-    expect(declared.code, declared.stdout + declared.stderr).toBe(0);
-    expect(owner.child.exitCode).toBeNull();
-    await promoted.run();
-    await promoted.delivers(3);
-    expect(promoted.handled()).toEqual([2, 3]);
-  });
+      const declared = await promoted.ask(...command.split(' '), '--yes');
+      expect(declared.code, declared.stdout + declared.stderr).toBe(0);
+      expect(owner.child.exitCode).toBeNull();
+      await promoted.run();
+      await promoted.delivers(3);
+      expect(promoted.handled()).toEqual([2, 3]);
+    },
+  );
 
   test('a standby at a second address of the server takes over, and so does a new address after the owner has died', async () => {
     const { owner, at, copyUrl, directUrl } = await copied();

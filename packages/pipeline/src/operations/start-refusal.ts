@@ -90,5 +90,15 @@ async function checkStart(
   const judge: StartDiagnosis['judge'] = (error) => Promise.resolve(failWith((refusal = error)));
   const start = { load, hasRun: claim.hasRun, judge, isOnly: true };
   await source.diagnose({ pipeline, signal, log, offset: null, lag: null, start });
-  return refusal;
+  return refusal ?? (claim.progress.offset === null ? checkCreation(config, { signal, log }) : null);
+}
+
+/** A dry start does not try to create what a first start creates. The source's checks know whether it may, and its query has the error. */
+async function checkCreation(
+  { name: pipeline, source }: PipelineConfig,
+  request: Pick<DiagnosisRequest, 'signal' | 'log'>,
+): Promise<null> {
+  const findings = await source.diagnose({ ...request, pipeline, offset: null, lag: null, start: null });
+  if (findings.some(({ result }) => result === 'fail')) await source.inspect({ ...request, pipeline });
+  return null;
 }
