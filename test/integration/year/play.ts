@@ -38,7 +38,7 @@ export async function play(plan: Plan, releases: Pick<Releases, 'modules'>): Pro
 }
 
 /** Leaves out one step after the other, the latest first, as long as the rest fails in the same way. */
-export async function shorten(failed: Played, releases: Releases): Promise<Played> {
+export async function shorten(failed: Played, releases: Pick<Releases, 'modules'>): Promise<Played> {
   const { error } = failed;
   if (!(error instanceof Failure)) return failed;
   let shortest = failed;

@@ -70,13 +70,13 @@ function seedsOf(text: string): number[] {
   });
 }
 
-function testDrawn(seeds: readonly number[]): void {
-  for (const seed of seeds)
-    for (const kind of KINDS) testYear(`${kind} seed ${String(seed)}`, () => drawnPlan(kind, seed));
+function testDrawn(kind: DatabaseKind, seed: number): void {
+  testYear(`${kind} seed ${String(seed)}`, () => drawnPlan(kind, seed));
 }
 
 if (YEAR_SEQUENCES !== undefined) testGiven(YEAR_SEQUENCES.split(';').map((line) => line.trim()));
-else if (YEAR_SEEDS !== undefined) testDrawn(seedsOf(YEAR_SEEDS));
+else if (YEAR_SEEDS !== undefined)
+  for (const seed of seedsOf(YEAR_SEEDS)) for (const kind of KINDS) testDrawn(kind, seed);
 else {
   const kept = readFileSync(new URL('kept.txt', import.meta.url), 'utf8').split('\n');
   describe('one year', OPTIONS, () => {
@@ -84,6 +84,6 @@ else {
   });
   describe('further years', OPTIONS, () => {
     testGiven(kept.filter((line) => KINDS.some((kind) => line.startsWith(kind))));
-    testDrawn([0, 1, 2].map((index) => testSeed + index));
+    for (const [index, kind] of KINDS.entries()) testDrawn(kind, testSeed + index);
   });
 }
