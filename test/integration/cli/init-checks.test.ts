@@ -231,7 +231,12 @@ describe('init on Postgres', () => {
     expect(names(failures)).toEqual(
       expect.arrayContaining(['postgres-replay', 'postgres-verify', 'letters-tables', 'history-tables']),
     );
-    expect(await project.failures()).toMatchObject(failures);
+    // The commands that init prints also name the files that it has written.
+    const withoutFiles = JSON.stringify(failures).replaceAll(
+      / --(?:config|dotenv) [\w.]+|,"--(?:config|dotenv)","[\w.]+"/g,
+      '',
+    );
+    expect(await project.failures()).toMatchObject(JSON.parse(withoutFiles) as object[]);
     await project.db.run('drop event trigger refuse');
     for (const { check, remedy } of failures) if (check.startsWith('postgres-')) await project.follow(remedy);
     expect(await project.init('--apply')).toMatchObject({ code: 0, complete: true });
