@@ -12,6 +12,8 @@ import { advise, remedyOf, strandline, type Remedy, type RemedyLike } from './re
 export interface GapWays {
   /** The steps that deliver the whole table again. */
   readonly reread: Remedy;
+  /** Those steps for a pipeline that has no progress yet, and so nothing to reset. */
+  readonly firstRead?: Remedy | undefined;
   /** The steps for a source that has only messages. */
   readonly withoutTable?: Remedy | undefined;
   /** Makes the remedy from the steps. By default they are all of it. */

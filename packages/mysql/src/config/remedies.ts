@@ -18,8 +18,8 @@ export const REREAD = advise`run ${strandline('offsets', 'reset')}, and ${SNAPSH
 export const RESNAPSHOT = asSentence(REREAD);
 
 /** For a gap in the log: the repair, or else the snapshot. */
-export function recover(ways: Omit<GapWays, 'reread'> = {}): Remedy {
-  return gapRemedy({ ...ways, reread: REREAD });
+export function recover(ways: Omit<GapWays, 'reread' | 'firstRead'> = {}): Remedy {
+  return gapRemedy({ ...ways, reread: REREAD, firstRead: { remedy: SNAPSHOT } });
 }
 
 /** For a gap that would recur unless its cause is corrected first. */

@@ -25,14 +25,15 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
   const ways = gapWaysOf(isStoreBehind ? error.cause : error);
   if (ways === undefined) return;
   const progress = await loadProgress(config);
-  const { offset, former } = progress;
+  const { offset, former, behind } = progress;
   if (await isPlacedAfterMove(config, progress)) {
     setRemedy(error, UNDO_PLACING);
     return;
   }
   const repair = await repairSteps(config, progress);
   const hasTable = databaseOf(config.source)?.settings().tables.length !== 0;
-  const steps = repair ?? (hasTable ? ways.reread : (ways.withoutTable ?? ways.reread));
+  const reread = (offset === null && behind === null ? ways.firstRead : undefined) ?? ways.reread;
+  const steps = repair ?? (hasTable ? reread : (ways.withoutTable ?? reread));
   // A repair in a copy would deliver production's events. Only under `defaults` does a reset leave the original's offset alone.
   const isForeign = former?.isUnconfirmed === true || error.code.endsWith('_OFFSET_FOREIGN');
   if (isForeign && config.environment !== undefined) setRemedy(error, movedOrCopied(config.name, steps));
