@@ -194,7 +194,10 @@ describe('Postgres', () => {
     expect(off.found).toContain('autovacuum is off for the table');
     await admin.query(off.remedy ?? '');
     expect((await vacuum()).result).toBe('pass');
-    await admin.query('alter table outbox set (autovacuum_vacuum_threshold = 2000000000)');
+    // Autovacuum also visits a table for its inserts, and would then remove the dead rows.
+    await admin.query(
+      'alter table outbox set (autovacuum_vacuum_threshold = 2000000000, autovacuum_vacuum_insert_threshold = -1, autovacuum_analyze_threshold = 2000000000)',
+    );
     await admin.query("insert into outbox (key) select 'k' from generate_series(1, 10001)");
     await admin.query('delete from outbox');
     await admin.query('select pg_stat_force_next_flush()');

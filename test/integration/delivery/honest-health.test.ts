@@ -53,7 +53,7 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     expect(status.code).toBe(1);
     expect(status.stdout).toContain('3 keys parked');
     const answers =
-      /key bob \(parked\)\n.*no account for bob in event 3\n +Resumes by itself: +No\n.*retry .*--key bob\n/;
+      /key bob \(parked\)\n.*no account for bob in event 3\n +Resumes by itself: +No\n.*\n.*retry .*--key bob`/;
     expect(status.stdout).toMatch(answers);
     const codes = [
       { code: 'NOTHING_SUCCEEDS', severity: 'critical' },

@@ -117,7 +117,7 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
     expect(await shop.rebuild('usual')).toMatchObject({ code: 0, ids: '0,1,2,3' });
     for (const line of ['rebuild --key unusual', 'rebuild', 'replay --from earliest --key unusual']) {
       const refused = await shop.run(line, 'unusual');
-      expect(refused).toMatchObject({ text: having(`run strandline ${ACCEPT}`), ids: '' });
+      expect(refused).toMatchObject({ text: having(`run \`strandline ${ACCEPT}\``), ids: '' });
       expect([refused.code === 0, refused.text.includes('--allow-incomplete')]).toEqual([false, false]);
     }
     expect(await shop.run(ACCEPT)).toMatchObject({ code: 0, text: having('Accepted 4 reformatted rows') });
