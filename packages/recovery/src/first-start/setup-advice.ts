@@ -50,7 +50,8 @@ export function withSetupFirst(finding: Finding): Finding {
   const { check, result, remedy, commands = [] } = finding;
   if (check !== 'postgres-publication' || result !== 'fail' || remedy === null || commands.length > 0)
     return finding;
-  return { ...finding, ...joined([IF_NEW, `Otherwise: ${remedy}`], '\n') };
+  // The remedy stays a script that can be run as it is.
+  return { ...finding, ...advise`-- ${IF_NEW} Otherwise:\n${remedy}` };
 }
 
 function setupRemedy(
