@@ -399,6 +399,7 @@ export class MysqlSource implements Source {
       );
     }
     const warned = new Set<string>();
+    let ownAccount: Promise<string> | undefined;
     return {
       reached,
       connector,
@@ -415,7 +416,7 @@ export class MysqlSource implements Source {
           log.warn({ table: label, ...fields, ...named }, message);
         };
         if (warned.has(message)) return;
-        if (remedy?.includes(ACCOUNT) === true) void accountOf(connector).then(warn);
+        if (remedy?.includes(ACCOUNT) === true) void (ownAccount ??= accountOf(connector)).then(warn);
         else warn(ACCOUNT);
         if (warned.size >= REMEMBERED_WARNINGS) warned.clear();
         warned.add(message);

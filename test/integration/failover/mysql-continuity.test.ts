@@ -174,6 +174,8 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     );
     await app.insert(1);
     await app.delivered(1);
+    // The warnings wait for the name of the account, which their grant has.
+    await waitUntil('both are named', () => app.log.count('.sums') >= 2);
     expect([app.log.count('tools.sums'), app.log.count(`${app.name}.sums`)]).toEqual([1, 1]);
   });
 
