@@ -279,7 +279,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)(
         shop.host = copy;
         await shop.refusal();
       });
-      await shop.expectCause('PIPELINE_IDENTITY', ['verify --repair --failover --pipeline orders', RESET]);
+      await shop.expectCause('PIPELINE_IDENTITY', [
+        'verify --repair --failover --pipeline orders',
+        RESET,
+        'setup --reset --pipeline mails',
+      ]);
       expect((await shop.ask('doctor --pipeline orders')).stdout).not.toContain('PG_RESTORED');
     });
   },
