@@ -42,12 +42,11 @@ export function resettingDatabase(pipeline: string): Remedy {
       'Every other pipeline of this database needs the same before it starts.',
     ]);
   if (names.length === 1) return resetting(pipeline);
-  const resets = joined(
-    names.map((name) => strandline('setup', '--reset', '--pipeline', name)),
-    ' and ',
-  );
   const { remedy, commands = [] } = givingUp(
-    advise`run ${resets}, ${AS_ADMINISTRATOR}.`,
+    advise`run ${joined(
+      names.map((name) => strandline('setup', '--reset', '--pipeline', name)),
+      ' and ',
+    )}, ${AS_ADMINISTRATOR}.`,
     'the undelivered events and dead letters that these pipelines have in this database',
   );
   return { remedy, commands: commands.map((one) => ({ ...one, givesUp: 'unknown' })) };

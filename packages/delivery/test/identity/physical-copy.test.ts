@@ -95,7 +95,7 @@ test("a copy with its own SQL store is told to leave production's Redis, and onl
   const config = { ...facts.config, hasOwnStore: true, offsetsVariable: 'OFFSETS_URL' };
   const [objection] = decide('start', { ...facts, config });
   expect(objection?.remedy.split('\n').at(-1)).toMatch(
-    /^- If this is a copy.*: set OFFSETS_URL to .* Then run `strandline setup --reset --pipeline orders`.* This gives up /,
+    /^- If this is a copy.*: stop all of its processes, and set OFFSETS_URL to .* Then run `strandline setup --reset --pipeline orders`.* This gives up /,
   );
   expect(objection?.commands?.map(({ givesUp }) => givesUp)).toEqual([0, 'unknown']);
 });
