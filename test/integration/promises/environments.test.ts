@@ -222,7 +222,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
     );
     const before = await e.checksums();
     await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    expect((await e.staging.command('verify', '--repair', '--yes')).stderr).toContain('rename the old table');
+    expect((await e.staging.command('verify', '--repair', '--yes')).stderr).toContain('rename that table');
     expect(await e.checksums()).toEqual(before);
 
     await e.liveDb.run('rename table outbox to former_outbox');

@@ -86,11 +86,14 @@ async function checkStart(
   const load: StartDiagnosis['load'] = () => claim.load().then((offset) => offset && inLog(offset));
   // With `startFrom`, the source does not make the first offset.
   if (config.startFrom !== undefined && (await load()) === null) return null;
-  let refusal: StrandlineError | null = null;
-  const judge: StartDiagnosis['judge'] = (error) => Promise.resolve(failWith((refusal = error)));
+  const refusals: StrandlineError[] = [];
+  const judge: StartDiagnosis['judge'] = (error) => {
+    refusals.push(error);
+    return Promise.resolve(failWith(error));
+  };
   const start = { load, hasRun: claim.hasRun, judge, isOnly: true };
   await source.diagnose({ pipeline, signal, log, offset: null, lag: null, start });
-  return refusal ?? (claim.progress.offset === null ? checkCreation(config, { signal, log }) : null);
+  return refusals.at(-1) ?? (claim.progress.offset === null ? checkCreation(config, { signal, log }) : null);
 }
 
 /** A dry start does not try to create what a first start creates. The source's checks know whether it may, and its query has the error. */

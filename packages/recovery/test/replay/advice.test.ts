@@ -58,7 +58,12 @@ test('pruning names the pipeline that holds it back in each command, and says wh
         },
       ]),
   };
-  const mails = { pipeline: 'mails', identity: {}, offset: { watermark: '1' }, atCheckpoint: false };
+  const mails = {
+    pipeline: 'mails',
+    identity: {},
+    offset: { identity: {}, completed: [], epoch: 1, revision: 1, savedAt: '', watermark: '1' },
+    atCheckpoint: false,
+  };
   const [awaited, behind] = await blockers(pruner, '2', [mails], [], ['billing']).then((all) => [
     all.find(({ commands }) => commands),
     all.at(-1),
