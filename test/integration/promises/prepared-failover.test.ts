@@ -113,6 +113,8 @@ test('after a prepared Postgres failover, no dead letter, effect or hold is lost
   await withInbox(app);
   const isSynced = async (): Promise<boolean> => {
     await run(primary.url, 'select pg_current_xact_id()', 'select pg_log_standby_snapshot()');
+    // Wakes the synchronization worker, which sleeps for up to 30 s.
+    await run(standby.url, 'select pg_reload_conf()');
     return (
       (await run(standby.url, 'select from pg_replication_slots where synced and not temporary')).length > 0
     );
