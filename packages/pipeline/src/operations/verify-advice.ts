@@ -33,21 +33,17 @@ export function withAdvice(
   const { gap, missing, undeliverable, doubts } = report;
   const repair = advise`Stop the pipeline, run ${REPAIR}, and start it again.`;
   const remedy = gap === null && missing === undeliverable ? forDoubts(doubts) : remedyOf(refusal ?? repair);
-  return pasteable({ ...withCause(report, refusal, pipeline), ...remedy }, pipeline);
+  const causeCode = refusal?.causeCode ?? refusal?.code ?? gap?.code;
+  const cause = causeCode !== undefined && { causeCode, gap: gap && { ...gap, causeCode } };
+  return pasteable({ ...withPasteable(report, pipeline), ...cause, ...remedy }, pipeline);
 }
 
-/** For the report that precedes a repair, which is its remedy. */
-export function withCause(
-  report: VerifyReport,
-  refusal: StrandlineError | null,
-  pipeline: string,
-): VerifyReport {
-  const causeCode = refusal?.causeCode ?? refusal?.code ?? report.gap?.code;
+/** The report that precedes a repair needs no remedy, and no cause, which would cost a dry start and its logins. */
+export function withPasteable(report: VerifyReport, pipeline: string): VerifyReport {
   return {
     ...report,
     doubts: pasteableDoubts(report.doubts, pipeline),
     risks: report.risks.map((risk) => withFlags(risk, pipeline)),
-    ...(causeCode !== undefined && { causeCode, gap: report.gap && { ...report.gap, causeCode } }),
   };
 }
 

@@ -38,7 +38,7 @@ import {
 import { deliverRepair, type Delivery } from './deliver-repair.js';
 import { activeReports, mustNotRun, type IsHarmless } from './offsets.js';
 import { findAnyRefusal, findStartRefusal, isRefusedLogin } from './start-refusal.js';
-import { withAdvice, withCause, withRepairAdvice } from './verify-advice.js';
+import { withAdvice, withPasteable, withRepairAdvice } from './verify-advice.js';
 
 /** Milliseconds. */
 const REPORTS_EXPIRE_WITHIN = 15_000;
@@ -149,10 +149,8 @@ export class VerifyOperations {
     { review = refuseRisks, ...options }: RepairOptions,
     isFenced: IsHarmless,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
-    let refusal: StrandlineError | null = null;
     const approve: PlanRequest['approve'] = async ({ report, orderProblem: problem }, isAgain) => {
       if (isAgain) return;
-      if (report.gap !== null) refusal = await findStartRefusal(this.#config, context.signal);
       if (problem !== null)
         context.log.warn(
           {
@@ -168,7 +166,7 @@ export class VerifyOperations {
       const isHarmless: IsHarmless = (one) =>
         isFenced(one) || (report.gap !== null && one.state === 'starting');
       await mustNotRun(this.#context, isHarmless);
-      await review(withCause(report, refusal, context.pipeline));
+      await review(withPasteable(report, context.pipeline));
       // The review may have taken long.
       await mustNotRun(this.#context, isHarmless);
     };
@@ -177,7 +175,7 @@ export class VerifyOperations {
       const refuted = error && asGap(error, 'unusable');
       return planRepair({ ...locked, refuted }, { ...options, approve });
     });
-    const planned = { ...plan, found: withCause(plan.found, refusal, context.pipeline) };
+    const planned = { ...plan, found: withPasteable(plan.found, context.pipeline) };
     const { sqlInstances } = this.#context;
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
     return { ...planned, ...(await deliverRepair(this.#config, context, at, { ...options, sqlInstances })) };
