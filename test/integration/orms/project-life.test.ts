@@ -106,7 +106,7 @@ test.each(['postgres', 'mysql'] as const)(
     await first.pay(3);
     await server.recreate('shop_dev', 'schema');
     expect(await first.ends(1, first.run())).toMatch(
-      /verify --repair[^]*`strandline setup --reset --pipeline \S+`/,
+      /verify --repair[^]*`strandline setup --reset --dotenv \S+ --pipeline \S+`/,
     );
     expect(await first.ends(2, first.start(['setup', '--reset', '--url', server.url('shop_dev')]))).toContain(
       '--yes',
