@@ -98,6 +98,10 @@ export class Checkpointer implements CommitPrerequisite {
     return this.#acknowledged === null || this.#isDue(this.#context.executor.progress.watermark);
   }
 
+  get isFailing(): boolean {
+    return this.#hasFailed;
+  }
+
   mayWait(): boolean {
     const isCurrent = this.#acknowledged === this.#stored.id && this.#named === this.#stored.id;
     const isEarly = this.#schedule.mayWait(this.#events, this.#covered);
@@ -170,12 +174,18 @@ export class Checkpointer implements CommitPrerequisite {
     const identity = unbound(ownerIdentity(stream, records));
     this.#schedule.attempted();
     const fence = { pipeline: storedAs(config), epoch: stream.offset.epoch };
-    if (
-      (await this.#store.save(fence, { id, follows: this.#acknowledged, identity, watermark })) === 'fenced'
-    )
-      throw new OwnershipLostError(
-        'The SQL store has a newer owner, or may have lost writes in a failover or restore.',
-      );
+    try {
+      if (
+        (await this.#store.save(fence, { id, follows: this.#acknowledged, identity, watermark })) === 'fenced'
+      )
+        throw new OwnershipLostError(
+          'The SQL store has a newer owner, or may have lost writes in a failover or restore.',
+        );
+    } catch (error) {
+      this.#hasFailed = true;
+      throw error;
+    }
+    this.#hasFailed = false;
     this.#stored = written;
   }
 
@@ -185,7 +195,6 @@ export class Checkpointer implements CommitPrerequisite {
     if (this.#writing !== null || mustWait) return;
     const wasFailing = this.#hasFailed;
     const failed = (error: unknown): void => {
-      this.#hasFailed = true;
       if (error instanceof OwnershipLostError) signals.lost(error);
       else if (!isRetryable(error)) signals.failed(error);
       else if (!wasFailing)
@@ -199,7 +208,7 @@ export class Checkpointer implements CommitPrerequisite {
     };
     this.#writing = this.#save(written, records)
       .then(() => {
-        this.#hasFailed = false;
+        if (wasFailing) log.info({ watermark: written.watermark }, 'the SQL store accepts checkpoints again');
       }, failed)
       .finally(() => {
         this.#writing = null;

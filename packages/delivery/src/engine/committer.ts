@@ -11,10 +11,21 @@ import { isRetryable } from '../support/errors.js';
 import { errorWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { ownerIdentity, recordsOf, type Records } from '../support/progress.js';
+import { OutageLog } from './outage-log.js';
 import type { SessionContext } from './session-context.js';
 
 /** The most milliseconds between saves of the progress while a SQL store has not answered. It may be cut off. */
 const SLOW_STORE = 1_000;
+
+const OFFSET_STORE = {
+  began: 'cannot save the offset; retrying, and delivering until the window is full',
+  ended: 'the offset store is reachable again',
+};
+const SQL_STORE = {
+  began:
+    'cannot save the checkpoint in the SQL store, so the offset waits; retrying, and delivering until the window is full',
+  ended: 'the SQL store accepts checkpoints again',
+};
 
 /** The rest of an offset, read at the same instant as its watermark. */
 export interface Checkpoint {
@@ -30,6 +41,8 @@ export type Positions = Pick<Offset, 'watermark' | 'completed'>;
 export interface CommitPrerequisite {
   /** It needs a commit even if the offset has not changed. */
   readonly needsCommit: boolean;
+  /** Its last write has failed. A `beforeCommit` that has nothing to write succeeds all the same. */
+  readonly isFailing?: boolean;
   /** Stores everything that is settled now, and returns the records to save with the offset. */
   beforeCommit(watermark: Position, revision: number): Promise<Records>;
   /** Whether the offset should stay where it is for now, so that more events share the next `beforeCommit`. */
@@ -75,11 +88,14 @@ export class Committer {
   readonly #prerequisite: CommitPrerequisite | null;
   readonly #letters: LettersRecord | null;
   readonly #hurryAt: number;
+  readonly #offsetStore: OutageLog;
+  readonly #sqlStore: OutageLog;
   #timer: NodeJS.Timeout | undefined;
   #pending: Promise<void> | null = null;
   #stopped = false;
   #isFinished = false;
   #mustRewrite = false;
+  #isPreparing = false;
   /** Something waits until this many settled events are saved. */
   #awaited = 0;
   /** How many settled events were saved beyond an offset that had to stay. */
@@ -107,6 +123,8 @@ export class Committer {
     this.#sent = context.stream.offset;
     this.ownerServer = recordsOf(context.stream.offset.identity).ownerServer;
     this.#hurryAt = Math.ceil(context.config.window.events / 2);
+    this.#offsetStore = new OutageLog(context.log, OFFSET_STORE);
+    this.#sqlStore = new OutageLog(context.log, SQL_STORE);
   }
 
   start(): void {
@@ -124,6 +142,12 @@ export class Committer {
     const { events } = this.#context.config.window;
     const ahead = Math.min(events, Math.max(0, this.#aheadSettled - this.savedSettled));
     return this.unsaved - ahead >= events;
+  }
+
+  /** The store that is to blame while `isBehind`. The SQL store may hang, and so not have failed yet. */
+  get awaited(): 'offset store' | 'SQL store' {
+    const isSqlStore = this.#isPreparing || this.awaitsSqlStore;
+    return isSqlStore && !this.#offsetStore.isFailing ? 'SQL store' : 'offset store';
   }
 
   /** Commits early when half a window is unsaved. */
@@ -247,6 +271,7 @@ export class Committer {
   async #prepare(prerequisite: CommitPrerequisite, watermark: Position): Promise<Records> {
     const { config, executor, signals } = this.#context;
     const storing = prerequisite.beforeCommit(watermark, this.#revision);
+    this.#isPreparing = true;
     try {
       const interval = Math.min(SLOW_STORE, config.commitInterval);
       // In a backlog, the window would fill before the first interval has passed.
@@ -262,19 +287,23 @@ export class Committer {
       }
       const records = await storing;
       this.awaitsSqlStore = false;
+      if (prerequisite.isFailing !== true) this.#sqlStore.succeeded({ watermark });
       return records;
     } catch (error) {
       this.awaitsSqlStore = true;
+      if (isRetryable(error) && !this.#stopped) this.#sqlStore.failed(error);
       await this.#saveReadProgress();
       throw error;
+    } finally {
+      this.#isPreparing = false;
     }
   }
 
   async #send({ watermark, completed }: Positions, records: Records): Promise<CommitResult> {
-    const { config, stream } = this.#context;
+    const { stream } = this.#context;
     this.#sent = { watermark, completed };
     const letters = this.#letters && (await this.#letters.beforeCommit(watermark));
-    const result = await config.offsets.commit(storedAs(config), {
+    const result = await this.#store({
       identity: ownerIdentity(stream, { ...records, ...letters, ownerServer: this.ownerServer }),
       watermark,
       completed,
@@ -286,6 +315,19 @@ export class Committer {
     this.#prerequisite?.saved?.(records);
     if (this.#letters !== null) await this.#letters.committed();
     return result;
+  }
+
+  async #store(offset: Offset): Promise<CommitResult> {
+    const { config } = this.#context;
+    try {
+      const result = await config.offsets.commit(storedAs(config), offset);
+      this.#offsetStore.succeeded({ watermark: offset.watermark });
+      return result;
+    } catch (error) {
+      // After a stop nothing is retried, and `#onError` says what that means.
+      if (isRetryable(error) && !this.#stopped) this.#offsetStore.failed(error);
+      throw error;
+    }
   }
 
   /**
@@ -304,7 +346,6 @@ export class Committer {
 
   #onResult(result: CommitResult, watermark: Position): void {
     const { log, signals } = this.#context;
-    if (!this.available) log.info({ watermark }, 'the offset store is reachable again');
     this.available = true;
     if (result === 'fenced')
       signals.lost(new OwnershipLostError('A newer owner has claimed the offset of this pipeline.'));
@@ -318,14 +359,11 @@ export class Committer {
       (error instanceof OwnershipLostError ? signals.lost : signals.failed)(error);
       return;
     }
-    const fields = errorWarning(error);
     if (this.#stopped)
       log.warn(
-        fields,
+        errorWarning(error),
         'cannot save the final offset; events settled since the last save will be delivered again',
       );
-    else if (this.available)
-      log.warn(fields, 'cannot save the offset; retrying, and delivering until the window is full');
     this.available = false;
   }
 }

@@ -165,11 +165,12 @@ export class Backpressure {
   readonly #reportStall = (): void => {
     const { executor, log } = this.#context;
     const { halted, held, unsettled, bytes } = executor.counts();
-    const { unsaved } = this.#committer;
+    const { unsaved, awaited } = this.#committer;
+    const code = awaited === 'SQL store' ? 'SQL_STORE_UNWRITABLE' : 'OFFSETS_UNREACHABLE';
     if (this.#limit === 'offsets')
       log.warn(
-        { unsaved, ...problemWarning('OFFSETS_UNREACHABLE') },
-        'paused: the offset store is unreachable, and the limit of unsaved events is reached',
+        { unsaved, ...problemWarning(code) },
+        `paused: the ${awaited} is unreachable, and the limit of unsaved events is reached`,
       );
     else if (halted > 0 || held > 0)
       log.warn(

@@ -106,14 +106,16 @@ export class ControlSync {
     const { revision } = this.current;
     try {
       const found = await this.#store.newer(config.name, revision);
-      if (this.#unreachable) log.info({}, 'pause and hold state is readable again');
-      this.#unreachable = false;
       if (this.#closed) return;
       if (found === null) await this.#removeSettledMarks();
       else if (found.revision >= revision) await this.#update(found);
       else await this.#restore(found);
       this.#quietPolls = found === null && this.#quickPolls < 0 ? this.#quietPolls + 1 : 0;
       if (this.#quietPolls >= QUIET_POLLS) await this.#compareEntries();
+      // An answer with our own revision is a pause that has reached the offset store while the SQL store is down.
+      if (found?.revision === revision) return;
+      if (this.#unreachable) log.info({}, 'pause and hold state is readable again');
+      this.#unreachable = false;
     } catch (error) {
       if (!isRetryable(error)) signals.failed(error);
       else if (!this.#unreachable) {

@@ -272,6 +272,59 @@ describe('an unreachable store', () => {
   });
 });
 
+describe('an unreachable SQL store', () => {
+  /** Like the checkpointer, it has nothing to write while no event settles. */
+  class Checkpoints implements CommitPrerequisite {
+    readonly needsCommit = false;
+    isFailing = false;
+    isDown = true;
+    hasWrite = true;
+
+    beforeCommit(): Promise<object> {
+      if (this.hasWrite) this.isFailing = this.isDown;
+      return this.hasWrite && this.isDown ? Promise.reject(unavailable()) : Promise.resolve({});
+    }
+
+    unchanged = (): object => ({});
+    close = (): Promise<void> => Promise.resolve();
+  }
+
+  const linesOf = ({ logs }: Setup): string[] =>
+    logs.matching('').map(({ message }) => message.replace(/[,;].*/, ''));
+
+  it('is named, and has recovered only when it has accepted a write', async () => {
+    const checkpoints = new Checkpoints();
+    const setup = new Setup(checkpoints);
+    for (const hasWrite of [true, false, true, false]) {
+      checkpoints.hasWrite = hasWrite;
+      setup.settle(1);
+      await intervals(2);
+    }
+    expect(linesOf(setup)).toEqual(['cannot save the checkpoint in the SQL store']);
+    Object.assign(checkpoints, { isDown: false, hasWrite: true });
+    setup.settle(1);
+    await intervals(3);
+    expect(linesOf(setup).slice(1)).toEqual(['the SQL store accepts checkpoints again']);
+  });
+
+  it('hides neither the outage of the offset store nor its end', async () => {
+    const setup = new Setup(new Checkpoints());
+    setup.settle(1);
+    await intervals(2);
+    expect(setup.committer.awaited).toBe('SQL store');
+    setup.store.answer = () => Promise.reject(unavailable());
+    await intervals(2);
+    expect(setup.committer.awaited).toBe('offset store');
+    setup.store.answer = () => 'saved';
+    await intervals(2);
+    expect(linesOf(setup)).toEqual([
+      'cannot save the checkpoint in the SQL store',
+      'cannot save the offset',
+      'the offset store is reachable again',
+    ]);
+  });
+});
+
 describe('commit results', () => {
   it('fenced: nothing is confirmed, and the session loses ownership', async () => {
     const setup = new Setup();
