@@ -50,6 +50,7 @@ test('a sample covers only its own second', () => {
       settled: 20,
       retries: 3,
       unsettled: 30,
+      storedEvents: 0,
       window: 0.9,
       lagBytes: 7,
       oldestAge: 1.5,

@@ -27,8 +27,6 @@ export class Member<Strand extends Queued<Strand>> {
     readonly event: OutboxEvent,
     /** Its number in arrival order. */
     readonly ordinal: number,
-    /** In `Groups.seconds`. */
-    readonly readAt: number,
   ) {}
 }
 

@@ -55,7 +55,7 @@ export class Groups {
   /** Counts an admitted event for its group, until `Progress` settles it. */
   track(entry: Entry): void {
     const group = this.#of(entry.event);
-    entry.member = new Member(group, entry.event, entry.ordinal, this.seconds);
+    entry.member = new Member(group, entry.event, entry.ordinal);
     group.unsettled.add(entry.member);
   }
 

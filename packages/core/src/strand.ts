@@ -79,7 +79,7 @@ const SUCCESSORS: Readonly<Record<StrandState, readonly StrandState[]>> = {
   running: ['ready', 'stuck', 'backoff', 'exhausted', 'held'],
   stuck: ['running', 'ready', 'backoff', 'exhausted', 'held'],
   backoff: ['ready', 'held', 'exhausted'],
-  exhausted: ['ready', 'halted', 'held'],
+  exhausted: ['ready', 'backoff', 'halted', 'held'],
   halted: ['ready', 'held', 'exhausted'],
   held: ['ready', 'exhausted'],
 };
@@ -116,7 +116,7 @@ export class Strand {
   #hasUndeliverable = false;
   /** What is known of the present head's failures. Few heads fail: the others carry no room for it. */
   #failures: HeadFailures | null = null;
-  /** The end of a backoff for a head that was deferred and has not failed. */
+  /** The end of a backoff for a head that was deferred and has not failed: NaN once that is over, and null without one. */
   #deferredUntil: number | null = null;
 
   /** `StrandTable.stopped` lists it when it ends or must wait. */
@@ -197,7 +197,12 @@ export class Strand {
   /** The present head is tried again then, or (NaN) waits for no moment any more. */
   tryAgainAt(dueAt: number): void {
     if (this.#failures !== null) this.#failures.dueAt = dueAt;
-    else this.#deferredUntil = Number.isNaN(dueAt) ? null : dueAt;
+    else if (this.#deferredUntil !== null || !Number.isNaN(dueAt)) this.#deferredUntil = dueAt;
+  }
+
+  /** Whether the present head has failed or was deferred. */
+  get hasBackedOff(): boolean {
+    return this.#failures !== null || this.#deferredUntil !== null;
   }
 
   /** The head is handled by itself. */
@@ -265,6 +270,7 @@ export class Strand {
   #startAfresh(): void {
     this.attempt = 0;
     this.#failures = null;
+    this.#deferredUntil = null;
   }
 
   /** Takes off what comes after the first `keep` events, oldest first. */

@@ -38,6 +38,8 @@ const ALLOWED = new Set([
   'backoff → ready',
   'exhausted → ready',
   'exhausted → halted',
+  // The table has refused a key that was to overflow.
+  'exhausted → backoff',
   'halted → ready',
   ...[
     'ready → held',

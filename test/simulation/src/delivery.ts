@@ -10,6 +10,7 @@ import type { Scenario } from './scenario.js';
 import { withSharing } from './sharing-scenario.js';
 import type { Kept } from './shrink.js';
 import { Simulation, type Definition } from './simulation.js';
+import { waitScenarioOf } from './waits/scenario.js';
 import { World } from './world/world.js';
 
 const common: Omit<Definition<Scenario>, 'runs' | 'found' | 'scenarioOf'> = {
@@ -56,6 +57,15 @@ export const groups = new Simulation<Scenario>({
   runs: { default: 5_000, mutant: 1_000 },
   found: foundWithGroups,
   scenarioOf: (seed) => withSharing(groupScenarioOf(seed)),
+  ruleOf: (error) => error?.message.split(':')[0] ?? null,
+});
+
+/** The same world and rules, with keys that wait for minutes, and the rules for the watermark, their due times and the lag. */
+export const waits = new Simulation<Scenario>({
+  ...common,
+  runs: { default: 1_000, mutant: 100 },
+  found: [],
+  scenarioOf: waitScenarioOf,
   ruleOf: (error) => error?.message.split(':')[0] ?? null,
 });
 

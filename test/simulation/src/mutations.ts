@@ -513,6 +513,57 @@ const bursts: readonly Mutation[] = [
   },
 ];
 
+const waits: readonly Mutation[] = [
+  {
+    name: 'a held key stays in the log',
+    file: 'delivery/dead-letters/waiting-keys.js',
+    line: 'waited >= LEAST_WAIT && !this.#isHeldForWork(key)',
+    becomes: 'false',
+  },
+  {
+    name: 'a key in backoff stays in the log',
+    file: 'delivery/dead-letters/waiting-keys.js',
+    line: 'waited + untilNextCallEnds >= LONGEST_WAIT',
+    becomes: 'false',
+  },
+  {
+    name: 'a key with long calls and no delay stays in the log',
+    file: 'delivery/dead-letters/isolation.js',
+    line: 'this.#waitingKeys.isOverdue(strand)',
+    becomes: 'false',
+  },
+  {
+    name: 'a key whose events each wait a little stays in the log',
+    file: 'delivery/dead-letters/waiting-keys.js',
+    line: 'if (!wait.hasWaited)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'an outage of a few keys overflows',
+    file: 'delivery/dead-letters/waiting-keys.js',
+    line: 'this.#flowedAt - wait.since >= LEAST_WAIT &&',
+    becomes: '',
+  },
+  {
+    name: 'a key loses its due time in the table',
+    file: 'delivery/dead-letters/saved-attempts.js',
+    line: 'Number.isNaN(strand.dueAt) ? 0 : strand.dueAt',
+    becomes: '0',
+  },
+  {
+    name: 'the lag leaves out the table',
+    file: 'delivery/status/lag.js',
+    line: 'storedEvents += letters;',
+    becomes: '',
+  },
+  {
+    name: 'the lag counts a held key',
+    file: 'delivery/status/lag.js',
+    line: ' || executor.holds.has(key)',
+    becomes: '',
+  },
+];
+
 const overflow: readonly Mutation[] = [
   {
     name: 'the queued events of a slow key overflow in reverse order',
@@ -549,9 +600,9 @@ const groups: readonly Mutation[] = [
   },
   {
     name: 'a waiting group stays in the log',
-    file: 'delivery/dead-letters/isolation.js',
-    line: 'this.#releaseLog();',
-    becomes: '',
+    file: 'delivery/dead-letters/waiting-keys.js',
+    line: 'this.#isGroupPassed(strand, group, waited))',
+    becomes: 'false)',
   },
   {
     name: "the discard of a group takes other groups' events",
@@ -1296,6 +1347,7 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   bursts,
   overflow,
   groups,
+  waits,
   setups,
   recovery,
   projections,

@@ -79,8 +79,17 @@ export interface Scenario {
   readonly batching?: Batching;
   readonly burst?: Burst;
   readonly grouping?: Grouping;
+  /** By key, how its handler makes it wait until the faults are over. */
+  readonly waits?: Readonly<Record<string, Wait>>;
   /** Set if the handler is an inbox with `shareTransactions`: the limits between which it keeps changing. */
   readonly sharing?: { readonly sizes: readonly number[]; readonly calls: readonly number[] };
+}
+
+/** A call takes `takes` milliseconds, and then asks for `delay` more. With `defers once`, the second call of each event succeeds. */
+export interface Wait {
+  readonly how: 'defers' | 'defers once' | 'is limited' | 'fails';
+  readonly delay: number;
+  readonly takes: number;
 }
 
 /** The limits of the option `groups`, and how the groups behave. */

@@ -1,4 +1,4 @@
-/** Each is loaded when it is played, so that the first four run in a tree without the packages `recovery` and `pipeline`. */
+/** Each is loaded when it is played, so that those of delivery run in a tree without the packages `recovery` and `pipeline`. */
 export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
   images: async () => (await import('./environments/images.js')).images,
@@ -9,6 +9,7 @@ export const simulations = {
   bursts: async () => (await import('./delivery.js')).bursts,
   overflow: async () => (await import('./delivery.js')).overflow,
   groups: async () => (await import('./delivery.js')).groups,
+  waits: async () => (await import('./delivery.js')).waits,
   recovery: async () => (await import('./recovery/recovery.js')).recovery,
   projections: async () => (await import('./projections/projections.js')).projections,
 } as const;

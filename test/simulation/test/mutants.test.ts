@@ -15,6 +15,7 @@ describe.each([
   { name: 'bursts', runs: 60 },
   { name: 'overflow', runs: 90 },
   { name: 'groups', runs: 600 },
+  { name: 'waits', runs: 120 },
   { name: 'setups', runs: 60 },
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },

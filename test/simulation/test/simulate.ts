@@ -13,6 +13,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   bursts: 20,
   overflow: 30,
   groups: 8,
+  waits: 10,
   setups: 50,
   recovery: 200,
   projections: 60,

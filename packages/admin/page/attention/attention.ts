@@ -1,6 +1,6 @@
 import type { PipelineResponse, StrandResponse } from '@strandline/admin';
 import { withButtons } from '../text/buttons.ts';
-import { amount } from '../text/numbers.ts';
+import { amount, lagEvents } from '../text/numbers.ts';
 import { seconds, span } from '../text/times.ts';
 
 /** A problem of the pipeline, in the console's words. */
@@ -87,11 +87,12 @@ export function verdictOf(pipeline: PipelineResponse): {
     };
   if (worst !== undefined)
     return { tone: 'warn', text: `${amount(problems.length, 'problem needs', 'problems need')} attention` };
-  const { unsettled, oldest } = pipeline.look;
-  if (unsettled === 0) return { tone: 'good', text: 'All events read so far are settled' };
+  const { oldest } = pipeline.look;
+  const pending = lagEvents(pipeline.look);
+  if (pending === 0) return { tone: 'good', text: 'All events read so far are settled' };
   return {
     tone: 'good',
-    text: `Running: the oldest of ${amount(unsettled, 'unsettled event')} is ${seconds(oldest?.age)} old`,
+    text: `Running: the oldest of ${amount(pending, 'pending event')} is ${seconds(oldest?.age)} old`,
   };
 }
 

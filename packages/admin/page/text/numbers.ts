@@ -6,6 +6,11 @@ export function count(value: number | null | undefined): string {
   return value === null || value === undefined ? UNKNOWN : WHOLE.format(value);
 }
 
+/** The events on their way to the handler, in memory and in the dead-letter table. */
+export function lagEvents(figures: { unsettled: number; storedEvents?: number | undefined }): number {
+  return figures.unsettled + (figures.storedEvents ?? 0);
+}
+
 export function rate(value: number | null | undefined): string {
   if (value === null || value === undefined) return UNKNOWN;
   return value < 10 ? ONE_DIGIT.format(value) : WHOLE.format(value);

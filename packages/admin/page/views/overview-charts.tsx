@@ -4,7 +4,7 @@ import type { Sample } from '@strandline/admin';
 import { Chart } from '../components/chart.tsx';
 import { histories, loadHistory } from '../state/history.ts';
 import { usePolled } from '../state/polled.ts';
-import { bytes, count, percent, rate } from '../text/numbers.ts';
+import { bytes, count, lagEvents, percent, rate } from '../text/numbers.ts';
 import { seconds } from '../text/times.ts';
 
 /** Milliseconds between requests for the samples. The owner's live stream has each new one, and a standby's has none. */
@@ -102,20 +102,20 @@ export function OverviewCharts({
         ]}
       />
       <Chart
-        title="Lag: unsettled events"
+        title="Lag: events"
         times={times}
         format={count}
         series={[
           {
             name: 'events',
             colour: 'series-1',
-            values: values(({ unsettled }) => unsettled),
-            now: count(newest?.unsettled),
+            values: values(lagEvents),
+            now: count(newest && lagEvents(newest)),
           },
         ]}
       />
       <Chart
-        title="Lag: oldest unsettled event"
+        title="Lag: oldest event"
         times={times}
         format={seconds}
         series={[

@@ -86,7 +86,7 @@ function RateAndLag({
           ['Events a second', `${rate(look.rates?.admitted)} read, ${rate(look.rates?.settled)} settled`],
           ['Unread log', bytes(look.source?.lagBytes)],
           [
-            'Oldest unsettled',
+            'Oldest pending',
             look.oldest === null ? (
               'none'
             ) : (

@@ -6,7 +6,7 @@ import { PageTitle } from '../components/page-title.tsx';
 import { UntrustedText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
 import { snapshots } from '../state/live.ts';
-import { bytes, count, rate } from '../text/numbers.ts';
+import { bytes, count, lagEvents, rate } from '../text/numbers.ts';
 
 export function PipelinesView(): JSX.Element {
   return (
@@ -21,7 +21,7 @@ export function PipelinesView(): JSX.Element {
               <th>State</th>
               <th class="wide">Status</th>
               <th class="number">Succeeded/s</th>
-              <th class="number">Unsettled</th>
+              <th class="number">Pending</th>
               <th class="number">Behind</th>
             </tr>
           </thead>
@@ -55,8 +55,8 @@ function Row({ pipeline }: { readonly pipeline: PipelineResponse }): JSX.Element
       <td class="number" data-label="Succeeded/s">
         {rate(sample?.succeeded)}
       </td>
-      <td class="number" data-label="Unsettled">
-        {count(report === null ? null : look.unsettled)}
+      <td class="number" data-label="Pending">
+        {count(report === null ? null : lagEvents(look))}
       </td>
       <td class="number" data-label="Behind">
         {bytes(look.source?.lagBytes)}

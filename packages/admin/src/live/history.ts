@@ -20,9 +20,11 @@ export interface Sample {
   /** The number of unsettled events, and the fraction of the window that they use, from 0 to 1. */
   readonly unsettled: number;
   readonly window: number;
+  /** See `PipelineStatus`. */
+  readonly storedEvents?: number;
   /** Bytes of log not yet read. */
   readonly lagBytes: number | null;
-  /** Seconds since the oldest unsettled event was committed. */
+  /** Seconds since the oldest of those events was committed. */
   readonly oldestAge: number | null;
   /** Commit-to-handler latency and handler duration, in seconds, of the calls that were timed in this second. */
   readonly sinceCommit: Quantiles | null;
@@ -64,7 +66,7 @@ class PipelineHistory {
     const span = Math.max(1, now.at - before.at) / 1_000;
     const per = (name: Exclude<keyof Counters, 'at'>): number =>
       Math.round(((now[name] - before[name]) / span) * 10) / 10;
-    const { unsettled, bytes, source, oldest } = this.#pipeline.details();
+    const { unsettled, storedEvents = 0, bytes, source, oldest } = this.#pipeline.details();
     const { window, owned } = this.#pipeline.status();
     // Another process may be delivering, so zeros would be wrong.
     if (!owned) return;
@@ -76,6 +78,7 @@ class PipelineHistory {
       succeeded: per('succeeded'),
       parked: per('parked'),
       unsettled,
+      storedEvents,
       window: Math.round(Math.max(unsettled / window.events, bytes / window.bytes) * 1_000) / 1_000,
       lagBytes: source?.lagBytes ?? null,
       oldestAge: oldest?.age ?? null,

@@ -15,7 +15,7 @@ import {
   type StuckKey,
 } from '@strandline/pipeline';
 import { failuresOf } from './failures.js';
-import { lagOf, type Lag } from './lag.js';
+import { hasReleasedKeys, lagOf, type Lag } from './lag.js';
 import type { PipelineSnapshot } from './collect.js';
 import { valueOf, type QueryResult, type FailedQuery } from './query.js';
 import { storeFactsOf } from './store-facts.js';
@@ -94,7 +94,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     ...(former && {
       former: { name: former.name, hasCheckpoint: former.hasCheckpoint, ...remedyOf(former) },
     }),
-    lag: lagOf(own, log, details),
+    lag: lagOf(own, log, details, hasReleasedKeys(snapshot)),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: snapshot.letters && valueOf(snapshot.letters),
     parkedKeys: snapshot.parkedKeys ?? null,

@@ -1,4 +1,4 @@
-import type { Order } from '@strandline/core';
+import { bytesText, type Order } from '@strandline/core';
 import type { FormerOffsetView, Instances, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { FailedQuery } from './query.js';
@@ -14,7 +14,7 @@ interface ReportFacts extends Instances {
   /** Null when there is none. */
   readonly offset: unknown;
   readonly unasked: readonly FailedQuery[];
-  readonly log: { readonly head: string } | null;
+  readonly log: { readonly head: string; readonly retainedBytes?: number | null } | null;
 }
 
 /**
@@ -29,6 +29,7 @@ export function storeFactsOf(
 ): StoreFacts {
   const { owner, owners, standbys, others, offset, unasked, pausedBy, heldKeys, replayHolds, parkedKeys } =
     report;
+  const retained = report.log?.retainedBytes ?? null;
   const hasNoOwner = owner === null && !unasked.some(({ place }) => place === 'offsets');
   const idle = offset === null ? 'no offset' : 'stopped';
   const isRepairing = [...standbys, ...others].some(({ details }) => details?.repairing === true);
@@ -40,6 +41,7 @@ export function storeFactsOf(
     heldKeys: heldKeys?.count ?? null,
     replayHolds: replayHolds ?? [],
     parkedKeys,
+    retained: retained === null ? undefined : `${bytesText(retained)} of it`,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
     ...(report.former && { former: report.former }),
     failures: hasNoOwner ? failures : [],

@@ -17,6 +17,7 @@ import { Releaser } from './releaser.js';
 import { RestingKeys } from './resting-keys.js';
 import { retryAtStart } from './retry-at-start.js';
 import { CHECK_INTERVAL } from './slow-keys.js';
+import { StoredHeads } from './stored-heads.js';
 import { StoredKeys, type StoredHead, type StoredKey } from './stored-keys.js';
 import { DeadLetterTable, type ClaimedTable } from './table.js';
 
@@ -44,6 +45,9 @@ interface SessionParts {
   readonly committer: Committer;
   readonly halted: HaltedKeys;
   readonly settledAhead: SettledAhead;
+  /** See `Outcomes.backOff` and `ControlSync.isHeldForWork`. */
+  readonly backOff: (strand: Strand, dueAt: number) => void;
+  readonly isHeldForWork: (key: string) => boolean;
 }
 
 /**
@@ -58,6 +62,7 @@ export class DeadLetterQueue {
   readonly crashes: CrashDetector;
   readonly probes: AheadProbes;
   readonly resting: RestingKeys;
+  readonly storedHeads: StoredHeads;
   readonly #context: SessionContext;
   readonly #claimed: ClaimedTable;
   readonly #committer: Committer;
@@ -94,6 +99,7 @@ export class DeadLetterQueue {
     this.heads = new HeadWriter(context, parts);
     this.#released = released;
     this.resting = new RestingKeys(parts);
+    this.storedHeads = new StoredHeads(context, parts);
     this.#pages = new LoadedPages(context, parts);
     this.#releaser = new Releaser(context, { ...parts, pages: this.#pages });
     this.#lookAhead = new LookAhead(context, parts);
@@ -156,15 +162,37 @@ export class DeadLetterQueue {
       }
   }
 
-  /** With groups: the keys that are being delivered from the table, as far as their group is known. */
-  *releasedHeads(): Generator<readonly [StoredHead, letters: number]> {
+  /** The keys that wait in the table because their handler has deferred an event that has not failed. */
+  *deferredKeys(): Generator<FailingKey> {
+    const now = performance.now();
+    for (const { key, attempts } of this.#keys.in('released'))
+      if (attempts?.calls.failures === null && attempts.dueAt > now) {
+        const { dueAt } = attempts;
+        yield {
+          key,
+          state: 'backoff',
+          length: 1,
+          attempt: 0,
+          firstFailedAt: NaN,
+          dueAt,
+          lastError: undefined,
+        };
+      }
+  }
+
+  /** The keys that are not parked, each with its first pending event if that is known, and the number of its dead letters. */
+  *releasedHeads(): Generator<readonly [key: string, head: StoredHead | null, letters: number]> {
     const { strands, groups } = this.#context.executor;
-    for (const state of ['delivering', 'queued', 'released'] as const)
+    for (const state of ['delivering', 'queued', 'released', 'parking', 'ahead'] as const)
       for (const stored of this.#keys.in(state)) {
-        const live = stored.head === null ? strands.get(stored.key) : undefined;
-        if (live !== undefined) stored.noteHead(live, groups);
-        if (stored.head !== null && stored.reportedState !== 'parked')
-          yield [stored.head, Math.max(1, stored.letters)];
+        if (stored.isParked) continue;
+        const strand = strands.get(stored.key);
+        if (
+          strand !== undefined &&
+          (state === 'delivering' || (state === 'released' && stored.head === null))
+        )
+          stored.noteHead(strand.head.event, groups);
+        yield [stored.key, stored.head, Math.max(0, stored.letters)];
       }
   }
 
@@ -247,7 +275,10 @@ export class DeadLetterQueue {
   #stopped(strand: Strand): void {
     if (strand.origin === 'table') this.#pages.stopped(strand);
     else if (strand.origin === 'ahead') this.probes.stopped(strand);
-    else this.#released.recheck(this.#keys.get(strand.key));
+    else {
+      this.#released.recheck(this.#keys.get(strand.key));
+      if (!this.#isEnding && !this.#stopping.signal.aborted) this.#isolation.stopped(strand);
+    }
   }
 
   #hasReleasedKeys(): boolean {

@@ -90,7 +90,7 @@ export class FollowerWriter {
     const { parked, groups } = this.#context.executor;
     parked.divertQueued(strand);
     this.#beginOverflow(strand.key);
-    this.#keys.get(strand.key)?.noteHead(strand, groups);
+    this.#keys.get(strand.key)?.noteHead(strand.head.event, groups);
   }
 
   unparked(key: string): void {

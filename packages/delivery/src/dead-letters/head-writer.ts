@@ -31,6 +31,7 @@ interface HeadWriterParts {
   readonly released: ReleasedKeys;
   readonly halted: HaltedKeys;
   readonly writes: Tasks;
+  readonly backOff: (strand: Strand, dueAt: number) => void;
 }
 
 /** Null when the session ended before the table answered. */
@@ -89,18 +90,21 @@ export class HeadWriter {
   }
 
   /**
-   * Moves a held or failing strand to the table with its head, to be released at once. The caller keeps it to
-   * `WRITE_CHUNK` events, so that it is stored whole or not at all.
+   * Moves a strand that waits to the table with its head, to be released at once. If the table has no room for the head, the
+   * strand waits as before.
    */
   overflow(strand: Strand, refused: () => void): void {
-    const { failures, strands } = this.#context.executor;
+    const { failures, strands, holds } = this.#context.executor;
     const failure = lastFailureOf(strand);
     const attempts = saveAttempts(this.#context, strand, true);
     failures.giveUp(strand);
     const letter: NewDeadLetter = { event: strand.head.event, reason: 'overflow', failure };
     void this.#finish(this.#park(strand, letter, attempts), () => {
       this.restore(strand);
-      strands.requeue(strand);
+      strand.attempts = attempts.calls;
+      if (attempts.dueAt > performance.now() && !holds.has(strand.key))
+        this.#parts.backOff(strand, attempts.dueAt);
+      else strands.requeue(strand);
       refused();
     });
   }
@@ -153,19 +157,17 @@ export class HeadWriter {
     if (catchUp.isAhead(key) && !(await catchUp.untilReached(key))) return null;
     const wasParked = keys.get(key)?.state.is === 'parked';
     const stored = this.#begin(key);
-    stored.noteHead(strand, executor.groups);
+    stored.noteHead(strand.head.event, executor.groups);
     const hasFailed = letter.reason === 'failed' || letter.reason === 'crash';
     const retryAt = hasFailed ? scheduleRetry(config, stored, strand.lastError) : null;
     if (hasFailed) released.retryAfterOutage(strand, strand.lastError);
     const isOverflow = letter.reason === 'overflow' && !wasParked;
     stored.isOverflow ||= isOverflow;
-    const letters = executor.parked.has(key) ? strand.length : 1;
     const result = await (executor.parked.has(key)
-      ? this.#parkInFront(strand, letter, retryAt)
-      : this.#parkFirst(strand, letter, retryAt));
+      ? this.#parkInFront(stored, strand, letter, retryAt)
+      : this.#parkFirst(stored, strand, letter, retryAt));
     if (result !== 'stored') return result;
     keys.set(key, isOverflow ? RELEASED : PARKED);
-    stored.letters += letters;
     stored.isOverflow = isOverflow;
     stored.attempts = isOverflow ? attempts : null;
     emit('strandline:key:parked', () => ({ ...labels, key }));
@@ -186,12 +188,18 @@ export class HeadWriter {
   }
 
   /** The head becomes the key's first dead letter. */
-  async #parkFirst(strand: Strand, letter: NewDeadLetter, retryAt: string | null): Written {
+  async #parkFirst(
+    stored: StoredKey,
+    strand: Strand,
+    letter: NewDeadLetter,
+    retryAt: string | null,
+  ): Written {
     const { parked, failures } = this.#context.executor;
     parked.divertFollowers(strand);
     const result = await this.#parts.table.park(strand.key, [letter], 'behind', retryAt);
     if (result !== 'stored') return result;
     this.#report(strand, letter, 'parked');
+    stored.letters += 1;
     failures.skip(strand);
     parked.resume(strand.key);
     return result;
@@ -200,21 +208,36 @@ export class HeadWriter {
   /**
    * The table has later events of the key, so all its live events go in front of them, last chunk first. A crash in between
    * leaves a suffix stored, and the log delivers the rest again.
+   *
+   * A strand that only overflows must be able to run if a chunk is refused. So each stored chunk leaves it at once.
    */
-  async #parkInFront(strand: Strand, letter: NewDeadLetter, retryAt: string | null): Written {
+  async #parkInFront(
+    stored: StoredKey,
+    strand: Strand,
+    letter: NewDeadLetter,
+    retryAt: string | null,
+  ): Written {
     const { table } = this.#parts;
-    const behind = strand.events().slice(1);
+    const { failures, progress } = this.#context.executor;
     const reason = letter.reason === 'overflow' ? 'overflow' : 'behind';
+    const behind = strand.events().slice(1);
     const live = [letter, ...behind.map((event): NewDeadLetter => ({ event, reason, failure: null }))];
+    const count = (from: number): void => {
+      stored.letters += strand.length - from;
+      table.reportStored(strand.key, reason, strand.events().slice(Math.max(1, from)));
+    };
     for (let end = live.length; end > 0; end -= WRITE_CHUNK) {
-      const chunk = live.slice(Math.max(0, end - WRITE_CHUNK), end);
-      const result = await table.park(strand.key, chunk, 'front', retryAt);
+      const start = Math.max(0, end - WRITE_CHUNK);
+      const result = await table.park(strand.key, live.slice(start, end), 'front', retryAt);
       if (result !== 'stored') return result;
-      this.#begin(strand.key, true);
+      if (reason === 'overflow' && start > 0) {
+        count(start);
+        for (const entry of strand.cut(start)) progress.settle(entry);
+      } else this.#begin(strand.key, true);
     }
     this.#report(strand, letter, 'parked');
-    table.reportStored(strand.key, reason, behind);
-    this.#context.executor.failures.skipAll(strand);
+    count(0);
+    failures.skipAll(strand);
     return 'stored';
   }
 

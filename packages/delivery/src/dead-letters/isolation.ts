@@ -5,15 +5,15 @@ import type { CrashDetector } from './crash-detector.js';
 import type { FollowerWriter } from './follower-writer.js';
 import type { HeadWriter } from './head-writer.js';
 import type { LookAhead } from './look-ahead.js';
-import { passedKeys } from './passed-groups.js';
 import { SLOW_EVENT, SlowKeys, waitsForGroup, type SlowKey } from './slow-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
+import { WaitingKeys } from './waiting-keys.js';
 
 /** The share of the window, in events or bytes, that slow keys may hold. */
 const TOLERATED = 0.25;
 /** The most heads that are stored at once. */
 const MAX_STORING_HEADS = 2_000;
-/** Milliseconds for which no head moves after the table has refused one, because that cuts its backoff short. */
+/** Milliseconds for which no head moves after the table has refused one. */
 const AFTER_REFUSAL = 60_000;
 /** Other keys are clearly present when the pipeline handles this many times the events of its slow keys. */
 const OUTPACED = 10;
@@ -21,7 +21,7 @@ const OUTPACED = 10;
 const BLIND_STEP = 60_000;
 
 const FILLS_WINDOW = 'slow, failing or held keys are filling the window';
-const HOLDS_LOG = 'the keys of a waiting group are holding back the log';
+const HOLDS_LOG = 'waiting keys are holding back the log';
 
 interface Move {
   readonly strands: readonly Strand[];
@@ -35,17 +35,19 @@ interface IsolationParts {
   readonly heads: HeadWriter;
   readonly lookAhead: LookAhead;
   readonly crashes: CrashDetector;
+  readonly isHeldForWork: (key: string) => boolean;
 }
 
 /**
  * Keeps slow, failing and held keys, and those of a group that waits, from filling the window: their queued events overflow to
  * the dead-letter table, from where they are released at once. A head stays live, with its attempts, unless heads alone take too
- * much of the window, or their group has held back the log for long.
+ * much of the window, or it has held back the log for long (see `WaitingKeys`).
  */
 export class Isolation {
   readonly #context: SessionContext;
   readonly #parts: IsolationParts;
   readonly #slowKeys: SlowKeys;
+  readonly #waitingKeys: WaitingKeys;
   #headsAt = 0;
   #settledBeforeOutage = 0;
 
@@ -53,6 +55,7 @@ export class Isolation {
     this.#context = context;
     this.#parts = parts;
     this.#slowKeys = new SlowKeys(context);
+    this.#waitingKeys = new WaitingKeys(context, parts.isHeldForWork);
   }
 
   /** False if overflow is not automatic, or the table has no room for it. */
@@ -66,7 +69,8 @@ export class Isolation {
     const { executor, config, gate } = this.#context;
     const { progress, strands, slots } = executor;
     if (!config.recovery.isolates) return;
-    this.#releaseLog();
+    const overdue = this.#mayReleaseLog() ? this.#waitingKeys.check() : [];
+    if (this.#parts.table.available) this.#releaseLog(overdue);
     if (gate.outageFor === 0) this.#settledBeforeOutage = progress.settled;
     if (this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
       this.#slowKeys.reset();
@@ -90,29 +94,39 @@ export class Isolation {
     if (move.strands.length > 0 && (isOutage || this.#othersWait(slow))) this.#overflow(move, FILLS_WINDOW);
   }
 
-  #releaseLog(): void {
-    const { executor, gate } = this.#context;
-    if (this.#cannotMove() || gate.isPaused || performance.now() < this.#headsAt) return;
-    // Only events that go in front of dead letters must fit into one write.
-    const passed = passedKeys(this.#context).filter(
-      ({ key, length }) =>
-        !this.#parts.catchUp.isAhead(key) && (length <= WRITE_CHUNK || !executor.parked.has(key)),
+  /** A live strand has ended, or has begun to wait. It may not wait again for a whole call, so one error of the table does not stop its move. */
+  stopped(strand: Strand): void {
+    if (this.#mayReleaseLog() && this.#waitingKeys.isOverdue(strand)) this.#releaseLog([strand]);
+  }
+
+  /** A broker keeps its partitions by age or size, whatever their consumers have read. */
+  #mayReleaseLog(): boolean {
+    const { config, gate } = this.#context;
+    return config.partition === undefined && !this.#isStopped() && !gate.isPaused && !gate.awaitsInbox;
+  }
+
+  #releaseLog(overdue: readonly Strand[]): void {
+    if (overdue.length === 0 || performance.now() < this.#headsAt) return;
+    const { perKey, inAll } = this.#context.config.parking.limits;
+    // A key that can never fit would hold back the log all the same, and be reported as full.
+    const move = this.#withHeads(
+      overdue.filter(
+        ({ key, length }) => !this.#parts.catchUp.isAhead(key) && length <= Math.min(perKey, inAll),
+      ),
     );
-    const move = this.#withHeads(passed);
     if (move.strands.length > 0) this.#overflow(move, HOLDS_LOG);
   }
 
-  #cannotMove(): boolean {
+  #isStopped(): boolean {
     const { executor, guard } = this.#context;
-    const { table, crashes } = this.#parts;
-    return executor.holds.paused || guard.unconfirmed || !table.available || crashes.active;
+    return executor.holds.paused || guard.unconfirmed || this.#parts.crashes.active;
   }
 
   /** The cause of the backlog is not in any key, or the table cannot help. */
   #allKeysWait(): boolean {
     const { config, executor, gate, isLogPaused } = this.#context;
     const { lookAhead } = this.#parts;
-    if (this.#cannotMove()) return true;
+    if (this.#isStopped() || !this.#parts.table.available) return true;
     const moved = executor.progress.settled - this.#settledBeforeOutage;
     const mayMove = moved < config.window.events * Math.floor(gate.outageFor / BLIND_STEP);
     // While only some groups are down, the others may wait behind them, as in a repair, which no search can pass.

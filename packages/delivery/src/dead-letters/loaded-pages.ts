@@ -117,9 +117,9 @@ export class LoadedPages {
     if (stored.isPoison) gate.failedBefore(strand.head.event);
     else if (!isResumed && storedError !== undefined) gate.storedWith(strand.head.event, storedError);
     if (suspect === 0) this.#parts.crashes.watch(strand);
-    if (mayBeOutage && stored.head === null) this.#inheritTimeout(strand, letters[0]);
+    if (mayBeOutage && stored.head?.group === undefined) this.#inheritTimeout(strand, letters[0]);
     stored.attempts = null;
-    stored.noteHead(strand, executor.groups);
+    stored.noteHead(strand.head.event, executor.groups);
     const includesStored = isResumed && attempts.includesStored;
     const loadedAt = performance.now();
     const page = { stored, letters, strand, loadedAt, includesStored, end, marked: 0, checkedAt: loadedAt };
@@ -192,7 +192,9 @@ export class LoadedPages {
 
   #end(page: Page, end: PageEnd): void {
     this.#mark(page);
-    page.stored.noteHead(page.strand, this.#context.executor.groups);
+    // After a whole page, its last event is the best guess for the next one.
+    const next = page.letters[Math.min(page.strand.settled, page.letters.length - 1)];
+    if (next !== undefined) page.stored.noteHead(next.event, this.#context.executor.groups);
     this.#pages.delete(page.strand);
     if (this.#pages.size === 0) {
       clearInterval(this.#markTimer);

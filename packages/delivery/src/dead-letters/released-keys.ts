@@ -73,6 +73,9 @@ export class ReleasedKeys {
     const { key, attempts } = stored;
     const live = strands.get(key);
     if (live !== undefined) live.isWatched = true;
+    // As for a live key, a hold ends the backoff, so that its release retries the event at once.
+    if (attempts !== null && attempts.dueAt > 0 && holds.has(key))
+      stored.attempts = { ...attempts, dueAt: 0 };
     if (live !== undefined || !holds.mayRun(key) || (attempts?.dueAt ?? 0) > performance.now()) return;
     this.enqueue(stored, progress.settled);
   }

@@ -47,14 +47,17 @@ export class RestingKeys {
     return attempts;
   }
 
-  /** Ends the backoff of the keys whose first dead letter an operator has skipped or discarded. It is not that of their next event. */
+  /**
+   * Ends the backoff of the keys whose first dead letter an operator has skipped or discarded. It is not that of their next event.
+   * It also finds the age of the keys that a pause has kept from being loaded since the takeover.
+   */
   check(): void {
     const { keys, table, writes } = this.#parts;
     const now = performance.now();
     if (now - this.#comparedAt < COMPARE_EVERY || !table.available) return;
     this.#comparedAt = now;
     const resting = [...keys.in('released')].filter(
-      ({ attempts }) => (attempts?.dueAt ?? 0) > now + COMPARE_EVERY,
+      ({ attempts, head }) => (attempts?.dueAt ?? 0) > now + COMPARE_EVERY || head === null,
     );
     const from = this.#next < resting.length ? this.#next : 0;
     this.#next = from + COMPARED_KEYS;
@@ -71,6 +74,9 @@ export class RestingKeys {
   async #compare(stored: StoredKey): Promise<void> {
     const { key, attempts } = stored;
     const found = await this.#parts.table.call((store, fence) => store.read(fence, key, 1));
-    if (found !== null && stored.attempts === attempts && found[0]?.event.id !== attempts?.id) this.wake(key);
+    if (found === null) return;
+    const [first] = found;
+    if (first !== undefined && stored.head === null) stored.noteHead(first.event, null);
+    if (stored.attempts === attempts && first?.event.id !== attempts?.id) this.wake(key);
   }
 }

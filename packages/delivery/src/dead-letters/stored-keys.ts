@@ -1,4 +1,4 @@
-import type { Groups, Position, Strand } from '@strandline/core';
+import type { Groups, OutboxEvent, Position } from '@strandline/core';
 import type { SavedAttempts } from './saved-attempts.js';
 
 /**
@@ -30,9 +30,10 @@ export type KeyState =
 export const PARKED: KeyState = { is: 'parked' };
 export const RELEASED: KeyState = { is: 'released' };
 
-/** What is known of the first dead letter of a key, in a pipeline with groups. */
-export interface StoredHead {
-  readonly group: string;
+/** What is known of the first dead letter of a key. */
+export interface StoredHead extends Pick<OutboxEvent, 'key' | 'id' | 'position'> {
+  /** Undefined without groups, and before the key's first strand in this session. */
+  readonly group: string | undefined;
   readonly commitTime: string;
 }
 
@@ -54,14 +55,20 @@ export class StoredKey {
   furthest: Position | null = null;
   /** About how many of its dead letters wait. An operator's skip or discard is not seen. */
   letters = 0;
-  /** As of when the key last had a strand. Null without groups, and before its first strand in this session. */
+  /** As of when the key last had a strand, or was compared with the table. Null before either in this session. */
   head: StoredHead | null = null;
 
   constructor(readonly key: string) {}
 
-  noteHead(strand: Strand, groups: Groups | null): void {
-    if (groups === null || strand.length === 0) return;
-    this.head = { group: groups.ofHead(strand).name, commitTime: strand.head.event.transaction.commitTime };
+  noteHead(event: OutboxEvent, groups: Groups | null): void {
+    const { key, id, position, transaction } = event;
+    this.head = { key, id, position, group: groups?.nameOf(event), commitTime: transaction.commitTime };
+  }
+
+  /** Whether it is parked, or is only having one of the scheduled retries of a parked key. */
+  get isParked(): boolean {
+    const { is } = this.state;
+    return is === 'ahead' ? !this.isOverflow : this.isPoison || this.reportedState === 'parked';
   }
 
   /** How reports show it. A key stays `parked` between the attempts of a scheduled retry. */

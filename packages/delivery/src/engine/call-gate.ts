@@ -83,6 +83,11 @@ export class CallGate {
     return !this.#hasSucceededSince || performance.now() - this.#inboxRefusedAt < INBOX_WAIT_SHOWN_FOR;
   }
 
+  /** It changes whenever a newer call has done its work. */
+  get lastSuccess(): number {
+    return this.#lastSuccess;
+  }
+
   /** The destination has asked all keys to wait, and no call has had another outcome since. */
   get wasThrottled(): boolean {
     return this.#wasThrottled;

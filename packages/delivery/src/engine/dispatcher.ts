@@ -79,6 +79,11 @@ export class Dispatcher {
     this.gate.serve();
   }
 
+  /** See `Outcomes.backOff`. */
+  backOff(strand: Strand, dueAt: number): void {
+    this.#outcomes.backOff(strand, dueAt);
+  }
+
   /** Starts no more calls. Those in flight continue. */
   stopTaking(): void {
     this.#taking = false;

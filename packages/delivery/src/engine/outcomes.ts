@@ -91,6 +91,13 @@ export class Outcomes {
     this.#wakeNoLaterThan(dueAt);
   }
 
+  /** Returns a strand that has left its backoff without a call. */
+  backOff(strand: Strand, dueAt: number): void {
+    strand.tryAgainAt(dueAt);
+    this.#context.executor.strands.move(strand, 'backoff');
+    this.#wakeNoLaterThan(dueAt);
+  }
+
   /** Wakes no more strands. */
   stop(): void {
     this.#stopped = true;

@@ -6,6 +6,7 @@ import { withEntries } from '../state/control-merge.js';
 import type { Rebuilt } from '../engine/recorder.js';
 import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { isRetryable } from '../support/errors.js';
+import { canonicalKey } from '../support/short-key.js';
 import { UNKNOWN_KEY } from '../support/undeliverable.js';
 import { errorWarning, problemWarning } from '../support/warnings.js';
 import type { Backpressure } from './backpressure.js';
@@ -40,6 +41,8 @@ export class ControlSync {
   readonly #temporary = new Map<string, number>();
   /** The keys that `current` holds back. */
   #keys: ReadonlySet<string> = new Set();
+  /** Those of them that a replay holds. */
+  #ofReplays: ReadonlySet<string | undefined> = new Set();
   /** When `current` was applied, ISO 8601 UTC. Any older pause or hold that it lacks has been lifted. */
   appliedAt = '';
   /** How often a replay has added holds. */
@@ -94,6 +97,11 @@ export class ControlSync {
       holds.release([key]);
       this.#context.advance();
     };
+  }
+
+  /** Whether a replay or an intervention holds the key. Both rely on its events to stay where they are. */
+  isHeldForWork(key: string): boolean {
+    return this.#temporary.has(key) || this.#ofReplays.has(key) || this.#ofReplays.has(canonicalKey(key));
   }
 
   close(): void {
@@ -211,6 +219,7 @@ export class ControlSync {
     const { all, keys } = heldBack(controls);
     this.current = controls;
     this.#keys = keys;
+    this.#ofReplays = new Set(replayHolds(controls).map(({ key }) => key));
     this.appliedAt = new Date(Date.now()).toISOString();
     holds.paused = all;
     holds.add([...keys].filter((key) => !before.has(key)));

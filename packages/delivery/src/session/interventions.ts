@@ -1,6 +1,7 @@
 import {
   advise,
   requireDuration,
+  type DeadLetter,
   type DeadLetterResult,
   type Duration,
   type RemedyLike,
@@ -10,6 +11,7 @@ import {
 import { within } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { HeadWriter } from '../dead-letters/head-writer.js';
+import type { StoredHeads } from '../dead-letters/stored-heads.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { PipelineError } from '../support/errors.js';
 import { deadLettersCommand } from '../support/key-commands.js';
@@ -53,7 +55,7 @@ const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, r
   held: ['is held', 'Release the key, which retries its first event immediately.'],
 };
 
-/** Operator commands on the head of a live strand. None of them touches an event whose handler is running. */
+/** Operator commands on the first event of a key that is not parked. None of them touches an event whose handler is running. */
 export class Interventions {
   readonly #context: SessionContext;
   readonly #deadLetters: DeadLetterQueue | null;
@@ -74,6 +76,8 @@ export class Interventions {
     const { executor, gate } = this.#context;
     const resting = executor.holds.has(key) ? null : this.#deadLetters?.resting.wake(key, options.position);
     if (resting) return this.#retried(key, resting.position, resting.calls.attempt);
+    if (executor.holds.has(key) && this.#deadLetters?.storedHeads.has(key) === true)
+      throw notRetried(key, 'held');
     const strand = this.#strandOf(key, options.position, 'any');
     const { attempt, state } = strand;
     const { position } = strand.head.event;
@@ -100,6 +104,8 @@ export class Interventions {
   async giveUp(key: string, how: 'park' | 'skip', options: InterventionOptions): Promise<Intervention> {
     if (this.#heads === undefined) throw noDeadLetterTable(key, how);
     const deadline = performance.now() + requireDuration(options.wait ?? DEFAULT_WAIT, 'wait');
+    const { storedHeads } = this.#deadLetters ?? {};
+    if (storedHeads?.has(key) === true) return this.#giveUpStored(storedHeads, key, how, options, deadline);
     const initial = this.#strandOf(key, options.position);
     // The operator means the event in flight now, not the one that may be the head after the wait.
     const expectedPosition = how === 'skip' ? initial.head.event.position : options.position;
@@ -119,6 +125,44 @@ export class Interventions {
     const result = (await within(Math.max(0, deadline - performance.now()), stored)) ? await stored : null;
     if (result === 'full') throw tableFull(key, position);
     return { key, position, outcome: result === 'stored' ? 'done' : 'under way' };
+  }
+
+  async #giveUpStored(
+    heads: StoredHeads,
+    key: string,
+    how: 'park' | 'skip',
+    options: InterventionOptions,
+    deadline: number,
+  ): Promise<Intervention> {
+    const inFlight =
+      how === 'skip' ? this.#context.executor.strands.get(key)?.head.event.position : undefined;
+    const expected = options.position ?? inFlight;
+    const release = this.#controls?.holdTemporarily(key);
+    const inTime = (work: Promise<unknown>): Promise<boolean> =>
+      within(Math.max(0, deadline - performance.now()), work);
+    let letter: DeadLetter | null;
+    try {
+      this.#context.advance();
+      await this.#until(key, deadline, () => heads.isAtRest(key) || !heads.has(key));
+      const first = heads.first(key);
+      if (!(await inTime(first))) throw tableSilent(key);
+      letter = await first;
+      if (
+        letter === null ||
+        !heads.isAtRest(key) ||
+        (expected ?? letter.event.position) !== letter.event.position
+      )
+        throw unknownEvent(key, expected);
+    } catch (error) {
+      release?.();
+      throw error;
+    }
+    const { position } = letter.event;
+    // The key stays held until the table has answered, or the event could run meanwhile.
+    const done = heads.giveUp(letter, how).finally(release);
+    if (!(await inTime(done))) return { key, position, outcome: 'under way' };
+    if (!(await done)) throw unknownEvent(key, position);
+    return { key, position, outcome: 'done' };
   }
 
   /** The dead-letter table was changed by a command in this process. */
@@ -144,11 +188,14 @@ export class Interventions {
     );
   }
 
+  #untilNotRunning(key: string, deadline: number): Promise<void> {
+    const { strands } = this.#context.executor;
+    return this.#until(key, deadline, () => !['running', 'stuck'].includes(strands.get(key)?.state ?? ''));
+  }
+
   /** Throws `PIPELINE_KEY_BUSY` at the deadline. */
-  async #untilNotRunning(key: string, deadline: number): Promise<void> {
-    for (;;) {
-      const state = this.#context.executor.strands.get(key)?.state;
-      if (state !== 'running' && state !== 'stuck') return;
+  async #until(key: string, deadline: number, isIdle: () => boolean): Promise<void> {
+    while (!isIdle()) {
       const left = deadline - performance.now();
       if (left <= 0 || this.#closed) throw busy(key);
       // Not `within`, which resumes later than admission does: the command would then apply to newly admitted events.
@@ -211,6 +258,15 @@ function busy(key: string): PipelineError {
     'PIPELINE_KEY_BUSY',
     `${named(key)} has a running handler that did not finish in time. Nothing was changed.`,
     'Hold the key so that no new call starts, and try again when the handler has ended.',
+    { key, transient: true },
+  );
+}
+
+function tableSilent(key: string): PipelineError {
+  return new PipelineError(
+    'PIPELINE_KEY_BUSY',
+    `${named(key)} has overflowed to the dead-letter table, which has not answered in time. Nothing was changed.`,
+    'Check the database of that table, and try again.',
     { key, transient: true },
   );
 }

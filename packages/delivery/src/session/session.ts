@@ -113,7 +113,16 @@ export class Session implements SessionView {
     const { committer, halted, stream } = this;
     const earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));
     this.deadLetters =
-      claimed && new DeadLetterQueue(context, claimed, { committer, halted, settledAhead: earlier });
+      claimed &&
+      new DeadLetterQueue(context, claimed, {
+        committer,
+        halted,
+        settledAhead: earlier,
+        backOff: (strand, dueAt) => {
+          this.dispatcher.backOff(strand, dueAt);
+        },
+        isHeldForWork: (key) => this.controls?.isHeldForWork(key) === true,
+      });
     this.backpressure = new Backpressure(context, committer, this.deadLetters);
     const { backpressure, deadLetters } = this;
     this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder, earlier });

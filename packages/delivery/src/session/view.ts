@@ -21,14 +21,14 @@ export interface SessionView {
     readonly inFlight: View<InFlight, 'calls' | 'stuck'>;
     readonly gate: View<
       CallGate,
-      'status' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone' | 'givesUp'
+      'status' | 'isPaused' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone' | 'givesUp'
     > & { readonly groups: View<GroupGate, 'destinationOf' | 'troubles'> | null };
   };
   readonly halted: View<HaltedKeys, 'retryAt'>;
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
   readonly deadLetters: View<
     DeadLetterQueue,
-    'status' | 'stateOf' | 'failingKeys' | 'releasedHeads' | 'canOverflow'
+    'status' | 'stateOf' | 'failingKeys' | 'deferredKeys' | 'releasedHeads' | 'canOverflow'
   > | null;
 }
 

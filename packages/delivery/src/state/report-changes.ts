@@ -13,7 +13,7 @@ const CLOCK = ['watermark', 'watermarkAge', 'rates'];
 /** The details that change in the normal course of delivery. */
 const PROGRESS = [
   ...['settledBefore', 'settled', 'succeeded', 'filtered', 'ignored', 'types', 'unsaved'],
-  ...['unsettled', 'bytes', 'strands', 'running', 'oldest', 'turns', 'hot', 'deferred'],
+  ...['unsettled', 'storedEvents', 'bytes', 'strands', 'running', 'oldest', 'turns', 'hot', 'deferred'],
 ];
 
 type Details = Readonly<Record<string, unknown>>;

@@ -16,8 +16,6 @@ export class Backlog {
   readonly #unread = new Growth();
   readonly #delay = new Growth();
   #lags: number[] = [];
-  /** Events that were stored while only parked keys were in the table. They wait for an operator, not for capacity. */
-  #parked = 0;
   #lastDelay = NaN;
   #commitAtFirstRise = NaN;
   /** Milliseconds for which the unread part of the log has grown. */
@@ -27,15 +25,15 @@ export class Backlog {
 
   /** @param last the status of a second ago */
   sample(status: PipelineStatus, last: PipelineStatus, now: number, period: number): void {
-    const { source, succeeded, ignored, skippedEvents } = status;
+    const { source, succeeded, unsettled, storedEvents = 0 } = status;
     this.#lags = [...this.#lags.slice(1 - LAG_SAMPLES), source?.lagBytes ?? 0];
     const [earlierLag = 0] = this.#lags;
     const lagChange = (source?.lagBytes ?? 0) - earlierLag;
     const isSnapshot = source?.state === 'snapshot';
     const least = Math.max(MIN_EVENTS, MIN_SECONDS * (succeeded - last.succeeded));
 
-    if (!hasStoredWork(status)) this.#parked += status.parkedEvents - last.parkedEvents;
-    const pending = status.unsettled + status.settled - succeeded - ignored - skippedEvents - this.#parked;
+    // The events of parked and held keys in the table wait for an operator, not for capacity.
+    const pending = unsettled + storedEvents;
     // While an old backlog is read, events only move here from the log.
     const isCatchingUp = isSnapshot || (lagChange < 0 && earlierLag > LARGE_LAG);
     // Growth whose cause has ended says nothing about the handler's speed.

@@ -63,9 +63,11 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
     return backlog;
   };
   for (const group of groups.values()) if (group.unsettled.size > 0) backlogOf(group.name, group);
-  for (const [{ group, commitTime }, letters] of session.deadLetters?.releasedHeads() ?? []) {
+  for (const [, head, letters] of session.deadLetters?.releasedHeads() ?? []) {
+    if (head?.group === undefined) continue;
+    const { group, commitTime } = head;
     const backlog = backlogOf(group);
-    backlog.storedEvents += letters;
+    backlog.storedEvents += Math.max(1, letters);
     if (backlog.storedSince === null || commitTime < backlog.storedSince) backlog.storedSince = commitTime;
   }
   const all = [...backlogs.values()];

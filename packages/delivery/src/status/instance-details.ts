@@ -193,8 +193,12 @@ const detailsSchema = z.object({
   trends: trendsSchema.optional(),
   /** Events per second over the last ten seconds. */
   rates: z.object({ admitted: number, settled: number }).nullable(),
-  /** The oldest unsettled event, and the time since its commit. */
+  /** See `PipelineStatus`. Older versions do not report it. */
+  storedEvents: number.optional(),
+  /** The oldest event that is unsettled or among those, and the time since its commit. */
   oldest: z.object({ key: text, id: text, position: text, age: number }).nullable(),
+  /** A waiting key that has had the oldest unsettled event for over a minute. */
+  holdsLog: z.object({ key: text, age: number }).optional(),
   /** The longest-running handler calls. `age` is a lower bound, and `stuck` means beyond `handlerTimeout`. */
   turns: z.array(z.object({ key: text, id: text, attempt: number, age: number, stuck: z.boolean() })),
   /**

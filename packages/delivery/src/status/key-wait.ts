@@ -10,6 +10,7 @@ import {
   type RemedyLike,
   type ShortError,
 } from '@strandline/core';
+import { PARKED_BY_OPERATOR } from '../dead-letters/stored-heads.js';
 import { errorText } from './error-text.js';
 import {
   FIX_IN_TIME,
@@ -153,7 +154,8 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   const retryIn = (seconds: number | null): string =>
     `it is retried ${seconds === null || seconds < 1 ? 'now' : `in ${durationText(Math.round(seconds))}`}`;
   const parked = (): KeyWait => {
-    const { reason = '', releaseIn = null } = letter ?? {};
+    const { releaseIn = null } = letter ?? {};
+    const reason = letter?.error?.name === PARKED_BY_OPERATOR ? 'operator' : (letter?.reason ?? '');
     const isCrash = letter?.error?.code === 'HANDLER_CRASH';
     const because = PARKED_BECAUSE[isCrash ? 'crash' : reason] ?? 'Its handler failed';
     const full = facts.isFull === true ? ', and the dead-letter table is full' : '';

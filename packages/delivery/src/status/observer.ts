@@ -13,10 +13,12 @@ import {
   MAX_REASON_LENGTH,
   type InstanceDetails,
 } from './instance-details.js';
+import { lagOf } from './lag.js';
 import { LISTED_KEYS, MAX_SCANNED, notableKeys, seconds, type FailureNotes } from './notable-keys.js';
 import type { PruneStatus } from './prune-status.js';
 import { RateMeter } from './rates.js';
 import { MAX_REMEDY, wholeRemedy } from './reported-error.js';
+import { RetainedLog } from './retained-log.js';
 import { NO_COUNTS, NO_DEAD_LETTERS, NO_REPAIRS } from './status.js';
 
 export const NO_DETAILS: InstanceDetails = {
@@ -56,6 +58,7 @@ export const NO_DETAILS: InstanceDetails = {
 export class Observer {
   readonly #rates = new RateMeter();
   readonly #ages = new CallAges();
+  readonly #retainedLog = new RetainedLog();
 
   /**
    * @param failure the error that stopped the pipeline
@@ -135,7 +138,8 @@ export class Observer {
       overflowing,
       heldReleased,
       rates: this.#rates.snapshot(executor, now),
-      oldest: oldestOf(session),
+      ...lagDetailsOf(session),
+      ...this.#retainedLog.snapshot(session, now),
       turns: this.#callsOf(session, now),
       parkedKeys: firstKeys(
         executor.parked.keys(),
@@ -167,6 +171,7 @@ export class Observer {
 function* keysOf({ executor, deadLetters }: SessionView): Generator<FailingKey> {
   yield* executor.strands.values(MAX_SCANNED + 1);
   yield* deadLetters?.failingKeys() ?? [];
+  yield* deadLetters?.deferredKeys() ?? [];
 }
 
 function notesOf(session: SessionView): FailureNotes {
@@ -186,14 +191,16 @@ function breakerOf({ dispatcher }: SessionView): InstanceDetails['breaker'] {
   return { state, since, nextProbeAt, throttledUntil };
 }
 
-function oldestOf({ executor }: SessionView): InstanceDetails['oldest'] {
-  const { oldest } = executor.progress;
-  if (oldest === null) return null;
+function lagDetailsOf(session: SessionView): Pick<InstanceDetails, 'oldest' | 'storedEvents'> {
+  const { oldest, storedEvents } = lagOf(session);
   return {
-    key: canonicalKey(oldest.key),
-    id: cut(oldest.id, MAX_ID_LENGTH),
-    position: cut(oldest.position, MAX_POSITION_LENGTH),
-    age: ageOf(oldest.transaction.commitTime),
+    storedEvents,
+    oldest: oldest && {
+      key: canonicalKey(oldest.key),
+      id: cut(oldest.id, MAX_ID_LENGTH),
+      position: cut(oldest.position, MAX_POSITION_LENGTH),
+      age: ageOf(oldest.commitTime),
+    },
   };
 }
 

@@ -22,6 +22,7 @@ import {
   type Problem,
 } from '../support/problem-codes.js';
 import { count, problem, span, type Found, type Overrides } from './problem-text.js';
+import { retainedLogProblems } from './retained-log.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
 import { problemOf } from '../support/errors.js';
 
@@ -52,6 +53,8 @@ export interface StoreFacts {
     readonly at: string;
   }[];
   readonly parkedKeys: number | null;
+  /** The size of the log that the server retains, such as `1.2 GB`. */
+  readonly retained?: string | undefined;
   /** Null if there is an owner, or the reports cannot be read. */
   readonly noOwner: 'no offset' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
   /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
@@ -435,6 +438,7 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   const { halted, full, hung, hungFor, failing, groups } = details;
   if (groups !== undefined)
     yield* groupProblems(groups, stores !== undefined, isLimited(details, groups.hanging === undefined));
+  yield* retainedLogProblems(details, stores);
   if (halted > 0) yield problem('KEYS_HALTED', `${count(halted, 'key')} halted: the offset cannot advance`);
   if (full > 0)
     yield problem(

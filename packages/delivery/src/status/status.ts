@@ -9,6 +9,7 @@ import { NO_OUTCOMES, type Outcomes } from '../telemetry/counters.js';
 import type { HungCall } from '../telemetry/hung-calls.js';
 import type { PauseReason, PipelineState } from '../telemetry/states.js';
 import { groupsOf, type GroupsStatus } from './group-status.js';
+import { lagOf } from './lag.js';
 import type { PruneStatus } from './prune-status.js';
 
 /** The status of a pipeline. */
@@ -64,7 +65,12 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
    * event.
    */
   readonly settledBefore: string | null;
-  /** The commit time of the oldest unsettled event, by the same clock; null if there is none. */
+  /**
+   * Events in the dead-letter table that are on their way to the handler, after an overflow or a retry. The lag is their sum with
+   * `unsettled`. Those of parked and held keys do not count.
+   */
+  readonly storedEvents?: number | undefined;
+  /** The commit time of the oldest event that is unsettled or among those, by the same clock; null if there is none. */
   readonly oldestCommit: string | null;
   /** The commit time of the last event read, by the same clock; null before the first, and with partitions. */
   readonly newestCommit: string | null;
@@ -139,6 +145,7 @@ export function statusOf(
   >,
   session: SessionView | null,
 ): RunnerStatus {
+  const lag = session && lagOf(session);
   return {
     name,
     ...runner,
@@ -158,7 +165,8 @@ export function statusOf(
     ...(session?.counters.sessionOutcomes(session.executor.progress.settled) ?? NO_OUTCOMES),
     ...(session?.deadLetters?.status() ?? NO_DEAD_LETTERS),
     settledBefore: session?.admission.settledBefore ?? null,
-    oldestCommit: session?.executor.progress.oldest?.transaction.commitTime ?? null,
+    storedEvents: lag?.storedEvents ?? 0,
+    oldestCommit: lag?.oldest?.commitTime ?? null,
     newestCommit: session?.admission.newest?.transaction.commitTime ?? null,
     ...(session?.executor.counts() ?? NO_COUNTS),
   };

@@ -90,8 +90,8 @@ class SessionTrends {
       status.backoff + status.exhausted + status.halted + status.hungCalls.length >
       Math.min(1, releasing.length);
     const wasStored =
-      status.parkedEvents > last.parkedEvents ||
-      (releasing.length + overflowing > 0 && hasSettledWork(status, last));
+      (status.parkedEvents > last.parkedEvents && status.parked > status.heldReleased) ||
+      (releasing.length + overflowing > status.heldReleased && hasSettledWork(status, last));
     // A long backoff is spent in the table, where the key has no strand to be counted by.
     const resting = isPaused ? 0 : releasing.length + overflowing - status.heldReleased;
     this.#isStillFailing = areSeveralLost || isRetrying || resting > 1;

@@ -261,8 +261,8 @@ describe('a key with a long Retry-After', () => {
     return tenants;
   }
 
-  it('stays in memory while its tenant succeeds', async () => {
-    expect(await (await resting('ok/2')).waiting()).toBe(0);
+  it('overflows also while its tenant succeeds', async () => {
+    expect(await (await resting('ok/2')).waiting()).toBe(2);
   });
 
   it('keeps its delay in the table, until an operator retries it', async () => {

@@ -85,12 +85,12 @@ describe('an alarm', () => {
     [
       'pendingGrowingFor',
       'a released key that falls behind',
-      (n) => ({ settled: 50 * n, parkedEvents: 50 * n, succeeded: 20 * n, parked: 1, releasing: ['a'] }),
+      (n) => ({ settled: 50 * n, succeeded: 20 * n, storedEvents: 30 * n, parked: 1, releasing: ['a'] }),
     ],
     [
       'pendingGrowingFor',
       'an overflowing key that falls behind',
-      (n) => ({ settled: 50 * n, succeeded: 49 * n, parked: 1, overflowing: 1 }),
+      (n) => ({ settled: 50 * n, succeeded: 49 * n, storedEvents: n, parked: 1, overflowing: 1 }),
     ],
     ['logGrowingFor', 'more unread records', (n) => ({ ...delivered(n), ...source({ lagEvents: 5 * n }) })],
     ['logGrowingFor', 'events read ever later', (n) => ({ ...delivered(n), ...reading(n / 2) })],
@@ -123,7 +123,10 @@ describe('an alarm', () => {
         groups: { active: 2, failing: n < 599 ? 1 : 0, throttled: 0, listed: [] },
       }),
     ],
-    ['a discard', (n) => ({ settled: 6 * n, succeeded: n, overflowing: n < 599 ? 3 : 0 })],
+    [
+      'a discard',
+      (n) => ({ settled: 6 * n, succeeded: n, ...(n < 599 && { overflowing: 3, storedEvents: 5 * n }) }),
+    ],
   ])('ends with %s', (_, series) => {
     const { ever, last } = alarms(series);
     expect([ever.length, last]).toEqual([1, []]);
@@ -137,6 +140,10 @@ test.each<[string, Series]>([
   [
     'one poison key among ignored events',
     (n) => ({ ...ignored(n), parked: 1, parkedEvents: Math.min(n, 5) }),
+  ],
+  [
+    'a held key whose events are all the traffic',
+    (n) => ({ settled: n, parkedEvents: n, parked: 1, overflowing: 1, heldReleased: 1 }),
   ],
   ['one poison key with a rare event', (n) => ({ parked: 1, parkedEvents: Math.floor(n / 200) })],
   ['the scheduled retry of one poison key', () => ({ parked: 1, releasing: ['a'], backoff: 1, strands: 1 })],

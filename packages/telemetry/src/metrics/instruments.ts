@@ -197,8 +197,10 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: EVENTS,
     labels: [],
-    help: 'Events read but not settled. A lower bound on the lag while strandline_lag_is_minimum is 1',
-    read: owned(({ status }) => status.unsettled),
+    help:
+      'Events read but not handled, in memory or in the dead-letter table, where parked and held keys do not count. A lower ' +
+      'bound on the lag while strandline_lag_is_minimum is 1',
+    read: owned(({ status }) => status.unsettled + (status.storedEvents ?? 0)),
   },
   {
     name: 'strandline_lag_is_minimum',
@@ -229,7 +231,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since the commit of the next event to settle; 0 if no event is known to be pending',
+    help: 'Time since the commit of the oldest event that is on its way to the handler; 0 if no event is known to be pending',
     read: owned(lagSeconds),
   },
   {
@@ -237,7 +239,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since the commit of the oldest event read but not settled; 0 if there is none',
+    help: 'Time since the commit of the oldest event in strandline_lag_events; 0 if there is none',
     read: owned(({ status, wall }) => since(status.oldestCommit, wall) ?? 0),
   },
   {
@@ -309,7 +311,7 @@ const GAUGES: readonly Instrument[] = [
       const { strands: live, running, stuck, backoff, exhausted, halted, held, parked } = snapshot.status;
       const [full, releasing] = [snapshot.status.fullKeys.length, snapshot.status.releasing.length];
       // An older release, which a config may import, reports no overflow.
-      const overflowing = (snapshot.status as Partial<typeof snapshot.status>).overflowing ?? 0;
+      const { overflowing = 0, heldReleased = 0 } = snapshot.status as Partial<typeof snapshot.status>;
       return each('state', {
         live,
         running,
@@ -317,7 +319,7 @@ const GAUGES: readonly Instrument[] = [
         backoff,
         exhausted,
         halted,
-        held,
+        held: held + heldReleased,
         parked: Math.max(0, parked - releasing - overflowing),
         full,
         releasing,

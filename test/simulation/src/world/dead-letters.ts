@@ -59,6 +59,7 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
           for (const { event, reason } of letters) {
             promises.stored(event);
             world.groups?.stored(event, reason === 'failed');
+            world.waits?.stored(world.log.rowOf(event), reason);
           }
         }),
       ),
@@ -85,6 +86,7 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
       calls.call(() =>
         noted(store.failed(fence, letter, failure, retryAt), () => {
           world.groups?.stored(letter.event, true);
+          world.waits?.stored(world.log.rowOf(letter.event), 'failed');
         }),
       ),
     unpark: (fence, key) => calls.call(() => store.unpark(fence, key)),
@@ -100,6 +102,17 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
     release: (fence) => calls.call(() => store.release(fence)),
     desk: () => ({
       ...store.desk(),
+      async skipHead(pipeline, key, letter) {
+        world.unfinishedLetters.finish();
+        const skipped = await store.desk().skipHead(pipeline, key, letter);
+        // Only an operator's command on that key excuses it.
+        if (
+          skipped !== null &&
+          world.scenario.faults.some((one) => one.kind === 'skip now' && one.key === key)
+        )
+          promises.leftOut(skipped.event);
+        return skipped;
+      },
       // Only the events of a group that the operator has named are excused. Any other would count as lost.
       resolve(pipeline, ids, action) {
         world.unfinishedLetters.finish();

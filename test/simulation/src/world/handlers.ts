@@ -8,6 +8,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { allowFor, exempt } from '../exemptions.js';
+import type { Wait } from '../scenario.js';
 import { byKey, succeededOf, SUCCESS, type CallResult } from './call-result.js';
 import type { Row } from './log.js';
 import type { Member } from './member.js';
@@ -90,6 +91,7 @@ export class Handlers {
     };
     this.#inbox?.started(call);
     this.#world.groups?.started(call, breaker?.openings ?? 0);
+    this.#world.waits?.started(call);
     // The breaker takes a timeout for a failure, whatever the call does afterwards.
     if (scenario.unattended?.kind === 'outage' && scenario.options.handlerTimeout < Infinity)
       ctx.signal.addEventListener('abort', () => {
@@ -124,8 +126,8 @@ export class Handlers {
   /** An event keeps its attempts when it moves between the log, the window and the table, until they are used up. */
   #checkAttempt(row: Row, attempt: number, isShared: boolean): void {
     const { promises, scenario } = this.#world;
-    // Elsewhere operators and the splitting of batches reset them.
-    if (scenario.burst === undefined || scenario.options.batch > 1) return;
+    // Elsewhere operators and the splitting of batches reset them. The schedules of waits have a check of their own.
+    if (scenario.burst === undefined || scenario.options.batch > 1 || scenario.waits !== undefined) return;
     const session = promises.seen.terms;
     const last = this.#attempts.get(row);
     const limit = scenario.burst.retry.attempts ?? DEFAULT_ATTEMPTS;
@@ -140,6 +142,8 @@ export class Handlers {
     const n = call.rows[0]?.n ?? 0;
     if (!isQuiet && hanging?.row === n && hanging.call === nth) return this.#hang(call, false);
     if (call.hangs) return this.#timeOut(call);
+    const wait = isQuiet ? undefined : scenario.waits?.[call.rows[0]?.event.key ?? ''];
+    if (wait !== undefined && (wait.how !== 'defers once' || nth === 0)) return this.#wait(call, wait);
     const drawn = draws.unit('handler', n, nth);
     const result = this.#drawResult(call, drawn, nth);
     const fatal = isQuiet ? undefined : call.rows.find((row) => row.n === poison);
@@ -213,6 +217,19 @@ export class Handlers {
     return undefined;
   }
 
+  #wait(call: Call, { how, delay, takes }: Wait): Promise<void> {
+    return new Promise((_, reject) => {
+      this.#world.clock.answer(this.#member, takes, () => {
+        const isDeferral = how === 'defers' || how === 'defers once';
+        const thrown = isDeferral ? new DeferError(delay) : new Error('not yet');
+        if (!isDeferral) retryAfter(call, delay, how === 'is limited' ? { rateLimited: 'key' } : {});
+        this.#end(call, { ...SUCCESS, thrown });
+        this.#world.waits?.waits(call, delay, isDeferral);
+        reject(thrown);
+      });
+    });
+  }
+
   /** The call fails at its client's timeout, or when its signal aborts. */
   #timeOut(call: Call): Promise<void> {
     const { calls, clock, scenario } = this.#world;
@@ -270,6 +287,7 @@ export class Handlers {
     const [{ threshold }, { now }] = [this.#member, this.#world.clock];
     const hasSucceeded = result.thrown === null && result.reported.size === 0;
     this.#world.groups?.ended(call, hasSucceeded);
+    this.#world.waits?.ended(call, hasSucceeded);
     if (hasSucceeded) threshold.succeeded(call.began, now);
     else threshold.failed(groups.keys(), now);
     this.#inbox?.ended(call, result);

@@ -9,6 +9,7 @@ import { Draws } from '../draws.js';
 import { allowFor, exempt } from '../exemptions.js';
 import { GroupOracle } from '../groups/oracle.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
+import { WaitOracle } from '../waits/oracle.js';
 import { Destination, problemOfOutage } from './destination.js';
 import type { Call } from './handlers.js';
 import { Log, type Row } from './log.js';
@@ -49,6 +50,8 @@ export class World {
   readonly promises: Promises;
   /** Null without groups. */
   readonly groups: GroupOracle | null;
+  /** Null unless keys wait for minutes. */
+  readonly waits: WaitOracle | null;
   readonly offsets: OffsetStore;
   readonly letters: MemoryDeadLetters;
   readonly unfinishedLetters = new UnfinishedWork();
@@ -92,6 +95,7 @@ export class World {
       },
     );
     this.groups = scenario.grouping === undefined ? null : new GroupOracle(this, scenario.grouping);
+    this.waits = scenario.waits === undefined ? null : new WaitOracle(this);
     this.offsets = memoryOffsets({ storage: this.#storage });
     this.letters = new MemoryDeadLetters(() => this.clock.wall, {
       checkpoints: scenario.checkpoints === true,
