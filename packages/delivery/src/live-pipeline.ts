@@ -32,6 +32,7 @@ import type { GroupingLog } from './telemetry/grouping-log.js';
 import { Happenings } from './telemetry/happenings.js';
 import { defaultLogger, pipelineLogger } from './telemetry/logger.js';
 import type { PipelineState } from './telemetry/states.js';
+import { TransactionWatch } from './telemetry/transaction-watch.js';
 
 const STARTED_TWICE =
   'this pipeline was started twice in one process, and the first copy keeps delivering with its own code';
@@ -61,6 +62,7 @@ export class LivePipeline {
   readonly #recovery: Recovery;
   readonly #context: OperationsContext;
   readonly #log: GroupingLog;
+  readonly #transactions: TransactionWatch;
   readonly #lifecycle: Lifecycle;
   readonly #runner: Runner;
   readonly #state: StateRouter;
@@ -73,7 +75,8 @@ export class LivePipeline {
 
   constructor(configured: PipelineConfig, recovery: Recovery = NO_RECOVERY) {
     const { name, source, partitioned, deadLetters, parking } = configured;
-    const log = pipelineLogger(configured.log ?? defaultLogger(), configured.logKeys, name);
+    this.#transactions = new TransactionWatch(configured.log ?? defaultLogger());
+    const log = pipelineLogger(this.#transactions, configured.logKeys, name);
     configured.mistakes.log = log;
     const state = new StateRouter(configured, log);
     const config = { ...configured, offsets: state.offsets };
@@ -193,8 +196,12 @@ export class LivePipeline {
 
   details(): InstanceDetails {
     const storeHazard = this.#config.deadLetters?.hazard;
+    // Beside a session, it is a replay or a tail that waits.
+    const { current } = this.#transactions;
+    const waitsFor = current && !this.#runner.status().owned && current;
     return {
       ...this.#runner.details(),
+      ...(waitsFor && { waitsFor }),
       mistakes: this.#config.mistakes.list(),
       trends: this.#monitor.trends(performance.now()),
       ...(this.#state.isSqlStoreUnwritable && { sqlStoreUnwritable: true }),

@@ -98,4 +98,4 @@ export {
 } from './table/sql-outbox-reader.js';
 export { PageMeter } from './table/page-meter.js';
 export { commonSettings } from './options/source-settings.js';
-export { openTransaction } from './stream/open-transaction.js';
+export { openTransaction, TransactionWait, type AwaitedTransaction } from './stream/open-transaction.js';

@@ -1,7 +1,9 @@
 import { startMariadb, startReplica, withConnection } from '@strandline/servers';
 import { sourceKinds, TcpProxy, waitUntil } from '@strandline/test-kit';
+import type { Problem } from '@strandline/pipeline';
 import type { Pipeline } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
+import { healthOf } from '../../../packages/admin/src/health/verdict.js';
 import { lockName } from '../../../packages/mysql/src/connection/lock.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { Cluster, filler } from '../shared/postgres-cluster.js';
@@ -166,6 +168,35 @@ describe('the rows of a waiting key that other keys have overtaken', () => {
     await app.start();
     await expectWhole(app);
   });
+});
+
+test('a repair that waits for an open transaction names it and its backend, and the remedy ends the wait', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await init(app);
+  await app.deliver([1]);
+  await app.insert([2]);
+  await app.loseLog();
+  const other = await app.session();
+  await other.query('begin');
+  const [{ pid, xid } = {}] = await other.query(
+    'select pg_backend_pid() as pid, pg_current_xact_id()::xid::text as xid',
+  );
+  await using pipeline = await app.define();
+  const started = pipeline.start();
+
+  const name = `the repair waits for open transaction ${String(xid)} of backend ${String(pid)}`;
+  const { action } = await waitUntil('status names the transaction', async () => {
+    const { problemDetails } = JSON.parse((await app.command('status --json')).stdout) as {
+      problemDetails: Problem[];
+    };
+    return problemDetails.find(({ code, message }) => code === 'REPAIRING' && message.includes(name)) ?? null;
+  });
+  expect(healthOf(pipeline.status(), pipeline.details()).reasons.join()).toContain(name);
+
+  await app.sql(action.slice(action.indexOf('select ')));
+  await started;
+  await app.untilHandled(2);
+  expect(pipeline.details().waitsFor).toBeUndefined();
 });
 
 test('a gap before a new snapshot does not keep a later one from being repaired', async () => {

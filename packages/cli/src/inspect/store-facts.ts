@@ -43,6 +43,7 @@ export function storeFactsOf(
     parkedKeys,
     retained: retained === null ? undefined : `${bytesText(retained)} of it`,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
+    waitsFor: [...standbys, ...others].find(({ details }) => details?.waitsFor)?.details?.waitsFor,
     ...(report.former && { former: report.former }),
     failures: hasNoOwner ? failures : [],
     hasUnreadableOwner: owners.some(({ details }) => details === null),

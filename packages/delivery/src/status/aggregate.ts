@@ -81,7 +81,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     rates: mergeRates(known(all, 'rates')),
     storedEvents: sum(known(all, 'storedEvents')),
     oldest: largest(known(all, 'oldest'), 'age')[0] ?? null,
-    ...firstOf(all, ['holdsLog']),
+    ...firstOf(all, ['holdsLog', 'waitsFor']),
     turns: largest(known(all, 'turns').flat(), 'age'),
     failing: largest(known(all, 'failing').flat(), 'age'),
     retrying: sumOrNull(all.map(({ retrying }) => retrying ?? null)) ?? undefined,

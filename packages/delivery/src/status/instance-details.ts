@@ -239,6 +239,8 @@ const detailsSchema = z.object({
   /** See `PipelineStatus`. */
   repairing: z.boolean().default(false),
   compared: number.optional(),
+  /** The open transaction for which a start or a repair waits. */
+  waitsFor: z.object({ name: text, remedy: text }).optional(),
   repairs: number.default(0),
   lastRepair: z.object({ at: text, code: text, rows: number }).nullable().default(null),
   /** See `StartFromStatus`. */

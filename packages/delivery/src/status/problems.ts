@@ -12,6 +12,7 @@ import { groupProblems } from './group-problems.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import { startOrAbandon, type KeyFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
+import { awaitsTransaction, repairProblem } from './opening-problems.js';
 import {
   AWAITS_SOURCE,
   bySeverity,
@@ -57,6 +58,8 @@ export interface StoreFacts {
   readonly retained?: string | undefined;
   /** Null if there is an owner, or the reports cannot be read. */
   readonly noOwner: 'no offset' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
+  /** The open transaction for which a process that is not the owner yet waits. */
+  readonly waitsFor?: InstanceDetails['waitsFor'];
   /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
   readonly former?: Remedy & { readonly name: string; readonly hasCheckpoint: boolean };
   /** The offset was saved from another server, of which this one may be a physical copy. */
@@ -85,8 +88,6 @@ const PLACES = {
 
 /** Milliseconds. */
 const REPAIR_SHOWN_FOR = 86_400_000;
-
-const REPAIRING = 'the log has a gap, or the server has changed; comparing the outbox with the history';
 
 const NO_OWNER = {
   // It may never have run, or its offset may be lost.
@@ -182,7 +183,10 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
   yield* failures.map((failure, index) => failed(failure, index, refusal));
   const isTold = refusal && failures[0]?.causeCode === refusal.code;
   const follows = isTold ? (['FAILED'] as const) : [];
-  if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
+  const { waitsFor } = stores;
+  if (noOwner === 'repairing') yield repairProblem({ waitsFor });
+  else if (noOwner !== null && waitsFor !== undefined)
+    yield awaitsTransaction('NO_OWNER', 'the start', waitsFor);
   else if (noOwner === 'not reporting')
     yield problem(
       'OWNER_NOT_REPORTING',
@@ -257,11 +261,11 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
   const { state, owned, notOpened, offsetsReached } = facts;
   const { source, error } = details;
   if (details.repairing) {
-    const { compared = 0 } = details;
-    yield problem(
-      'REPAIRING',
-      compared === 0 ? REPAIRING : `${REPAIRING} (${String(compared)} rows and entries read)`,
-    );
+    yield repairProblem(details);
+    return;
+  }
+  if (details.waitsFor !== undefined && state !== 'standby') {
+    yield awaitsTransaction(state === 'running' ? 'REOPENING' : 'NOT_RUNNING', 'the start', details.waitsFor);
     return;
   }
   if (state !== 'running' && state !== 'standby') {

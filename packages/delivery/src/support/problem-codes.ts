@@ -65,8 +65,8 @@ export const PROBLEMS = {
   ],
   REPAIRING: [
     'critical',
-    'An automatic repair, or the check of a new server, is looking for missing rows.',
-    'Wait: delivery resumes when the missing rows are known',
+    'An automatic repair, or the check of a new server, is looking for missing rows. On Postgres it may wait for an open transaction, which the message and the action then name.',
+    advise`Wait: delivery resumes when the missing rows are known. If this lasts, run ${strandline('status')}`,
   ],
   SOURCE_UNREACHABLE: [
     'critical',

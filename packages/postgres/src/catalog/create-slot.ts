@@ -1,16 +1,17 @@
 import { randomUUID } from 'node:crypto';
-import { openTransaction } from '@strandline/source-kit';
+import { TransactionWait } from '@strandline/source-kit';
 import { invariant, type Logger } from '@strandline/core';
 import { codeOf, endClient, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { changeSetting } from '../config/advice.js';
+import { awaitedTransaction } from './awaited-transaction.js';
 import { readServer, replicationRemedy } from './server.js';
 import { readService } from './service.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { readBackendPid, withoutTimeout, type Connector } from '../connection/connection.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
 
-/** Milliseconds that slot creation may wait before a warning is logged. */
+/** Milliseconds that slot creation may wait before a warning is logged, and between looks at what it waits for. */
 const WARN_AFTER = 5_000;
 
 /** The statement with which an operator creates the slot. */
@@ -88,11 +89,15 @@ export async function createSlotOn(
     sql.query('select pg_terminate_backend($1)', [pid]).catch(() => undefined);
   };
   signal.addEventListener('abort', abort, { once: true });
-  const warning = setTimeout(() => {
-    log.warn(
-      { slot: name, ...openTransaction('pg_stat_activity') },
-      'waiting for open transactions to end before the slot can be created (see backend_xid in pg_stat_activity)',
-    );
+  const wait = new TransactionWait(
+    log,
+    { slot: name },
+    'waiting for open transactions to end before the slot can be created',
+  );
+  const looks = setInterval(() => {
+    void awaitedTransaction(sql, { waiter: pid }).then((awaited) => {
+      wait.report(awaited);
+    });
   }, WARN_AFTER);
   try {
     signal.throwIfAborted();
@@ -105,7 +110,8 @@ export async function createSlotOn(
   } catch (cause) {
     throw await slotCreationError(sql, name, cause);
   } finally {
-    clearTimeout(warning);
+    clearInterval(looks);
+    wait.end();
     signal.removeEventListener('abort', abort);
   }
 }

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openTransaction } from '@strandline/source-kit';
+import { TransactionWait } from '@strandline/source-kit';
 import type { Logger } from '@strandline/core';
 import { codeOf, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
+import { awaitedTransaction } from '../catalog/awaited-transaction.js';
 import type { TableFacts } from '../catalog/table.js';
 import { flushedEnd } from '../catalog/wal.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -93,16 +94,21 @@ export async function waitForWriters(
     );
     return rows.map(({ xid }) => xid);
   };
-  let open = await writers();
-  for (let round = 0; open.length > 0; round += 1) {
-    if (round === 10)
-      log.warn(
-        { xids: open, ...openTransaction('pg_stat_activity') },
-        'the publication changed: delivery waits for open outbox transactions',
-      );
-    await sleep(POLL_INTERVAL, undefined, { signal: audit.signal });
-    const still = new Set(await writers());
-    open = open.filter((xid) => still.has(xid));
+  const wait = new TransactionWait(
+    log,
+    {},
+    'the publication changed: delivery waits for open outbox transactions',
+  );
+  try {
+    let open = await writers();
+    for (let round = 1; open[0] !== undefined; round += 1) {
+      if (round % 10 === 0) wait.report(await awaitedTransaction(sql, { xid: open[0] }));
+      await sleep(POLL_INTERVAL, undefined, { signal: audit.signal });
+      const still = new Set(await writers());
+      open = open.filter((xid) => still.has(xid));
+    }
+  } finally {
+    wait.end();
   }
 }
 

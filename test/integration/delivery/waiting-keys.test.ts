@@ -1,0 +1,62 @@
+import { sourceKinds, waitUntil } from '@strandline/test-kit';
+import { afterAll, describe, expect, test } from 'vitest';
+import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
+import { VerifyProject } from '../shared/verify-project.js';
+
+const servers = new OwnMysqlServers();
+afterAll(() => servers[Symbol.asyncDispose]());
+
+// The other kinds of wait are in the simulation `waits`, whose clock is manual.
+describe.concurrent.each(sourceKinds)('on %s', (kind) => {
+  test('held keys release the log, and can still be skipped, parked and released after a restart', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    const first = await app.start();
+    const keys = ['released', 'skipped', 'parked'];
+    for (const [n, key] of keys.entries()) {
+      await first.control.hold(key);
+      await app.insert([10 * n + 1, 10 * n + 2], key);
+    }
+    await app.insert([100], 'flows');
+    await app.untilHandled(100);
+    const { position } = first.details().oldest ?? expect.fail('No event waits.');
+
+    await waitUntil('the keys have overflowed', () => first.status().heldReleased === 3, {
+      deadlineMs: 120_000,
+    });
+    await waitUntil('the offset has passed them', async () => {
+      const offset = await first.offsets.load(first.name);
+      return offset?.completed.length === 0 && first.status().unsettled === 0;
+    });
+    if (app.isPostgres)
+      await waitUntil('the slot has passed them', async () => {
+        const slots = await app.sql(
+          `select from pg_replication_slots where database = current_database()
+           and confirmed_flush_lsn > '${/[0-9A-F]+\/[0-9A-F]+/.exec(position)?.[0] ?? ''}'`,
+        );
+        return slots.length === 1;
+      });
+    const report = JSON.parse((await app.command('status --json')).stdout) as unknown;
+    expect(report).toMatchObject({
+      parkedKeys: 0,
+      lag: { events: 0 },
+      problemDetails: [{ code: 'KEYS_HELD' }],
+    });
+
+    expect(await first.control.skip('skipped')).toMatchObject({ outcome: 'done' });
+    expect(await first.control.park('parked')).toMatchObject({ outcome: 'done' });
+    await app.stop();
+    const second = await app.start();
+    await app.insert([101], 'flows');
+    await app.untilHandled(101);
+    expect(keys.flatMap((key) => app.handled(key))).toEqual([]);
+
+    for (const key of keys) await second.control.release(key);
+    await app.untilHandled(2, 12);
+    expect((await app.command('status')).stdout).toContain('An operator parked it');
+    expect(keys.map((key) => app.handled(key))).toEqual([['1', '2'], ['12'], []]);
+    await app.command('retry-all');
+    await app.untilHandled(22);
+    expect(app.handled('parked')).toEqual(['21', '22']);
+  }, 240_000);
+});
