@@ -7,7 +7,7 @@ const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
 
 // The other kinds of wait are in the simulation `waits`, whose clock is manual.
-describe.concurrent.each(sourceKinds)('on %s', (kind) => {
+describe.each(sourceKinds)('on %s', (kind) => {
   test('held keys release the log, and can still be skipped, parked and released after a restart', async () => {
     await using app = await VerifyProject.create(kind, servers);
     await app.init();
@@ -36,11 +36,14 @@ describe.concurrent.each(sourceKinds)('on %s', (kind) => {
         );
         return slots.length === 1;
       });
-    const report = JSON.parse((await app.command('status --json')).stdout) as unknown;
+    const report = await waitUntil('the owner has reported that', async () => {
+      const { stdout } = await app.command('status --json');
+      return (
+        /"heldReleased": ?3/.test(stdout) && /"unsettled": ?0/.test(stdout) && (JSON.parse(stdout) as object)
+      );
+    });
     expect(report).toMatchObject({
-      parkedKeys: 0,
-      lag: { events: 0 },
-      problemDetails: [{ code: 'KEYS_HELD' }],
+      pipelines: [{ parkedKeys: 0, lag: { events: 0 }, problemDetails: [{ code: 'KEYS_HELD' }] }],
     });
 
     expect(await first.control.skip('skipped')).toMatchObject({ outcome: 'done' });

@@ -176,7 +176,7 @@ test('a repair that waits for an open transaction names it and its backend, and 
   await app.deliver([1]);
   await app.insert([2]);
   await app.loseLog();
-  const other = await app.session();
+  await using other = await app.session();
   await other.query('begin');
   const [{ pid, xid } = {}] = await other.query(
     'select pg_backend_pid() as pid, pg_current_xact_id()::xid::text as xid',
@@ -186,10 +186,9 @@ test('a repair that waits for an open transaction names it and its backend, and 
 
   const name = `the repair waits for open transaction ${String(xid)} of backend ${String(pid)}`;
   const { action } = await waitUntil('status names the transaction', async () => {
-    const { problemDetails } = JSON.parse((await app.command('status --json')).stdout) as {
-      problemDetails: Problem[];
-    };
-    return problemDetails.find(({ code, message }) => code === 'REPAIRING' && message.includes(name)) ?? null;
+    const { stdout } = await app.command('status --json');
+    const [report] = (JSON.parse(stdout) as { pipelines: { problemDetails: Problem[] }[] }).pipelines;
+    return report?.problemDetails.find(({ code, message }) => code === 'REPAIRING' && message.includes(name));
   });
   expect(healthOf(pipeline.status(), pipeline.details()).reasons.join()).toContain(name);
 
