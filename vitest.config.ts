@@ -62,7 +62,7 @@ const promises = [
 ].map((name) => `test/integration/promises/${name}.test.ts`);
 
 const longSimulations =
-  'test/simulation/test/{bursts,environments,exemptions,moves,mutants,projections,recovery}.test.ts';
+  'test/simulation/test/{bursts,environments,exemptions,moves,mutants,projections,recovery,waits}.test.ts';
 
 /** Transforming the sources takes ten seconds, which each project of each run would spend again. The key is a file's content. */
 const experimental = { fsModuleCache: true, fsModuleCachePath: file('.cache/modules') };

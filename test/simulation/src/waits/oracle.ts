@@ -95,20 +95,14 @@ export class WaitOracle {
       scenario.faults.some(
         (fault) => fault.kind === 'hold' && fault.key === key && fault.at === 0 && clock.now < fault.lasts,
       ) && !scenario.faults.some((fault) => 'key' in fault && fault.key === key && fault.at > 0);
-    const { unsettled, storedEvents = 0, oldestCommit } = owner.pipeline.status();
+    const { owned, unsettled, storedEvents = 0, oldestCommit } = owner.pipeline.status();
+    // It has claimed the offset, and has then failed to open a store. Such a process reports no lag.
+    if (!owned) return;
     if (unsettled + storedEvents < pending.length || (pending.length > 0 && oldestCommit === null))
       promises.broken ??= `the lag leaves out dead letters: ${String(storedEvents)} of ${String(pending.length)}`;
-    if (
-      storedEvents > 0 &&
-      scenario.keys.every((key) => isHealthy(key) || isHeld(key)) &&
-      !this.#hasHadOutage()
-    )
+    const stored = log.rows.filter((row) => promises.stateOf(row).letter !== 'none');
+    if (storedEvents > 0 && stored.every(({ event }) => isHeld(event.key)))
       promises.broken ??= `the lag counts a held key: ${String(storedEvents)} events`;
-  }
-
-  #hasHadOutage(): boolean {
-    const { scenario, clock } = this.#world;
-    return scenario.faults.some(({ kind, at }) => kind === 'outage' && at <= clock.now);
   }
 
   /** A hold, a retry or a park ends a backoff. */

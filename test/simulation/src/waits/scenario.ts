@@ -35,6 +35,8 @@ export function waitScenarioOf(seed: number): Scenario {
   ];
   const waits = drawn.map((wait, n) => [`waits-${String(n)}`, wait] as const);
   const keys = waits.map(([key]) => key);
+  // An outage of three keys does not open the circuit breaker.
+  const healthy = random.pick([3, 14]);
   const commits: PlannedCommit[] = [
     ...keys.map((key) => ({
       at: random.between(2_000, 4_000),
@@ -43,7 +45,7 @@ export function waitScenarioOf(seed: number): Scenario {
     ...Array.from({ length: 4 }, () => ({ at: random.between(4_000, SPAN), keys: [random.pick(keys)] })),
     ...Array.from({ length: SPAN / HEALTHY_EVERY }, (_, n) => ({
       at: n * HEALTHY_EVERY,
-      keys: [`ok-${String(n % 14)}`],
+      keys: [`ok-${String(n % healthy)}`],
     })),
   ];
   const holds = waits.flatMap(([key, wait]): PlannedFault[] =>
