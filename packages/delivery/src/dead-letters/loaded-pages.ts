@@ -119,6 +119,8 @@ export class LoadedPages {
     if (suspect === 0) this.#parts.crashes.watch(strand);
     if (mayBeOutage && stored.head?.group === undefined) this.#inheritTimeout(strand, letters[0]);
     stored.attempts = null;
+    // An operator may have put skipped ones back.
+    stored.letters = Math.max(stored.letters, read.length);
     stored.noteHead(strand.head.event, executor.groups);
     const includesStored = isResumed && attempts.includesStored;
     const loadedAt = performance.now();

@@ -63,7 +63,9 @@ export class ReleasedKeys {
   release(key: string): void {
     // New events queue behind the dead letters. Live ones come first, however long they take.
     this.#context.executor.parked.divert(key);
-    this.recheck(this.#parts.keys.set(key, RELEASED));
+    const stored = this.#parts.keys.set(key, RELEASED);
+    stored.letters = Math.max(1, stored.letters);
+    this.recheck(stored);
   }
 
   /** Queues a released key if it may start. */

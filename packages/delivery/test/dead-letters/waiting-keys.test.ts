@@ -71,7 +71,7 @@ class Shop {
         this.handled.push(...events.map(({ id }) => id));
       },
       ...options,
-    } as PipelineOptions);
+    });
     await advanceUntil(this.pipeline.start());
   }
 
@@ -361,11 +361,22 @@ describe('the lag', () => {
     expect(lagOf(shop)).toEqual([2, expect.closeTo(36, -0.5)]);
   });
 
+  it('counts the skipped events that an operator has put back', async () => {
+    const shop = await Shop.start({ onFailure: 'skip', retry: { attempts: 1 }, breaker: false });
+    shop.behave = fail;
+    shop.put('slow', 'slow', 'slow');
+    await shop.flow(10);
+    shop.behave = () => sleep(4_000);
+    await advanceUntil(shop.pipeline.deadLetters?.retry({ state: 'skipped' }) ?? Promise.resolve([]));
+    await pass(2_000);
+    expect(lagOf(shop)).toEqual([3, 12]);
+  });
+
   it('leaves out a parked key, also during its scheduled retries', async () => {
     const shop = await Shop.start({
       retry: { attempts: 2 },
       parking: { schedule: { initialDelay: 3_000, maxDelay: 3_000 } },
-    } as never);
+    });
     const seen: number[] = [];
     shop.behave = () => {
       seen.push(shop.pipeline.status().storedEvents ?? NaN);
