@@ -7,6 +7,7 @@ import type { IdListStore } from './id-lists.js';
 import type { DeadLetterOutcome, DeadLetterOverview } from './letter-overview.js';
 import type { KeyMappingStore } from './key-mapping.js';
 import type { StateStore } from './state-store.js';
+import type { StrandlineError } from './errors.js';
 import type { Hazard } from './source.js';
 
 /** The stored part of a handler's error. It contains no payload. */
@@ -177,6 +178,8 @@ export interface DeadLetterStore {
   readonly name: string;
   /** As in `SourceStatus`. */
   readonly hazard?: Hazard | undefined;
+  /** As in `Source`. */
+  refusedLogin?(): StrandlineError | null;
   /**
    * Claims the table for this epoch. Returns the keys with waiting dead letters, and the crash record. A key
    * without waiting dead letters is no longer parked, whatever its state was.

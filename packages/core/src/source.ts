@@ -14,6 +14,7 @@ import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
 import type { ReadOptions } from './undeliverable.js';
 import type { UrlDatabase } from './url-database.js';
+import type { StrandlineError } from './errors.js';
 import type { Remedy } from './remedy/remedy.js';
 
 /** The argument of `Source.open`. */
@@ -141,6 +142,8 @@ export interface Source {
    * the source once more for that, without a new epoch. Ask after `open` was called.
    */
   needsFinalRelease?(): Promise<boolean>;
+  /** The error with which the server keeps refusing new connections while the open ones work, or null. It asks no server. */
+  refusedLogin?(): StrandlineError | null;
   /** Whether a start without an offset would deliver the existing rows again, although the pipeline has run before. */
   repeatsSnapshot?(request: Pick<OpenRequest, 'pipeline' | 'signal' | 'log'>): Promise<boolean>;
   /**

@@ -136,6 +136,7 @@ export { NO_DETAILS } from './status/observer.js';
 export type { Problem, ProblemCode, Severity } from './support/problem-codes.js';
 export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
 export { type PauseKind, type PrunePause, type PruneState, type PruneStatus } from './status/prune-status.js';
+export { besideActions } from './status/one-advice.js';
 export { rootCausesOf, type RootCause } from './status/root-causes.js';
 export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';

@@ -15,6 +15,7 @@ import { closeHandlers } from './engine/handlers.js';
 import { StateRouter } from './state/state-router.js';
 import { Lifecycle } from './runners/lifecycle.js';
 import { LogRunner } from './runners/log-runner.js';
+import { LoginWatch } from './runners/login-watch.js';
 import { PartitionedRunner } from './runners/partitioned-runner.js';
 import { NO_RECOVERY, type Recovery } from './runners/recovery.js';
 import type { Runner } from './runners/runner.js';
@@ -69,6 +70,7 @@ export class LivePipeline {
   readonly #keys: KeyOperations;
   readonly #retryAll: RetryAll;
   readonly #reporter: InstanceReporter;
+  readonly #logins: LoginWatch;
   readonly #handled = new HandledEvents();
   readonly #monitor = new TrendMonitor();
   #reconnectsSeen = 0;
@@ -111,6 +113,7 @@ export class LivePipeline {
     this.control = new ControlOperations(context, (replay) => recovery.unpin(config, replay));
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#retryAll = new RetryAll(context, this.deadLetters);
+    this.#logins = new LoginWatch(config, log);
     this.#reporter = new InstanceReporter({
       register: offsets.instances,
       meanwhile: state.sqlInstances,
@@ -119,6 +122,7 @@ export class LivePipeline {
       snapshot: this.#report,
       tick: () => {
         this.#monitor.sample(this.status(), performance.now());
+        this.#logins.sample();
       },
     });
   }
@@ -199,6 +203,7 @@ export class LivePipeline {
     // Beside a session, it is a replay or a tail that waits.
     const { current } = this.#transactions;
     const waitsFor = current && !this.#runner.status().owned && current;
+    const loginRefused = this.#logins.refusal;
     return {
       ...this.#runner.details(),
       ...(waitsFor && { waitsFor }),
@@ -206,6 +211,7 @@ export class LivePipeline {
       trends: this.#monitor.trends(performance.now()),
       ...(this.#state.isSqlStoreUnwritable && { sqlStoreUnwritable: true }),
       ...(storeHazard && { storeHazard }),
+      ...(loginRefused && { loginRefused }),
     };
   }
 

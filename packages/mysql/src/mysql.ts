@@ -4,6 +4,7 @@ import {
   type Source,
   type SourceDatabase,
   type SourceDefaults,
+  type StrandlineError,
   type UrlDatabase,
 } from '@strandline/core';
 import {
@@ -24,6 +25,7 @@ import {
   type MysqlConfig,
   type MysqlSourceOptions,
 } from './config/config.js';
+import { connectError } from './connection/connect-errors.js';
 import type { MysqlSource } from './source.js';
 
 /**
@@ -71,8 +73,12 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
   };
   const fold = (config.outbox ?? config.outboxes[0])?.foldKeys === true ? foldKey : undefined;
   const keyMapping = anyKeyMapping(tableKeyMappings(config, fold));
+  const refusedLogin = (): StrandlineError | null => {
+    const { refusal } = config.connection.connections;
+    return refusal === null ? null : connectError(refusal, config.connection.address);
+  };
   return Object.assign(
-    { ...sourceOnDemand('mysql', load), urlDatabase, keyMapping },
+    { ...sourceOnDemand('mysql', load), urlDatabase, keyMapping, refusedLogin },
     { [SOURCE_DATABASE]: database },
   );
 }

@@ -18,6 +18,7 @@ export {
   QUESTIONS,
   readInstanceDetails,
   REPLAY_PROCESS,
+  besideActions,
   rootCausesOf,
   shortKey,
   summariesOf,

@@ -4,6 +4,7 @@ import {
   type Source,
   type SourceDatabase,
   type SourceDefaults,
+  type StrandlineError,
 } from '@strandline/core';
 import { anyKeyMapping, commonSettings, sourceOnDemand, tableKeyMappings } from '@strandline/source-kit';
 import { OWN_SCHEMA } from '@strandline/sql';
@@ -15,6 +16,7 @@ import {
   type PostgresConfig,
   type PostgresOptions,
 } from './config/config.js';
+import { connectError } from './connection/connect-errors.js';
 import type { PostgresSource } from './source.js';
 
 /**
@@ -63,7 +65,11 @@ function sourceOf(
         'now',
       ),
   };
-  const source = { ...sourceOnDemand('postgres', load), keyMapping: keyMappingOf(config) };
+  const refusedLogin = (): StrandlineError | null => {
+    const { refusal } = connection.connections;
+    return refusal === null ? null : connectError(refusal, connection.address);
+  };
+  const source = { ...sourceOnDemand('postgres', load), keyMapping: keyMappingOf(config), refusedLogin };
   return Object.assign(source, { [SOURCE_DATABASE]: database });
 }
 

@@ -13,6 +13,8 @@ const sleep = (milliseconds: number) => new Promise((resolve) => setTimeout(reso
 /** It leads to a primary in upper case, a replica in lower case, or nothing. */
 class Address {
   leadsTo: string | null = 'A';
+  /** A login that fails was refused by the server. */
+  answers = true;
   loginTime = 0;
   probes = 0;
   readonly sessions: Session[] = [];
@@ -20,6 +22,7 @@ class Address {
   readonly connections = new Connections(
     () => 'db',
     () => ((this.probes += 1), this.#logIn()),
+    () => this.answers,
   );
   readonly pool;
 
@@ -282,4 +285,39 @@ test('endpoints share their connections only if address, credentials and setting
   const first = create();
   // Only the last two are not known to be equal.
   expect([new Set(first).size, new Set([...first, ...create()]).size]).toEqual([17, 19]);
+});
+
+describe('a refusal of new logins', () => {
+  async function refusing(answers = true) {
+    const db = Object.assign(new Address(), { answers });
+    await db.open();
+    db.leadsTo = null;
+    return db;
+  }
+
+  test('is known from the second check on, without further logins, until one succeeds', async () => {
+    const db = await refusing();
+    await after(5_000);
+    expect(db.connections.refusal).toBeNull();
+    await after(5_000);
+    expect([db.connections.refusal, db.probes]).toEqual([new Error('refused'), 2]);
+    db.leadsTo = 'A';
+    await after(5_000);
+    expect(db.connections.refusal).toBeNull();
+  });
+
+  test('is forgotten with the last session, because the checks end there', async () => {
+    const db = await refusing();
+    await after(10_000);
+    await db.sessions[0]?.end();
+    await vi.waitFor(() => {
+      expect(db.connections.refusal).toBeNull();
+    });
+  });
+
+  test('is not inferred from a server that does not answer', async () => {
+    const db = await refusing(false);
+    await after(20_000);
+    expect(db.connections.refusal).toBeNull();
+  });
 });

@@ -1,5 +1,6 @@
 import { pasteable, remedyOf, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
 import {
+  besideActions,
   commandsFor,
   detailsOf,
   KeyExplainer,
@@ -126,24 +127,25 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     fault: opening?.fault,
     offsetsReached: true,
   } as const;
-  const problemDetails = problemsOf({
+  const found = problemsOf({
     ...process,
     name: pipeline,
     details,
+    standbyRefused: instances.standbys.find((one) => one.details?.loginRefused)?.details?.loginRefused,
     stores: {
       ...storeFactsOf(rest, log?.isOwned === true, failuresOf(instances.others, snapshot)),
       otherServer: snapshot.otherServer,
       refusal: snapshot.refusal,
     },
   });
+  const isStopped = found.some(({ code }) => code === 'NO_OWNER');
+  const sources = { details, isStopped, controls, stored: snapshot.stored ?? null, now: at };
+  const waits = new KeyExplainer(sources, commandsFor(pipeline)).stuck();
+  const stuckKeys = besideActions(waits, found).map((one) => ({ ...one, key: shortKey(one.key) }));
+  const problemDetails = besideActions(found, waits);
   const problems = problemDetails
     .filter(({ severity }) => severity !== 'info')
     .map(({ message, action }) => `${message.replace(/\.$/, '')}. ${action}`);
-  const isStopped = problemDetails.some(({ code }) => code === 'NO_OWNER');
-  const sources = { details, isStopped, controls, stored: snapshot.stored ?? null, now: at };
-  const stuckKeys = new KeyExplainer(sources, commandsFor(pipeline))
-    .stuck()
-    .map((one) => ({ ...one, key: shortKey(one.key) }));
   return { ...rest, stuckKeys, problemDetails, problems };
 }
 

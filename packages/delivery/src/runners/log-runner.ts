@@ -28,6 +28,7 @@ import { errorFields } from '../support/error-fields.js';
 import { errorWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
+import { firstCause } from './first-cause.js';
 import type { Lifecycle } from './lifecycle.js';
 import { claimStore, type Ownership } from './ownership.js';
 import type { RunnerRecovery } from './recovery.js';
@@ -139,7 +140,7 @@ export class LogRunner implements Runner {
    * wrong. It waits only for a database that is blocked.
    */
   async #acquireWithRetries(): Promise<Acquired | null> {
-    const { lifecycle, parent, log } = this.#options;
+    const { config, lifecycle, parent, log } = this.#options;
     for (let attempt = 0; ; attempt += 1) {
       const ended = new AbortController();
       this.#attempt = ended.signal;
@@ -150,9 +151,10 @@ export class LogRunner implements Runner {
         if (lifecycle.signal.aborted) return null;
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
         if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
-        this.#notOpened = error;
+        const request = { pipeline: config.name, signal: lifecycle.signal, log };
+        this.#notOpened = await firstCause(error, this.#notOpened, config.source, request);
         const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
-        log.warn({ ...errorWarning(error), delay }, 'cannot open the pipeline; retrying');
+        log.warn({ ...errorWarning(this.#notOpened), delay }, 'cannot open the pipeline; retrying');
         await pause(delay, lifecycle.signal);
       } finally {
         ended.abort();

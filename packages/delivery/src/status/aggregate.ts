@@ -90,7 +90,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     hot: largest(known(all, 'hot').flat(), 'events'),
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, LISTED_KEYS),
     fullKeys: all.flatMap(({ fullKeys }) => fullKeys).slice(0, LISTED_KEYS),
-    ...firstOf(all, ['sqlStoreUnwritable', 'storeHazard', 'inboxUnavailable']),
+    ...firstOf(all, ['sqlStoreUnwritable', 'storeHazard', 'loginRefused', 'inboxUnavailable']),
     partial: all.some(({ partial }) => partial),
     ...recoveryFields(all),
     prune: known(all, 'prune')[0] ?? null,

@@ -105,6 +105,10 @@ const detailsSchema = z.object({
   sqlStoreUnwritable: z.literal(true).optional(),
   /** See `DeadLetterStore.hazard`. */
   storeHazard: hazardSchema.optional(),
+  /** The source or the SQL store refuses new connections, with this error. */
+  loginRefused: z
+    .object({ causeCode: text, remedy: text, commands: commandsSchema.exactOptional() })
+    .optional(),
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),
   /** No call has had another outcome since the destination asked all keys to wait. */

@@ -234,7 +234,8 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
       ? ['if the outage ends before its retries run out', FIX_IN_TIME]
       : ['when the outage ends', NO_ACTION_HERE];
   if (outage !== undefined) {
-    const action = outage.code === 'INBOX_UNAVAILABLE' ? `${meanwhile}. ${RESTART_FOR_PASSWORD}` : meanwhile;
+    const forInbox = `${facts.isLimited === true ? FIX_IN_TIME : 'Wait'}. ${RESTART_FOR_PASSWORD}`;
+    const action = outage.code === 'INBOX_UNAVAILABLE' ? forInbox : meanwhile;
     return answer('waiting', OUTAGES[outage.code], ends, action, outage.error);
   }
   if (facts.awaitsBroker === true)

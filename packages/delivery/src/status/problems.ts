@@ -1,5 +1,6 @@
 import {
   advise,
+  isServerAway,
   pasteable,
   strandline,
   type Hazard,
@@ -13,6 +14,7 @@ import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import { startOrAbandon, type KeyFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
 import { awaitsTransaction, repairProblem } from './opening-problems.js';
+import { besideActions, withAdviceOf } from './one-advice.js';
 import {
   AWAITS_SOURCE,
   bySeverity,
@@ -35,6 +37,8 @@ interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpen
   readonly fault?: InstanceDetails['fault'];
   /** The report of this process or, with `stores`, of the owners; null if there is none. */
   readonly details: InstanceDetails | null;
+  /** With `stores`: the refusal that a standby reports. */
+  readonly standbyRefused?: InstanceDetails['loginRefused'];
   readonly stores?: StoreFacts;
 }
 
@@ -116,17 +120,19 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
           details,
           keys.some(({ severity }) => severity !== 'info'),
         )),
+    ...refusedLogin(facts),
     ...keys,
     ...(details?.startFrom?.caughtUp === false && (stores !== undefined || facts.state !== 'standby')
       ? [catchingUp(details.startFrom)]
       : []),
     ...(details === null ? [] : notices(details)),
   ];
-  return problems.sort(bySeverity).map((one) => {
+  const linked = problems.sort(bySeverity).map((one) => {
     const { follows: _, ...fields } = one;
     const root = rootOf(one, problems);
-    return pasteable({ ...fields, ...(root !== one && { causedBy: root.code }) }, facts.name);
+    return root === one ? fields : withAdviceOf(root, { ...fields, causedBy: root.code });
   });
+  return besideActions(linked).map((one) => pasteable(one, facts.name));
 }
 
 function rootOf(one: Found, all: readonly Found[]): Found {
@@ -322,20 +328,32 @@ function cannotOpen(code: string | null, fault: InstanceDetails['fault']): Probl
   if (code === null) return [];
   const advice = {
     ...adviceFor(fault ?? { causeCode: code }),
-    ...(code.endsWith('_UNREACHABLE') && { action: AWAITS_SOURCE }),
+    ...(isServerAway(code, fault?.remedy) && { action: AWAITS_SOURCE }),
   };
   return [problem('REOPENING', `the pipeline failed to open (${code}); retrying`, advice)];
 }
 
 /** A server that answers is not called unreachable. */
 function reconnecting(code: string | undefined, remedy: Remedy | undefined): Problem {
-  if (code === undefined || code.endsWith('_UNREACHABLE'))
+  if (code === undefined || isServerAway(code, remedy?.remedy))
     return problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting', { causeCode: code });
   const why = code.endsWith('_AUTHENTICATION') ? 'refuses the login' : 'cannot be read';
   return problem('SOURCE_UNREACHABLE', `the source ${why} (${code}); reconnecting`, {
     action: remedy ?? 'Check its server, the network and the credentials',
     causeCode: code,
   });
+}
+
+function refusedLogin({ state, details, standbyRefused }: ProblemFacts): Problem[] {
+  const own = details?.loginRefused;
+  const refusal = own ?? standbyRefused;
+  if (refusal === undefined) return [];
+  const effects = [
+    own !== undefined && state !== 'standby' && 'the owner could not reconnect',
+    (standbyRefused !== undefined || state === 'standby') && 'a standby cannot take over',
+  ].filter(Boolean);
+  const message = `the database refuses new connections (${refusal.causeCode}): ${effects.join(', and ')}`;
+  return [problem('LOGIN_REFUSED', message, adviceFor(refusal))];
 }
 
 /** @param areKeysBlocked some keys cannot be delivered, which explains a backlog behind them */

@@ -2,8 +2,8 @@ import type { ShortError } from '@strandline/core';
 import { errorText } from './error-text.js';
 import type { InstanceDetails } from './instance-details.js';
 import {
-  AWAITS_OUTAGE,
   bySeverity,
+  RESUMES_AFTER_OUTAGE,
   SQL_STORE,
   type Problem,
   type ProblemCode,
@@ -38,7 +38,7 @@ export function rootCausesOf(problems: readonly Problem[], details: InstanceDeta
       const errors = details === null ? [] : errorsBehind(problem.code, details);
       const query = consequences.find(({ code }) => code === 'QUERY_FAILED');
       const codes = consequences.map(({ code }) => code);
-      const isOutage = OUTAGES.includes(problem.code) || problem.action.startsWith(AWAITS_OUTAGE);
+      const isOutage = OUTAGES.includes(problem.code) || problem.action.endsWith(RESUMES_AFTER_OUTAGE);
       return {
         ...(isOutage ? problem : withRemedyOf(query, problem)),
         message: `${problem.message}${otherServers(codes)}`,

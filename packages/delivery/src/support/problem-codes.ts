@@ -33,15 +33,14 @@ export const NO_ACTION_HERE = 'No action needed here';
 export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
 /** An inbox's pool is the application's, and never reads its credentials again. */
 export const RESTART_FOR_PASSWORD = 'If its pool has an old password, restart the process';
-export const AWAITS_OUTAGE = `${NO_ACTION_HERE}: delivery resumes by itself when the outage ends`;
+export const RESUMES_AFTER_OUTAGE = 'delivery resumes by itself when the outage ends';
+/** For a source that does not answer, as opposed to one that refuses. */
+export const AWAITS_SOURCE = `${NO_ACTION_HERE}: ${RESUMES_AFTER_OUTAGE}`;
 
-const NO_ACTION = 'No action needed';
+export const NO_ACTION = 'No action needed';
 const DOCTOR = strandline('doctor');
 const KEYS_LIST = strandline('keys', 'list');
 const RETRY_ALL = advise`Fix the cause. For keys that do not resume by themselves, run ${strandline('retry-all')}`;
-
-/** For a source that does not answer, as opposed to one that refuses. */
-export const AWAITS_SOURCE = advise`${AWAITS_OUTAGE}. If every server is up, run ${DOCTOR}`;
 
 /**
  * Each code's highest severity, its condition in Markdown, and its usual action. docs/reference/problems.md is generated
@@ -138,15 +137,20 @@ export const PROBLEMS = {
     'Events arrive through a pooler or a replica that reorders commits, or the address of the source or the SQL store is balanced over several servers.',
     advise`Run ${DOCTOR}`,
   ],
+  LOGIN_REFUSED: [
+    'warning',
+    "The source or the SQL store refuses new connections, as after a change of password or at a connection limit. The open ones still work, but the owner could not reconnect, and a standby cannot take over. The action is the error's remedy.",
+    advise`Run ${DOCTOR}`,
+  ],
   INBOX_UNAVAILABLE: [
     'warning',
     "An outage: an inbox's database is read-only, is unreachable or refuses the login, or a transaction that the inbox has given up is still open there.",
-    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary, and any statement that it has given up has ended. ${RESTART_FOR_PASSWORD}`,
+    `Delivery resumes by itself when the inbox can log in to a writable primary, and any statement that it has given up has ended. ${RESTART_FOR_PASSWORD}`,
   ],
   GROUPS_FAILING: [
     'warning',
     'An outage of some groups: the circuit breaker of each is open, or its calls time out. The other groups continue. A tenant that has left can be [removed](../guides/groups.md#remove-a-tenant).',
-    `${NO_ACTION_HERE}: each group resumes by itself once its cause is fixed. If one has left for good, discard its dead letters by group`,
+    'Each group resumes by itself once its cause is fixed. If one has left for good, discard its dead letters by group',
   ],
   GROUPS_STARVING: [
     'warning',
@@ -211,7 +215,7 @@ export const PROBLEMS = {
     'A handler seems not to have done its work, a change to a payload is not sent, a filter or route drops a type that it was meant to match, or `groups.by` finds no group. The message has the [code](errors.md#handlers).',
     'Correct it. If events were settled without their work, rebuild their keys, or replay them to an idempotent handler',
   ],
-  READING_PAUSED: ['info', 'Backpressure has paused reading.', 'Reading resumes by itself'],
+  READING_PAUSED: ['info', 'Backpressure has paused reading.', `${NO_ACTION}: reading resumes by itself`],
   BREAKER_RECOVERING: ['info', 'Delivery is ramping up after an outage.', NO_ACTION],
   THROTTLED: [
     'info',
@@ -237,7 +241,7 @@ const OUTAGE: readonly ProblemCode[] = [...FAILURES, 'NOTHING_SUCCEEDS', 'BREAKE
 /** The owner reports one of these, never both. */
 export const SQL_STORE: readonly ProblemCode[] = ['DEAD_LETTERS_UNREACHABLE', 'SQL_STORE_UNWRITABLE'];
 /** The SQL store and the inboxes are usually in the source's database. */
-const DATABASE: readonly ProblemCode[] = [...BACKLOG, ...SQL_STORE, 'INBOX_UNAVAILABLE'];
+const DATABASE: readonly ProblemCode[] = [...BACKLOG, ...SQL_STORE, 'LOGIN_REFUSED', 'INBOX_UNAVAILABLE'];
 
 /** The problems that follow from another one. If several causes are present, the first one here takes them. */
 export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode[]])[] = [

@@ -38,6 +38,7 @@ const EXAMPLES: Required<Pick<InstanceDetails, Exclude<OptionalField<InstanceDet
   ...RECOVERY,
   source: TROUBLED,
   storeHazard: HAZARD,
+  loginRefused: { causeCode: 'PG_AUTHENTICATION', remedy: 'Check the password.' },
   fault: {
     code: 'PG_SLOT_MISSING',
     causeCode: 'PG_SLOT_MISSING',

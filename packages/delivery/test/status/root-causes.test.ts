@@ -1,7 +1,9 @@
+import { remedyOf } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { NO_TRENDS, type InstanceDetails } from '../../src/status/instance-details.js';
 import { NO_DETAILS } from '../../src/status/observer.js';
 import { problemsOf, type StoreFacts } from '../../src/status/problems.js';
+import { PROBLEMS } from '../../src/support/problem-codes.js';
 import { rootCausesOf } from '../../src/status/root-causes.js';
 
 type Place = StoreFacts['errors'][number]['place'];
@@ -101,4 +103,50 @@ test('a query that fails for the command alone is a problem of its own', () => {
     seen(changes, [place]).causes.map(({ code }) => code);
   expect(codes(STORE_DOWN, 'source')).toEqual(['DEAD_LETTERS_UNREACHABLE', 'QUERY_FAILED']);
   expect(codes({ source: source() }, 'deadLetters')).toEqual(['SOURCE_UNREACHABLE', 'QUERY_FAILED']);
+});
+
+describe('"No action needed"', () => {
+  const actions = (changes: Partial<InstanceDetails>) =>
+    seen(changes, []).problems.map(({ action }) => action);
+
+  test('is the whole of any action that says it', () => {
+    const all = Object.values(PROBLEMS).map(([, , action]) => remedyOf(action).remedy);
+    const calm = all.filter((action) => /no action/i.test(action));
+    expect(calm.length).toBeGreaterThan(3);
+    expect(calm.filter((action) => !/^No action needed[^.`]*$/.test(action))).toEqual([]);
+  });
+
+  test('is also the advice for the consequences of an outage', () => {
+    expect([...new Set(actions({ source: source('PG_UNREACHABLE'), ...STORE_DOWN, ...STALLED }))]).toEqual([
+      'No action needed here: delivery resumes by itself when the outage ends',
+    ]);
+  });
+
+  test('is not said beside another problem that needs an action', () => {
+    expect(actions({ source: source('PG_UNREACHABLE'), halted: 1 })).toEqual([
+      'Wait: delivery resumes by itself when the outage ends',
+      expect.stringContaining('retry-all'),
+    ]);
+  });
+
+  test('is not said of a server that answers, although its error has the code of an outage', () => {
+    const failureRemedy = { remedy: 'Allow more connections.' };
+    const changes = { source: { ...source('PG_UNREACHABLE'), failureRemedy }, ...STORE_DOWN };
+    expect([...new Set(actions(changes))]).toEqual([failureRemedy.remedy]);
+    expect(seen(changes, []).causes).toMatchObject([{ isOutage: false }]);
+  });
+});
+
+test("a standby's refused login is a warning beside an owner that works", () => {
+  const standbyRefused = { causeCode: 'PG_AUTHENTICATION', remedy: 'Check the password.' };
+  const process = { state: 'running', owned: true, notOpened: null, offsetsReached: true } as const;
+  expect(problemsOf({ ...process, details: NO_DETAILS, standbyRefused })).toEqual([
+    {
+      code: 'LOGIN_REFUSED',
+      severity: 'warning',
+      message: 'the database refuses new connections (PG_AUTHENTICATION): a standby cannot take over',
+      action: 'Check the password.',
+      causeCode: 'PG_AUTHENTICATION',
+    },
+  ]);
 });

@@ -63,7 +63,10 @@ describe('an outage', () => {
       expect(causes).toMatchObject([
         { code, severity: 'critical', error: 'Error: fetch failed; caused by connect ECONNREFUSED' },
       ]);
-      expect(causes[0]?.action).toMatch(/^No action needed here/);
+      // An inbox may need a restart.
+      expect(causes[0]?.action).toMatch(
+        code === 'INBOX_UNAVAILABLE' ? /^Delivery resumes/ : /^No action needed here/,
+      );
       expect(problems).toContainEqual(expect.objectContaining({ code: 'STALLED', causedBy: code }));
       expect(JSON.stringify(problems)).not.toMatch(/ECONNREFUSED|at least/);
       expect(stuck).toEqual([]);

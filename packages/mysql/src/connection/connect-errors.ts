@@ -1,3 +1,4 @@
+import { CHECK_THE_SERVER } from '@strandline/core';
 import {
   BLOCKED_REMEDY,
   codeOf,
@@ -59,8 +60,7 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
       return new MysqlSourceError(
         'MYSQL_UNREACHABLE',
         `The server at ${target} is unreachable (${message}${code === '' ? '' : `, ${code}`}).`,
-        connectionLimitRemedy(cause) ??
-          'Check the host, the port and the network, and that the server is up and accepts connections.',
+        connectionLimitRemedy(cause) ?? CHECK_THE_SERVER,
         { cause, transient: kind !== 'tls' },
       );
   }

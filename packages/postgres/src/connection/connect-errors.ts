@@ -1,4 +1,4 @@
-import { StrandlineError } from '@strandline/core';
+import { CHECK_THE_SERVER, StrandlineError } from '@strandline/core';
 import {
   BLOCKED_REMEDY,
   codeOf,
@@ -77,8 +77,7 @@ export function connectError(cause: unknown, target: string, grant?: string): Po
       return new PostgresSourceError(
         'PG_UNREACHABLE',
         `Postgres at ${target} is unreachable (${message}${code === '' ? '' : `, ${code}`}).`,
-        connectionLimitRemedy(cause) ??
-          'Check the host, the port and the network, and that the server is up and accepts connections.',
+        connectionLimitRemedy(cause) ?? CHECK_THE_SERVER,
         { cause, transient: kind !== 'tls' },
       );
   }

@@ -1,6 +1,8 @@
 import { defaultsOf, type Source, type SourceDefaults } from '@strandline/core';
 
-type LoadedSource = Required<Omit<Source, 'keyMapping' | 'urlDatabase' | 'needsFinalRelease' | 'sibling'>> &
+type LoadedSource = Required<
+  Omit<Source, 'keyMapping' | 'urlDatabase' | 'needsFinalRelease' | 'refusedLogin' | 'sibling'>
+> &
   Source;
 
 /**

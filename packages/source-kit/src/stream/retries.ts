@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { remedyOf, StrandlineError, type Logger, type SourceStatus } from '@strandline/core';
+import { isServerAway, remedyOf, StrandlineError, type Logger, type SourceStatus } from '@strandline/core';
 import type { ReaderConfig } from '../options/reader-options.js';
 
 /** Milliseconds before opening starts over. */
@@ -57,11 +57,13 @@ export class Reconnector {
     for (let error = failure; ;) {
       const explained = await this.#options.explain(error);
       if (!(explained instanceof StrandlineError && explained.transient)) throw explained;
-      this.#failure = { failure: String(explained.code), failureRemedy: remedyOf(explained) };
+      const [code, remedy] = [String(explained.code), remedyOf(explained)];
+      this.#failure = { failure: code, failureRemedy: remedy };
       const longest = Math.min(delays.maxDelay, delays.initialDelay * 2 ** this.#attempt);
       const delay = longest * (0.5 + Math.random() / 2);
       const reason = error instanceof Error ? error.message : String(error);
-      log.warn({ reason, delay: Math.round(delay) }, warning);
+      const advice = isServerAway(code, explained.remedy) ? {} : remedy;
+      log.warn({ code, ...advice, reason, delay: Math.round(delay) }, warning);
       this.#attempt += 1;
       try {
         await sleep(delay, undefined, { signal: closing });

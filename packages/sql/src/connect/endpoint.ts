@@ -2,7 +2,8 @@ import { isReloadable, reloadable, reloadableOptions } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { Connections } from '../owner/connections.js';
 import type { Connected, Session } from '../owner/session.js';
-import type { SqlErrorKind } from '../errors/kinds.js';
+import { connectionLimitRemedy } from '../errors/connection-limit.js';
+import { isRefusedLogin, type SqlErrorKind } from '../errors/kinds.js';
 import { ConnectionError } from '../errors/connection-error.js';
 import { withoutEmpty } from '../url/tls.js';
 import { messageOf, tlsFailureOf, type TlsFailure } from '../errors/driver-error.js';
@@ -22,6 +23,7 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
   readonly connections = new Connections(
     () => this.address,
     (signal) => this.probe(signal),
+    (error) => this.#isRefusal(error),
   );
   /** Milliseconds that a probe may take: the most that any login was allowed. */
   protected probeTimeout = 5_000;
@@ -77,6 +79,11 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
 
   get #key(): unknown {
     return [this.constructor, this.#url, this.#canRotate, this.settings];
+  }
+
+  #isRefusal(error: unknown): boolean {
+    if (error instanceof ConnectionError) return error.code === 'SQL_LOGIN' || error.code === 'SQL_TLS';
+    return isRefusedLogin(this.errorKind(error)) || connectionLimitRemedy(error) !== null;
   }
 
   protected abstract probe(signal: AbortSignal): Promise<Session>;

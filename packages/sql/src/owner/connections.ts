@@ -13,6 +13,9 @@ import { View } from './view.js';
 /** Milliseconds that a statement waits for an overdue check. */
 const LONGEST_WAIT = 1_000;
 
+/** Consecutive checks. One refusal is normal while a secret rotates, because the server and its file never change at the same instant. */
+const LASTING_REFUSALS = 2;
+
 /** Opens a session without settings, and does not register it. */
 type Probe = (signal: AbortSignal) => Promise<Session>;
 
@@ -27,6 +30,7 @@ type Probe = (signal: AbortSignal) => Promise<Session>;
 export class Connections {
   readonly #address: () => string;
   readonly #open: Probe;
+  readonly #isRefusal: (error: unknown) => boolean;
   readonly #sessions = new Set<Session>();
   readonly #pools = new Map<string, Pool<Connected>>();
   readonly #views = new WeakMap<AbortSignal, View>();
@@ -38,10 +42,21 @@ export class Connections {
   #timer: NodeJS.Timeout | undefined;
   #checking: Promise<string | null> | null = null;
   #checkedAt = 0;
+  #refused: { readonly error: unknown; readonly times: number } | null = null;
 
-  constructor(address: () => string, probe: Probe) {
+  /** @param isRefusal whether a failed probe was answered by the server */
+  constructor(address: () => string, probe: Probe, isRefusal: (error: unknown) => boolean = () => false) {
     this.#address = address;
     this.#open = probe;
+    this.#isRefusal = isRefusal;
+  }
+
+  /**
+   * The error with which the server keeps refusing the logins of the checks, or null. Open sessions outlive a changed password and a
+   * full connection limit, so nothing else shows these before a new session is needed.
+   */
+  get refusal(): unknown {
+    return this.#refused !== null && this.#refused.times >= LASTING_REFUSALS ? this.#refused.error : null;
   }
 
   /** Whether the latest checks have kept reaching different servers. */
@@ -114,6 +129,7 @@ export class Connections {
       if (this.#sessions.size > 0) return;
       clearInterval(this.#timer);
       this.#watching.abort();
+      this.#refused = null;
     });
     if (!this.#isInUse(session.server)) await this.check();
   }
@@ -178,7 +194,13 @@ export class Connections {
   }
 
   async #probe(signal: AbortSignal): Promise<ReachedServer> {
-    const session = await this.#open(signal);
+    const session = await this.#open(signal).catch((error: unknown) => {
+      // Without open sessions, no later check would withdraw the refusal.
+      const counts = this.#sessions.size > 0 && this.#isRefusal(error);
+      this.#refused = counts ? { error, times: (this.#refused?.times ?? 0) + 1 } : null;
+      throw error;
+    });
+    this.#refused = null;
     await session.end();
     return session;
   }

@@ -8,6 +8,7 @@ import {
   type Failure,
   type Finding,
   type Hazard,
+  type StrandlineError,
   type HistoryStore,
   type IdListStore,
   type KeyMappingStore,
@@ -21,6 +22,7 @@ import {
 } from '@strandline/core';
 import { balanceCheck, balancedAddress } from '@strandline/sql';
 import { tryWriting } from './database/attempts.js';
+import { Connection } from './database/connection.js';
 import { WRITABLE_CHECK } from './dead-letters/checks.js';
 import { SqlCheckpoints } from './dead-letters/checkpoints.js';
 import { claim, noteSuspect, release } from './dead-letters/claim.js';
@@ -79,6 +81,12 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   get hazard(): Hazard | undefined {
     return this.#database.links.connections.seemsBalanced ? balancedAddress(this.name) : undefined;
+  }
+
+  refusedLogin(): StrandlineError | null {
+    const { links } = this.#database;
+    const { refusal } = links.connections;
+    return refusal === null ? null : new Connection(links, links.shared).explain(refusal, true);
   }
 
   async claim(
