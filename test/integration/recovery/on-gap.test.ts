@@ -62,6 +62,9 @@ describe.each(sourceKinds)('on %s', (kind) => {
     }
     await app.insert(range(16, 18));
     await app.loseLog();
+    const stopped = await app.command('status');
+    expect(stopped.stdout).toContain("With onGap: 'repair' it repairs this gap");
+    expect(stopped.stdout).not.toContain('verify --repair');
 
     const pipeline = await app.start();
     await app.untilHandled(16, 17);

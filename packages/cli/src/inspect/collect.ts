@@ -100,7 +100,8 @@ export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapsho
   const isDown = 'error' in state.log && state.log.error.code?.endsWith('_UNREACHABLE') === true;
   const isStopped = isActive === false && !isDown && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
-  return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline) } : state;
+  const hasFailed = valueOf(state.instances)?.some((one) => one.state === 'failed');
+  return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline, hasFailed) } : state;
 }
 
 /** The first start creates the dead-letter tables, so until then they are missing only if it could not. */
@@ -115,9 +116,9 @@ async function withoutUnmadeTables(pipeline: Pipeline, state: PipelineSnapshot):
 }
 
 /** Null also if it cannot be found out. */
-export async function startRefusalOf(pipeline: Pipeline): Promise<StrandlineError | null> {
+export async function startRefusalOf(pipeline: Pipeline, hasFailed = false): Promise<StrandlineError | null> {
   const ask = async (signal: AbortSignal): Promise<StrandlineError | null | undefined> =>
-    internalsOf(pipeline)?.startRefusal?.(signal);
+    internalsOf(pipeline)?.startRefusal?.(signal, hasFailed);
   return valueOf(await query(ask, START_TIMEOUT)) ?? null;
 }
 

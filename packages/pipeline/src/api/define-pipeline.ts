@@ -55,7 +55,7 @@ import { Waiters, type WaitOptions, type WaitResult } from '../operations/wait/w
 import type { PipelineDefinition } from './definition.js';
 import { INTERNALS, type PipelineInternals } from './internals.js';
 import type { Pipeline } from './pipeline.js';
-import { findAnyRefusal } from '../operations/start-refusal.js';
+import { adviseNextStart } from '../operations/start-refusal.js';
 
 /** Creates a pipeline without starting it. Throws `PIPELINE_CONFIG` for invalid options. */
 export function definePipeline(options: PipelineDefinition): Pipeline {
@@ -202,7 +202,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
         formerOffset: () => findFormerOffset(config),
         otherServer: () => findOtherServer(config, context.signal),
-        startRefusal: (signal) => findAnyRefusal(config, signal),
+        startRefusal: (signal, hasFailed) => adviseNextStart(config, signal, hasFailed),
         checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),
         rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),

@@ -26,7 +26,7 @@ export interface PipelineInternals {
   /** For `status`: another server has saved the offset. Since 0.7.0. */
   otherServer?(): Promise<Hazard | null>;
   /** For `status`: the error with which a start would stop, unless `onGap` repairs it. Since 0.7.0. */
-  startRefusal?(signal: AbortSignal): Promise<StrandlineError | null>;
+  startRefusal?(signal: AbortSignal, hasFailed?: boolean): Promise<StrandlineError | null>;
   /** Whether the next start is the first. Throws if that start would stop before it reads the rows. Since 0.7.0. */
   checkFirstStart?(signal: AbortSignal): Promise<boolean>;
   /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. Since 0.7.0. */

@@ -1,6 +1,8 @@
 import {
+  advise,
   databaseOf,
   failWith,
+  strandline,
   StrandlineError,
   type DiagnosisRequest,
   type StartDiagnosis,
@@ -8,8 +10,10 @@ import {
 import {
   IdentityGuard,
   inLog,
+  loadProgress,
   OffsetClaim,
   PipelineError,
+  problemOf,
   SILENT_LOG,
   type Objection,
   type PipelineConfig,
@@ -32,6 +36,28 @@ export async function findAnyRefusal(
     .catch(() => []);
   const refusal = objections.find(({ refuses }) => refuses);
   return refusal === undefined ? findStartRefusal(config, signal) : refusalFrom(refusal);
+}
+
+/**
+ * For `status`: a gap that the next start may repair by itself needs that start, and not the steps of a manual repair.
+ *
+ * @param hasFailed a process has just stopped with an error, so it may have tried that repair already
+ */
+export async function adviseNextStart(
+  config: PipelineConfig,
+  signal: AbortSignal,
+  hasFailed = false,
+): Promise<StrandlineError | null> {
+  const refusal = await findAnyRefusal(config, signal);
+  if (refusal === null || hasFailed || config.onGap !== 'repair') return refusal;
+  const isRepairable = async (): Promise<boolean> =>
+    (await loadProgress(config)).offset !== null && new OnGap(config, signal, SILENT_LOG).mayRepair(refusal);
+  if (!(await isRepairable().catch(() => false))) return refusal;
+  return new StrandlineError(
+    refusal.code,
+    problemOf(refusal),
+    advise`Start it with ${strandline('run')}. With onGap: 'repair' it repairs this gap if that is safe, and otherwise says what to do.`,
+  );
 }
 
 export function refusalFrom(objection: Objection): StrandlineError {
