@@ -35,6 +35,18 @@ function lagSeconds(snapshot: MetricsSnapshot): number | null {
   return status.source?.state === 'streaming' ? 0 : since(status.settledBefore, wall);
 }
 
+/** On MySQL the lock ends with its connection, so a pipeline has no owner that could report the outage. */
+function cannotConnect({ status, details }: MetricsSnapshot): boolean {
+  return /_(UNREACHABLE|AUTHENTICATION)$/.test(status.notOpened ?? '') || details.loginRefused !== undefined;
+}
+
+/** The offset is saved only after its checkpoint, so a failure of the SQL store would otherwise pass for one of the offset store. */
+function reachesSqlStore({ status, details }: MetricsSnapshot): boolean {
+  const awaitsCheckpoint =
+    !status.offsetsAvailable && status.offsetsReached && details.sqlStoreUnwritable === true;
+  return status.lettersAvailable && !awaitsCheckpoint;
+}
+
 const COUNTERS: readonly Instrument[] = [
   {
     name: 'strandline_events_admitted_total',
@@ -349,11 +361,11 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 while the source is connected to its server',
-    read: (snapshot) =>
-      isOwner(snapshot)
-        ? flag(!['reconnecting', 'closed'].includes(snapshot.status.source?.state ?? 'closed'))
-        : [],
+    help: '1 while the source is connected to its server. Other processes than the owner report 0 while they cannot connect',
+    read: (snapshot) => {
+      if (!isOwner(snapshot)) return cannotConnect(snapshot) ? flag(false) : [];
+      return flag(!['reconnecting', 'closed'].includes(snapshot.status.source?.state ?? 'closed'));
+    },
   },
   {
     name: 'strandline_offsets_available',
@@ -368,8 +380,8 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 while the dead-letter table is reachable',
-    read: (snapshot) => (isOwner(snapshot) ? flag(snapshot.status.lettersAvailable) : []),
+    help: '1 while the dead-letter table is reachable, and its database accepts the checkpoint',
+    read: (snapshot) => (isOwner(snapshot) ? flag(reachesSqlStore(snapshot)) : []),
   },
   {
     name: 'strandline_letters',

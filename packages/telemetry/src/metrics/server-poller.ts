@@ -92,7 +92,9 @@ export class ServerPoller {
     const { source, name } = this.#pipeline;
     const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(POLL_TIMEOUT)]);
     const state = await source.inspect({ pipeline: name, signal, log: SILENT });
-    const watermark = this.#pipeline.status().savedWatermark;
+    const { owned, savedWatermark } = this.#pipeline.status();
+    // A former owner still has the watermark of its last session, which the log leaves ever further behind.
+    const watermark = owned ? savedWatermark : null;
     return {
       retainedBytes: state.retainedBytes,
       purgeDistance: state.safeBytes ?? distance(state, watermark),

@@ -21,6 +21,7 @@ import { INSTRUMENTS } from '../../src/metrics/instruments.js';
 import { openTelemetryMetrics } from '../../src/metrics/open-telemetry.js';
 import { prometheusMetrics } from '../../src/metrics/prometheus.js';
 import { POLL_INTERVAL, ServerPoller } from '../../src/metrics/server-poller.js';
+import type { MetricsSnapshot } from '../../src/metrics/snapshots.js';
 
 const root = path.resolve(import.meta.dirname, '..', '..', '..', '..');
 const ends: (() => Promise<void> | void)[] = [];
@@ -243,6 +244,17 @@ describe('server polls', () => {
     expect(others.latest()?.purgeDistance).toBe(77);
   });
 
+  it('compute no purge distance from the offset of a former owner', async () => {
+    const shop = await new Shop('shop', () => Promise.resolve(log)).run();
+    await until('two are saved', () => shop.pipeline.status().savedWatermark === 'p3');
+    const former = { ...shop.pipeline.status(), owned: false };
+    vi.spyOn(shop.pipeline, 'status').mockReturnValue(former);
+    const poller = new ServerPoller(shop.pipeline, () => 0);
+    poller.latest();
+    await poller.idle();
+    expect(poller.latest()).toMatchObject({ retainedBytes: 900, purgeDistance: null });
+  });
+
   it('report one server while the other is unreachable, with the age of the stale figures', async () => {
     let now = 0;
     let counts = (): Promise<object> => Promise.reject(new Error('unreachable'));
@@ -337,6 +349,23 @@ describe('metrics for OpenTelemetry', () => {
     await provider.shutdown();
   });
 });
+
+it.each([
+  [0, { offsetsAvailable: false }, { sqlStoreUnwritable: true }],
+  [1, { offsetsAvailable: false }, {}],
+  [1, { offsetsAvailable: false, offsetsReached: false }, { sqlStoreUnwritable: true }],
+  [1, { offsetsAvailable: true }, { sqlStoreUnwritable: true }],
+])(
+  'tells a checkpoint that fails from an offset store that fails: %i for %o and %o',
+  (value, status, details) => {
+    const snapshot = {
+      status: { owned: true, lettersAvailable: true, offsetsReached: true, ...status },
+      details,
+    };
+    const instrument = INSTRUMENTS.find(({ name }) => name === 'strandline_letters_available');
+    expect(instrument?.read(snapshot as MetricsSnapshot)).toEqual([{ labels: {}, value }]);
+  },
+);
 
 describe('dashboards and alerts', () => {
   const names = [...INSTRUMENTS, ...HISTOGRAMS].map(({ name }) => name);
