@@ -51,7 +51,7 @@ tests:
     promql_expr_test:
       - { expr: 'count(ALERTS) or vector(0)', eval_time: 25m, exp_samples: [{ labels: '{}', value: 0 }] }
 
-  - name: the owner is gone for more than a minute
+  - name: the owner is gone for more than two minutes
     interval: 30s
     input_series:
       - { series: 'strandline_owner{pipeline="shop",instance="a"}', values: '1 1 1 0x20' }
@@ -67,7 +67,7 @@ tests:
           - exp_labels: { severity: critical, pipeline: shop }
             exp_annotations:
               summary: No process owns the pipeline shop
-              description: No events are delivered, and the log is growing. Check the process logs and run `strandline doctor`.
+              description: Its processes are dead, keep exiting, or are repairing a gap. No events are delivered, and the log is growing. Run `strandline status` for the cause.
 
   - name: all processes of a pipeline are gone
     interval: 30s
@@ -115,9 +115,9 @@ tests:
       - eval_time: 2m
         alertname: StrandlineFailed
         exp_alerts:
-          - exp_labels: { severity: critical, pipeline: shop, instance: a }
+          - exp_labels: { severity: critical, pipeline: shop }
             exp_annotations:
-              summary: The pipeline shop has stopped with an error on a
+              summary: The pipeline shop has stopped with an error
               description: Run `strandline status`, or read the end of the process log, for the error code and remedy.
 
   - name: it lags, and an event grows old
@@ -251,3 +251,183 @@ tests:
             exp_annotations:
               summary: Every event of shop is being parked or skipped
               description: No handler has succeeded for five minutes. Fix the cause, then run `strandline retry-all`.
+
+  - name: another environment hides nothing, and a replaced pod is no other environment
+    interval: 30s
+    input_series:
+      - { series: 'strandline_owner{pipeline="shop",namespace="production",pod="a"}', values: '1x10 stale' }
+      - {
+          series: 'strandline_owner{pipeline="shop",namespace="staging",pod="b",hash="1"}',
+          values: '1x10 stale',
+        }
+      - {
+          series: 'strandline_owner{pipeline="shop",namespace="staging",pod="c",hash="2"}',
+          values: '_x11 1x50',
+        }
+      - { series: 'strandline_owner{pipeline="mail",env="production",instance="a"}', values: '1x60' }
+      - {
+          series: 'strandline_source_connected{pipeline="mail",env="production",instance="a"}',
+          values: '1x10 0x50',
+        }
+      - { series: 'strandline_owner{pipeline="mail",env="staging",instance="b"}', values: '1x60' }
+      - { series: 'strandline_source_connected{pipeline="mail",env="staging",instance="b"}', values: '1x60' }
+    promql_expr_test:
+      - expr: 'group without (alertstate) (last_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 25m
+        exp_samples:
+          - {
+              labels: '{alertname="StrandlineNoOwner", severity="critical", pipeline="shop", namespace="production"}',
+              value: 1,
+            }
+          - {
+              labels: '{alertname="StrandlineSourceAway", severity="critical", pipeline="mail", env="production"}',
+              value: 1,
+            }
+
+  - name: an outage of the database is one alert, although the stores and the handlers fail before the source notices
+    interval: 30s
+    input_series:
+      - { series: 'strandline_owner{pipeline="shop",instance="a"}', values: '1x60' }
+      - { series: 'strandline_source_connected{pipeline="shop",instance="a"}', values: '1x11 0x49' }
+      - { series: 'strandline_offsets_available{pipeline="shop",instance="a"}', values: '1x10 0x50' }
+      - { series: 'strandline_letters_available{pipeline="shop",instance="a"}', values: '1x10 0x50' }
+      - { series: 'strandline_breaker_state{pipeline="shop",instance="a",state="open"}', values: '0x10 1x50' }
+      - { series: 'strandline_lag_seconds{pipeline="shop",instance="a"}', values: '0x10 0+30x50' }
+      - { series: 'strandline_server_look_age_seconds{pipeline="shop",instance="a"}', values: '0x10 0+30x50' }
+    promql_expr_test:
+      - expr: 'group without (alertstate) (last_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="StrandlineSourceAway", severity="critical", pipeline="shop"}', value: 1 }
+
+  - name: a cause that comes and goes does not hide its symptom
+    interval: 30s
+    input_series:
+      - { series: 'strandline_owner{pipeline="shop",instance="a"}', values: '1x10 0x50' }
+      - {
+          series: 'strandline_source_connected{pipeline="shop",instance="a"}',
+          values: '1x10 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0 stale 0',
+        }
+    promql_expr_test:
+      - expr: 'group without (alertstate) (last_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="StrandlineNoOwner", severity="critical", pipeline="shop"}', value: 1 }
+
+  - name: a failed commit is over when one succeeds
+    interval: 30s
+    input_series:
+      - {
+          series: 'strandline_commits_total{pipeline="shop",instance="a",outcome="failed"}',
+          values: '0x10 40 80x49',
+        }
+      - {
+          series: 'strandline_commits_total{pipeline="shop",instance="a",outcome="saved"}',
+          values: '0+300x10 3000 3100+300x49',
+        }
+      - { series: 'strandline_unsaved_events{pipeline="shop",instance="a"}', values: '5x60' }
+      - { series: 'strandline_offsets_available{pipeline="shop",instance="a"}', values: '1x10 0 1x49' }
+    promql_expr_test:
+      - expr: 'group without (alertstate) (last_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 30m
+        exp_samples: []
+
+  - name: failed processes are one alert, unless another process has taken over
+    interval: 30s
+    input_series:
+      - { series: 'strandline_state{pipeline="shop",instance="a",state="failed"}', values: '0x10 1x50' }
+      - { series: 'strandline_owner{pipeline="shop",instance="a"}', values: '1x10 0x50' }
+      - { series: 'strandline_owner{pipeline="shop",instance="b"}', values: '0x10 1x50' }
+      # Both stay alive.
+      - { series: 'strandline_state{pipeline="mail",instance="a",state="failed"}', values: '0x10 1x50' }
+      - { series: 'strandline_state{pipeline="mail",instance="b",state="failed"}', values: '0x10 1x50' }
+      - { series: 'strandline_owner{pipeline="mail",instance="a"}', values: '1x10 0x50' }
+      # Under a supervisor, a scrape sees the failure soon, or late.
+      - {
+          series: 'strandline_state{pipeline="soon",instance="a",state="failed"}',
+          values: '0x10 1 stale _x10 1 stale',
+        }
+      - { series: 'strandline_owner{pipeline="soon",instance="a"}', values: '1x10 0 stale _x10 0 stale' }
+      - {
+          series: 'strandline_state{pipeline="late",instance="a",state="failed"}',
+          values: '0x10 stale _x10 1x5 stale',
+        }
+      - { series: 'strandline_owner{pipeline="late",instance="a"}', values: '1x10 stale _x10 0x5 stale' }
+    promql_expr_test:
+      - expr: 'sum without (alertstate) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="StrandlineFailed", severity="critical", pipeline="mail"}', value: 1 }
+          - { labels: '{alertname="StrandlineFailed", severity="critical", pipeline="soon"}', value: 1 }
+          - { labels: '{alertname="StrandlineNoOwner", severity="critical", pipeline="late"}', value: 1 }
+      - expr: 'group without (alertstate) (last_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="StrandlineFailed", severity="critical", pipeline="mail"}', value: 1 }
+          - { labels: '{alertname="StrandlineFailed", severity="critical", pipeline="soon"}', value: 1 }
+          - { labels: '{alertname="StrandlineNoOwner", severity="critical", pipeline="late"}', value: 1 }
+
+  - name: a process that is restarted again and again is no owner
+    interval: 30s
+    input_series:
+      - {
+          series: 'strandline_owner{pipeline="shop",instance="a"}',
+          values: '1x10 0 stale 1 0 stale 1 0 stale 1 0 stale 1 0 stale 1 0 stale 1 0 stale 1 0 stale 1 0',
+        }
+      - {
+          series: 'strandline_epoch{pipeline="shop",instance="a"}',
+          values: '1x10 stale stale 20 stale stale 40 stale stale 60 stale stale 80 stale stale 100 stale stale 120 stale stale 140 stale stale 160 stale',
+        }
+    promql_expr_test:
+      - expr: 'sum without (alertstate) (ALERTS{alertstate="firing"})'
+        eval_time: 9m30s
+        exp_samples:
+          - { labels: '{alertname="StrandlineNoOwner", severity="critical", pipeline="shop"}', value: 1 }
+      - expr: 'sum without (alertstate) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="StrandlineNoOwner", severity="critical", pipeline="shop"}', value: 1 }
+
+  - name: hung handlers are critical only if nothing succeeds
+    interval: 30s
+    input_series:
+      - { series: 'strandline_hung_handlers{pipeline="shop",instance="a"}', values: '0x10 32x50' }
+      - {
+          series: 'strandline_events_succeeded_total{pipeline="shop",instance="a"}',
+          values: '0+100x10 1000x50',
+        }
+      - { series: 'strandline_hung_handlers{pipeline="mail",instance="a"}', values: '0x10 2x50' }
+      - { series: 'strandline_events_succeeded_total{pipeline="mail",instance="a"}', values: '0+100x60' }
+    promql_expr_test:
+      - expr: 'sum without (alertstate) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="StrandlineHungHandlers", severity="critical", pipeline="shop"}', value: 1 }
+          - { labels: '{alertname="StrandlineHungHandlers", severity="warning", pipeline="mail"}', value: 1 }
+
+  - name: a standby is missed only by a pipeline that had one
+    interval: 30s
+    input_series:
+      - { series: 'strandline_owner{pipeline="dead",instance="a"}', values: '1x90' }
+      - { series: 'strandline_state{pipeline="dead",instance="b",state="standby"}', values: '1x20 stale' }
+      - { series: 'strandline_owner{pipeline="refused",instance="a"}', values: '1x90' }
+      - { series: 'strandline_state{pipeline="refused",instance="b",state="standby"}', values: '1x90' }
+      - { series: 'strandline_source_connected{pipeline="refused",instance="a"}', values: '1x90' }
+      - { series: 'strandline_source_connected{pipeline="refused",instance="b"}', values: '_x20 0x70' }
+      - { series: 'strandline_owner{pipeline="alone",instance="a"}', values: '1x90' }
+      # Rolling deploys of one process, and of two.
+      - { series: 'strandline_owner{pipeline="one",instance="a"}', values: '1x24 stale' }
+      - { series: 'strandline_owner{pipeline="one",instance="b"}', values: '_x20 0x4 1x65' }
+      - { series: 'strandline_state{pipeline="one",instance="b",state="standby"}', values: '_x20 1x4 0x65' }
+      - { series: 'strandline_owner{pipeline="two",instance="a"}', values: '1x90' }
+      - { series: 'strandline_state{pipeline="two",instance="b",state="standby"}', values: '1x20 stale' }
+      - { series: 'strandline_state{pipeline="two",instance="c",state="standby"}', values: '_x28 1x62' }
+    promql_expr_test:
+      - expr: 'group without (alertstate) (last_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="StrandlineStandbyLost", severity="warning", pipeline="dead"}', value: 1 }
+          - {
+              labels: '{alertname="StrandlineStandbyLost", severity="warning", pipeline="refused"}',
+              value: 1,
+            }

@@ -56,3 +56,17 @@ test('the queries of the dashboard are PromQL', async () => {
     await rm(folder, { recursive: true });
   }
 });
+
+test.each(['prometheus/alerts.yaml', 'grafana/strandline.json'])(
+  '%s keeps apart the environments that the guide names',
+  async (file) => {
+    const guide = await readFile(path.join(infra, '..', 'docs', 'guides', 'monitoring.md'), 'utf8');
+    const labels =
+      /tell environments apart by the labels (.*?)\./.exec(guide)?.[1]?.match(/(?<=`)\w+(?=`)/g) ?? [];
+    expect(labels).toContain('namespace');
+    const text = await readFile(path.join(infra, file), 'utf8');
+    const groupings = text.match(/\b(?:by|on) \([^)]*\)/g) ?? [];
+    expect(groupings.length).toBeGreaterThan(20);
+    expect(groupings.filter((one) => !one.includes(['pipeline', ...labels].join(', ')))).toEqual([]);
+  },
+);
