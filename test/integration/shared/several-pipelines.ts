@@ -1,5 +1,5 @@
 import { appendFileSync, readFileSync } from 'node:fs';
-import { startRedis } from '@strandline/servers';
+import { startRedis, type RedisServer } from '@strandline/servers';
 import {
   createShop,
   runSql,
@@ -12,9 +12,10 @@ import {
 } from '@strandline/test-kit';
 import { expect } from 'vitest';
 
-interface SeveralPipelines extends AsyncDisposable {
+export interface SeveralPipelines extends AsyncDisposable {
   readonly names: readonly string[];
   readonly address: TcpProxy;
+  readonly redis: RedisServer;
   readonly project: ShopProject;
   readonly writer: ShopWriter;
   until(what: string, check: () => boolean | Promise<boolean>): Promise<unknown>;
@@ -81,7 +82,7 @@ export async function severalPipelines(
   }
 
   return {
-    ...{ names, address, project, writer, until, logged },
+    ...{ names, address, redis, project, writer, until, logged },
     async run(state: 'running' | 'standing by') {
       const process = project.start('run');
       started.push(process);

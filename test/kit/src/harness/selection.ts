@@ -297,6 +297,18 @@ export const PARTS: Readonly<Record<string, Part>> = {
     files: ['integration/year/*'],
     concerns: ['test/integration/year/', ...CLI, ...SOURCES, ...RECOVERY],
   },
+  incidents: {
+    about: 'what the alerts, status, health, the console and the log say in each incident',
+    files: ['integration/incidents/*'],
+    concerns: [
+      'test/integration/incidents/',
+      'infra/prometheus/',
+      'docs/guides/monitoring.md',
+      ...CLI,
+      ...SOURCES,
+      ...RECOVERY,
+    ],
+  },
   patroni: {
     about: 'switchovers and failovers under Patroni with etcd',
     files: ['integration/patroni/*'],
