@@ -46,6 +46,7 @@ export {
   isRefusedLogin,
   isTransientError,
   isTransientKind,
+  keepsSession,
   mayPass,
   type SqlErrorKind,
 } from './errors/kinds.js';

@@ -3,6 +3,7 @@
  * application. A setting or prepared statement that we left on one would be missing from our next statement, and would apply to
  * someone else's. So a session that may be pooled keeps its settings here, and makes them anew in each transaction.
  */
+import { once } from 'node:events';
 import { within } from '@strandline/core/timing';
 import {
   endClient,
@@ -98,9 +99,19 @@ export async function setForSession(client: pg.Client, settings: Settings): Prom
   else if (statements.length > 0) await client.query(statements.join(' '));
 }
 
+/** Members that the types of `pg.Client` omit. */
+interface ClientState {
+  readonly readyForQuery: boolean;
+  getTransactionStatus(): string;
+  _getActiveQuery?(): unknown;
+}
+
 /** Whether a session is idle and as it was after the login, so that another user can have it. Never rejects. */
 export async function makeReusable(client: pg.Client): Promise<boolean> {
-  const state = client as unknown as { readonly readyForQuery: boolean; getTransactionStatus(): string };
+  const state = client as unknown as ClientState;
+  // pg reports a statement's error before the server has said in which state that leaves the session.
+  if (!state.readyForQuery && state._getActiveQuery?.() === null && !client.connection.stream.destroyed)
+    await within(1_000, once(client, 'drain')).catch(() => false);
   if (!state.readyForQuery || state.getTransactionStatus() !== 'I') return false;
   const names = altered.get(client);
   if (names === undefined) return true;

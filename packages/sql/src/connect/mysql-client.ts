@@ -166,7 +166,7 @@ export class MysqlClient {
       });
     });
     const result = await this.inTime(pending, timeout);
-    if (query.sql === 'commit') this.#isInTransaction = false;
+    if (query.sql === 'commit' || query.sql === 'rollback') this.#isInTransaction = false;
     return Array.isArray(result) ? { rows: result, changed: 0 } : { rows: [], changed: result.affectedRows };
   }
 

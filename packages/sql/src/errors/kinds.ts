@@ -60,6 +60,17 @@ export function mayPass(kind: SqlErrorKind): boolean {
   return isTransientKind(kind) || SERVER_STATE.some((one) => one === kind);
 }
 
+/**
+ * The session has ended, or its state is unknown, or a new one may reach a server that works: a proxy reports the loss of its server
+ * under codes of its own, and a read-only server may be a former primary.
+ */
+const SESSION_LOST = ['unreachable', 'unknown', 'read-only', 'locked-out', 'unlisted'] as const;
+
+/** Whether a session can be used again after a statement's error, once a rollback has ended its transaction. */
+export function keepsSession(kind: SqlErrorKind): boolean {
+  return !SESSION_LOST.some((one) => one === kind);
+}
+
 /** Whether the statement lost to another transaction. */
 export function isContention(kind: SqlErrorKind): boolean {
   return kind === 'locked' || kind === 'conflict';

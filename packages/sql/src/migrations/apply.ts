@@ -27,8 +27,12 @@ export async function applyMigrations(session: MigrationSession, schema: Version
     // The next holder of the lock must see the result.
     await session.run('commit');
   } finally {
-    // This fails if the connection is lost, which releases the lock as well.
-    await session.run(`select release_lock(${MYSQL_LOCK})`, name).catch(() => undefined);
+    // This fails if the connection is lost, which releases the lock as well. A session whose statement was only interrupted stays
+    // open, and gets a second try.
+    const release = (): Promise<unknown> => session.run(`select release_lock(${MYSQL_LOCK})`, name);
+    await release()
+      .catch(release)
+      .catch(() => undefined);
   }
 }
 

@@ -1,16 +1,17 @@
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
-import { ConnectionError, errnoOf, type Pool } from '@strandline/sql';
+import { ConnectionError, errnoOf, keepsSession, type Pool } from '@strandline/sql';
 import type { Dialect, Link, SqlSession } from './dialect.js';
 import { blocked, LettersError } from './errors.js';
-import { explain, isUnavailable } from './failures.js';
+import { explain } from './failures.js';
 import type { Links } from './links.js';
 import { PACKET_TOO_LARGE } from './mysql-statements.js';
 
 const used = new WeakSet<Link>();
 
 /**
- * The connection of one call. It is taken from a pool on first use, and again after a loss. It is dropped when a statement times out
- * or a transaction's outcome is unknown, so that later statements do not queue behind them.
+ * The connection of one call. It is taken from a pool on first use, and again after a loss. It is dropped when the server does not
+ * answer a statement, so that later statements do not queue behind it. An error of the statement alone does not cost it: all pipelines
+ * of the process share it, and a server at its connection limit would grant no other.
  */
 export class Connection {
   readonly #links: Links;
@@ -83,11 +84,9 @@ export class Connection {
     );
   }
 
-  /** After a conflict, a rollback is enough. A raised `max_allowed_packet` applies only to new sessions. */
+  /** A raised `max_allowed_packet` applies only to new sessions. */
   #needsReconnect(error: unknown): boolean {
-    if (errnoOf(error) === PACKET_TOO_LARGE) return true;
-    const kind = this.#dialect.errorKind(error);
-    return kind !== 'conflict' && isUnavailable(kind);
+    return errnoOf(error) === PACKET_TOO_LARGE || !keepsSession(this.#dialect.errorKind(error));
   }
 
   explain(error: unknown, isConnecting = false): LettersError {

@@ -43,7 +43,8 @@ export class Postgres implements Dialect {
     this.name = `postgres://${endpoint.address}/${database}`;
     const limit = String(statementTimeout);
     this.#limits = [
-      `statement_timeout = ${limit}`,
+      // If the client gave up first, it would have to close the session. A statement can wait for several locks in turn.
+      `statement_timeout = ${String(Math.ceil(0.9 * statementTimeout))}`,
       `lock_timeout = ${String(lockTimeout(statementTimeout))}`,
       `idle_in_transaction_session_timeout = ${limit}`,
     ];

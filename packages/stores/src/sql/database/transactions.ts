@@ -89,15 +89,26 @@ class Call {
   }
 
   async #attempt<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
-    const { link } = await this.#first((one) => this.#connection.session(one).run(this.#dialect.begin));
+    const { link } = await this.#first((one) => this.#begin(one, this.#dialect.begin));
     return this.#commitAfter(link, work);
   }
 
   async #single(link: Link, sql: string, values?: readonly Value[]): Promise<Result> {
     const session = this.#connection.session(link);
     if (link.beginSingle === undefined) return session.run(sql, values);
-    await session.run(link.beginSingle);
+    await this.#begin(link, link.beginSingle);
     return this.#commitAfter(link, () => session.run(sql, values));
+  }
+
+  /** `begin` may be several statements, so its failure can leave a transaction open. */
+  async #begin(link: Link, begin: string): Promise<Result> {
+    const session = this.#connection.session(link);
+    try {
+      return await session.run(begin);
+    } catch (error) {
+      await this.#rollBack(link, session);
+      throw error;
+    }
   }
 
   async #commitAfter<T>(link: Link, work: (session: SqlSession) => Promise<T>): Promise<T> {
