@@ -188,6 +188,7 @@ export { PAGE_BYTES, pagesOf, rowBytes } from './paging.js';
 export { PROBE_RULES, probeGroupOf } from './probe-choice.js';
 export { Ramp } from './ramp.js';
 export { RateLimiter } from './rate-limiter.js';
+export { isPresumedLimit, presumedLimit, RateRefusals, suspectDelay, type Blame } from './rate-refusals.js';
 export {
   delayCeiling,
   isRetryable,

@@ -68,3 +68,33 @@ test('a batch handler in a thread defers and is rate-limited without spending at
   expect(fieldsOf('handled limited')).toMatchObject({ calls: 13 });
   expect(pipeline.totals().exhausted).toBe(0);
 });
+
+test('a key that gets 429 waits alone, although all other keys are in another thread', async () => {
+  await using shop = await ThreadsShop.open();
+  // Of two threads, these keys hash to the one that `over` does not.
+  const others = ['a', 'c', 'e'];
+  let [accepted, refusedSince] = [0, 0];
+  const server = createServer((request, response) => {
+    request.resume();
+    if (request.headers['strandline-key'] !== 'over') {
+      accepted += 1;
+      response.end();
+      return;
+    }
+    if (accepted > 0) refusedSince += 1;
+    response.writeHead(429, { 'retry-after': refusedSince < 3 ? '0' : '3600' }).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const payload = JSON.stringify({
+    url: `http://127.0.0.1:${String((server.address() as AddressInfo).port)}/`,
+  });
+  const pipeline = await shop.start({ handle: moduleOf('webhook') });
+  await shop.outbox.insert([{ key: 'over', payload }]);
+  await waitUntil('all keys have waited', () => shop.log.has('limiting the rate'));
+  await shop.outbox.insert(others.map((key) => ({ key, payload })));
+  await waitUntil('it is to wait for an hour', () => refusedSince === 3 && pipeline.status().running === 0);
+  await shop.outbox.insert(others.map((key) => ({ key, payload })));
+  await waitUntil('the others continue', () => accepted === 2 * others.length);
+  expect(pipeline.status().breaker?.throttledUntil).toBeNull();
+});

@@ -173,7 +173,8 @@ export class BatchCallContext extends CallContext implements BatchContext {
   }
 
   #delayOf(event: OutboxEvent): RetryDelay {
-    return this.#delays.get(event) ?? { notBefore: this.notBefore, rateLimited: this.rateLimited };
+    const { notBefore, rateLimited, isPresumed } = this;
+    return this.#delays.get(event) ?? { notBefore, rateLimited, isPresumed };
   }
 
   /** A parser's error quotes one event, and may be reported for all. For the others, its replacement is not permanent. */

@@ -1,8 +1,10 @@
 import {
   deferralOf,
   isUndeliverable,
+  suspectDelay,
   withoutEventText,
   type Batch,
+  type Blame,
   type CrossKeyBatches,
   type Strand,
 } from '@strandline/core';
@@ -77,13 +79,18 @@ export class BatchOutcomes {
     const failures = results.flatMap(({ failure }) => failure ?? []);
     const culprit = failures.find(({ error }) => deferralOf(error) === null) ?? failures[0];
     if (ctx.events.length > 1) ctx.watched?.end('narrowed', withoutEventText(culprit?.error, ctx.events));
+    // A limit of the whole call names no event that could wait alone.
+    if (threw) gate.limits.decide([], ctx);
     gate.obeyRateLimit(ctx);
     // The event at which a batch was aborted may be one that hangs. It is blamed only if it does so alone.
     const interrupted = ctx.signal.aborted ? results.find(isDeferred) : undefined;
     interrupted?.strand.isolate(interrupted.failure.index, interrupted.failure.index + 1);
     for (const result of results) {
       if (result.failure !== undefined) {
+        const { event, index } = result.failure;
         ctx.setRetryDelay(result.failure);
+        // Each further refusal would otherwise keep the rest of its batch waiting.
+        if (gate.limits.decide([event], ctx).includes('alone')) result.strand.isolate(index, index + 1);
         gate.obeyRateLimit(ctx);
       }
       if (threw) this.#afterThrow(result, ctx, unblamed !== undefined);
@@ -122,15 +129,20 @@ export class BatchOutcomes {
   #threw(batches: CrossKeyBatches, batch: Batch, ctx: BatchCallContext, thrown: unknown): void {
     const { gate } = this.#context;
     const [first] = batch.strands;
+    const blames = gate.limits.decide(
+      batch.strands.map(({ head }) => head.event),
+      ctx,
+    );
     if (batch.size === 1 && first !== undefined) {
-      batches.end(batch, isUndeliverable(first.head.event) ? 'neutral' : 'threw');
+      batches.end(batch, blames.length > 0 || isUndeliverable(first.head.event) ? 'neutral' : 'threw');
       if (ctx.rateLimited !== 'pipeline') first.isolate(0, 1);
       this.#outcomes.failed(first, ctx, thrown);
       return;
     }
     // Only events that fail alone are reported to the circuit breaker: one poison event fails many batches.
     gate.withdrawn(ctx);
-    if (ctx.rateLimited !== null || ctx.notBefore > 0) this.#postpone(batches, batch, ctx);
+    if (blames.some((blame) => blame !== 'none')) this.#separate(batches, batch, ctx, blames);
+    else if (ctx.rateLimited !== null || ctx.notBefore > 0) this.#postpone(batches, batch, ctx);
     else batches.split(batch);
     if (deferralOf(thrown) !== null) ctx.watched?.end('put-back', null);
     else this.#logNarrowed(ctx, thrown, batch.strands.length, batch.kind === 'search');
@@ -159,6 +171,29 @@ export class BatchOutcomes {
       strand.isolate(0, strand.inFlight);
       this.#outcomes.defer(strand, ctx.notBefore);
     }
+  }
+
+  /**
+   * A batch that is refused again may have a key that is limited alone, and would come together again after each pause. So its
+   * suspects return at different times, until one is left. Sending each alone would multiply the calls that the limit counts. With
+   * several such keys the next pause may bring the suspects together again, so the batches also get smaller while nothing succeeds.
+   */
+  #separate(batches: CrossKeyBatches, batch: Batch, ctx: BatchCallContext, blames: readonly Blame[]): void {
+    const { config, executor, gate } = this.#context;
+    const hasOthers = batch.strands.length > 1;
+    const isFound = blames.filter((blame) => blame === 'suspect').length === 1;
+    const linger = config.batch?.across && config.batch.linger;
+    let suspects = 0;
+    gate.obeyRateLimit(ctx);
+    batches.end(batch, hasOthers && blames.includes('untested') ? 'threw' : 'neutral');
+    batch.strands.forEach((strand, index) => {
+      const isAlone = blames[index] === 'alone';
+      const isSuspect = hasOthers && !isAlone && blames[index] !== 'none';
+      if (isAlone || (isSuspect && isFound)) strand.isolate(0, 1);
+      const extra = isSuspect ? suspectDelay(suspects++, ctx.notBefore, linger) : 0;
+      if (isAlone || isSuspect) this.#outcomes.defer(strand, ctx.notBefore + extra);
+      else executor.putBack(strand);
+    });
   }
 
   #putBack(batches: CrossKeyBatches, batch: Batch, ctx: BatchCallContext): void {

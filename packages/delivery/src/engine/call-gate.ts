@@ -17,7 +17,9 @@ import type { PipelineConfig } from '../config/config.js';
 import type { CallQueue } from './call-queue.js';
 import type { BreakerStatus, Destination } from './destination.js';
 import type { GroupGate } from './group-gate.js';
+import { isTimeout } from './group-troubles.js';
 import type { CallContext } from './handler-context.js';
+import type { PresumedLimits } from './presumed-limits.js';
 import { Probes } from './probes.js';
 import { isRefused } from './refusals.js';
 
@@ -41,6 +43,7 @@ export class CallGate {
   readonly heads = new WeakMap<OutboxEvent, FailingHead>();
   /** An untried key in the window that still receives events, and so is likely to be healthy. */
   activeKey: string | null = null;
+  readonly limits: PresumedLimits;
   readonly #config: PipelineConfig;
   readonly #queue: CallQueue;
   readonly #destination: Destination;
@@ -50,6 +53,8 @@ export class CallGate {
   #hasSucceededSince = true;
   /** The number of the call that has succeeded last. */
   #lastSuccess = 0;
+  /** The number of the last call that had begun at the first failure since a success; 0 without such a failure. */
+  #failingSince = 0;
   #wasThrottled = false;
   #isDraining = false;
   /** What the latest call that met an outage has thrown. */
@@ -70,6 +75,7 @@ export class CallGate {
     this.#config = config;
     this.#probes = new Probes(skips);
     this.#queue = queue;
+    this.limits = queue.limits;
     this.#destination = queue.destination;
     this.#dispatcher = { wake: dispatch };
   }
@@ -143,6 +149,12 @@ export class CallGate {
     return Math.max(this.openFor, this.groups?.suspectedFor ?? 0);
   }
 
+  /** Whether timeouts have opened the breaker, and the call began after the first failure. An earlier one may only be slow. */
+  awaitsSilentDestination({ call }: CallContext): boolean {
+    const isLater = this.#failingSince > 0 && call > this.#failingSince;
+    return this.#destination.isOpen && isLater && isTimeout(this.#outageError);
+  }
+
   /** Whether the dispatcher may start a call now. After a refusal it must call `serve`. */
   allows(): boolean {
     if (this.groups?.hasStarted === false || (this.#isDraining && this.#destination.isOpen)) return false;
@@ -165,6 +177,7 @@ export class CallGate {
   begin({ group }: Strand, ctx: CallContext): void {
     this.#probes.began(this.#destination.isOpen);
     ctx.call = this.#destination.begin();
+    this.limits.latestCall = ctx.call;
     if (group !== undefined && this.groups !== null) ctx.inGroup = this.groups.begin(group);
   }
 
@@ -209,10 +222,15 @@ export class CallGate {
   }
 
   /** @param event the first one of a batch */
-  succeeded(event: OutboxEvent, { call, attempt, didWork, inGroup }: CallContext): void {
+  succeeded(event: OutboxEvent, ctx: CallContext): void {
+    const { call, attempt, didWork, inGroup } = ctx;
     this.#hasSucceededSince = true;
     this.#wasThrottled = false;
-    if (didWork) this.#lastSuccess = call;
+    if (didWork) {
+      this.#lastSuccess = call;
+      this.#failingSince = 0;
+      this.limits.succeeded(event, ctx);
+    }
     const head = attempt > 1 ? this.heads.get(event) : undefined;
     // An ignored event that has failed before depends on something that works again, such as the database of an inbox.
     const isSuccess = didWork || head !== undefined;
@@ -258,8 +276,9 @@ export class CallGate {
     return this.groups?.destinationOf(inGroup?.group)?.isThrottled === true;
   }
 
-  /** Pauses all keys, or those of the call's group, if the handler has asked for it. */
-  obeyRateLimit({ rateLimited, notBefore, inGroup }: CallContext): void {
+  /** Pauses all keys, or those of the call's group, if the handler has asked for it. A presumed limit must be decided first. */
+  obeyRateLimit({ rateLimited, notBefore, inGroup, isPresumed }: CallContext): void {
+    if (isPresumed === true) return;
     if (rateLimited === 'pipeline') this.#destination.throttle(notBefore);
     else if (rateLimited === 'group' && inGroup !== undefined)
       this.groups?.throttle(inGroup.group, notBefore);
@@ -273,6 +292,7 @@ export class CallGate {
     // A halted event that is retried starts with a full set.
     if (attempt === 1) head.attempts = 0;
     if (head.storedError !== null) head.isPoison ||= isSameError(head.storedError, shortError(error));
+    this.limits.decide([strand.head.event], ctx);
     this.obeyRateLimit(ctx);
     if (ctx.inGroup !== undefined) this.groups?.troubled(ctx.inGroup, error, ctx.signal.aborted);
     const isTransient = isRetryable(retry, error);
@@ -311,6 +331,7 @@ export class CallGate {
   /** Reports a failure to the breakers. True if one of them puts it down to an outage. */
   #isOutage({ call, inGroup }: CallContext, key: string, head: FailingHead, error: unknown): boolean {
     const { groups } = this;
+    this.#failingSince ||= this.limits.latestCall;
     if (groups === null || inGroup === undefined) return this.#destination.failed(call, key, head, error);
     const inPipeline = (head.inPipeline ??= new FailingHead());
     if (inPipeline.streak?.isOutage === true) head.attempts = 0;

@@ -1,12 +1,14 @@
 import type { PermitWaiter } from '@strandline/core';
 import { MAX_TIMEOUT } from '../config/validation.js';
 import type { Destination } from './destination.js';
+import { PresumedLimits } from './presumed-limits.js';
 
 /**
  * The dispatchers that wait to call the destination, one for each partition. They get one call
  * at a time in order of arrival, so that a partition with only poison keys cannot take every probe.
  */
 export class CallQueue {
+  readonly limits = new PresumedLimits();
   readonly #waiting = new Set<PermitWaiter>();
   /** The waiter being woken, which may pass the queue once. */
   #next: PermitWaiter | null = null;

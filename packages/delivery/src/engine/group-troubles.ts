@@ -27,6 +27,11 @@ export function namesTimeout({
   return /timed?_?out/i.test(`${name} ${code ?? ''}`);
 }
 
+/** Whether the error or one of its causes names a timeout. */
+export function isTimeout(error: unknown): boolean {
+  return [error, ...causesOf(error)].map(readThrown).some(namesTimeout);
+}
+
 /**
  * Decides from the outcomes of calls which groups are in trouble (see `Trouble`), and knows whether other groups flow.
  *
@@ -83,7 +88,7 @@ export class GroupTroubles {
   }
 
   hasTimedOut(ended: GroupCall, error: unknown): boolean {
-    return this.isSlow(ended) || [error, ...causesOf(error)].map(readThrown).some(namesTimeout);
+    return this.isSlow(ended) || isTimeout(error);
   }
 
   isSlow({ beganAt }: GroupCall): boolean {

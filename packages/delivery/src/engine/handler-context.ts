@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import {
   CALL_RECORD,
+  isPresumedLimit,
+  presumedLimit,
   millisecondsOf,
   type CallRecord,
   type Duration,
@@ -30,6 +32,14 @@ export interface RetryDelay {
   /** The least delay of the next attempt, in milliseconds. */
   readonly notBefore: number;
   readonly rateLimited: RateLimited;
+  /** `rateLimited` is a webhook's guess, which `PresumedLimits` has yet to decide on. */
+  readonly isPresumed?: boolean | undefined;
+}
+
+/** The second argument of `ctx.retryAfter` that sets this delay. */
+export function optionsOf({ rateLimited, isPresumed }: RetryDelay): RetryAfterOptions {
+  const scope = rateLimited ?? undefined;
+  return isPresumed === true ? presumedLimit(scope) : { rateLimited: scope };
 }
 
 /** @throws RangeError */
@@ -43,7 +53,7 @@ export function retryDelayOf(delay: Duration, options?: RetryAfterOptions): Retr
   const rateLimited = options?.rateLimited ?? null;
   if (!RATE_LIMITED.includes(rateLimited))
     throw new RangeError("ctx.retryAfter: rateLimited must be 'key', 'group' or 'pipeline'.");
-  return { notBefore, rateLimited };
+  return { notBefore, rateLimited, isPresumed: isPresumedLimit(options) };
 }
 
 const UNUSED_DELAY: Mistake = {
@@ -120,6 +130,8 @@ export class CallContext implements HandlerContext, CallRecord {
   /** The least delay of the next attempt, in milliseconds. */
   notBefore = 0;
   rateLimited: RateLimited = null;
+  /** See `RetryDelay`. */
+  declare isPresumed?: boolean | undefined;
   /** The number that the `CallGate` has given this call. */
   call = 0;
   /** Set if there are groups. */
@@ -276,7 +288,8 @@ export class CallContext implements HandlerContext, CallRecord {
     this.retryAfter(delay, options);
   }
 
-  setRetryDelay({ notBefore, rateLimited }: RetryDelay): void {
+  setRetryDelay({ notBefore, rateLimited, isPresumed }: RetryDelay): void {
+    this.isPresumed = isPresumed;
     this.notBefore = notBefore;
     this.rateLimited = rateLimited;
   }

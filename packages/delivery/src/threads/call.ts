@@ -6,7 +6,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { BatchCallContext } from '../engine/batch-context.js';
-import type { RateLimited } from '../engine/handler-context.js';
+import { optionsOf, type RetryDelay } from '../engine/handler-context.js';
 import { NOT_CALLED } from '../engine/handlers.js';
 import type { ReportedResult } from './wire/results.js';
 
@@ -58,22 +58,22 @@ export class ThreadCall {
     this.#resolve(NOT_CALLED);
   }
 
-  fail(error: unknown, notBefore = 0, rateLimited: RateLimited = null): void {
-    this.ctx.retryAfter(notBefore, { rateLimited: rateLimited ?? undefined });
+  fail(error: unknown, delay: RetryDelay = { notBefore: 0, rateLimited: null }): void {
+    this.ctx.retryAfter(delay.notBefore, optionsOf(delay));
     this.#reject(error);
   }
 
   /** Repeats on the main thread what the handler did in the worker: `ctx.fail`, then a return or a throw. */
-  report({ failures, ignored, threw, notBefore, rateLimited }: ReportedResult): void {
+  report({ failures, ignored, threw, ...delay }: ReportedResult): void {
     const { ctx } = this;
     invariant(ctx instanceof BatchCallContext, 'a thread reported on the events of a call that is no batch');
     for (const failure of failures) {
       const event = this.#eventAt(failure.index);
-      ctx.retryEventAfter(event, failure.notBefore, { rateLimited: failure.rateLimited ?? undefined });
+      ctx.retryEventAfter(event, failure.notBefore, optionsOf(failure));
       ctx.fail(event, failure.error);
     }
     for (const index of ignored) ctx.markIgnored(this.#eventAt(index));
-    ctx.retryAfter(notBefore, { rateLimited: rateLimited ?? undefined });
+    ctx.retryAfter(delay.notBefore, optionsOf(delay));
     if (threw) this.#reject(failures[0]?.error);
     else this.succeed();
   }

@@ -122,7 +122,7 @@ export class Supervisor {
     this.#backoff.reset();
     if (call.isSuspect && result.kind !== 'not-called')
       for (const identity of call.identities) this.#options.suspectSet.clear(identity);
-    if (result.kind === 'failed') call.fail(result.error, result.notBefore, result.rateLimited);
+    if (result.kind === 'failed') call.fail(result.error, result);
     else if (result.kind === 'reported') call.report(result);
     else if (result.kind === 'not-called') call.putBack();
     else if (result.kind === 'ignored') call.ignore();

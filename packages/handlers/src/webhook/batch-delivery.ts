@@ -2,11 +2,12 @@ import {
   callRecordOf,
   DeferError,
   originalOf,
+  suspectDelay,
   type BatchContext,
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
-import { itemOf, roundsOf, type BatchItem, type BatchRequest } from './batches.js';
+import { headsOf, itemOf, roundsOf, type BatchItem, type BatchRequest } from './batches.js';
 import { WebhookError, WebhookRefusedError } from './errors.js';
 import { batchMessage } from './message.js';
 import type { ValidOptions } from './options.js';
@@ -57,8 +58,9 @@ export class BatchDelivery {
     for (const round of this.#roundsOf(events)) {
       const requests = round.values();
       const work = async (): Promise<void> => {
-        for (const request of requests)
-          for (const { event } of await this.#deliver(request)) sent.push(event);
+        for (const planned of requests)
+          for (const request of this.#refusedLast(planned))
+            for (const { event } of await this.#deliver(request)) sent.push(event);
       };
       // Every request ends before the call does, so that a retry never overlaps one.
       await Promise.all(round.slice(0, PARALLEL_REQUESTS).map(work));
@@ -101,6 +103,18 @@ export class BatchDelivery {
     return items;
   }
 
+  /** Keys that their origin has limited get a request of their own, so that the others are not refused with them. */
+  #refusedLast(request: BatchRequest): BatchRequest[] {
+    const { limits } = this.#shared.sender;
+    if (!limits.hasRefusals) return [request];
+    const heads = headsOf(request.items).filter((head) => limits.wasRefused(head));
+    const refused = new Set(heads.map(({ key }) => key));
+    return [false, true].map((isRefused) => ({
+      ...request,
+      items: request.items.filter(({ event }) => refused.has(event.key) === isRefused),
+    }));
+  }
+
   /** Never rejects. @returns the items that the receiver accepted */
   async #deliver({ url, items: planned }: BatchRequest): Promise<readonly BatchItem[]> {
     const items = this.#unblocked(planned);
@@ -116,11 +130,12 @@ export class BatchDelivery {
       this.#delays.delete(url.href);
       const message = batchMessage(items, url);
       for (const item of items) item.envelope = '';
-      const report = await this.#shared.sender.post(message, first.event, this.#ctx, (...delay) => {
+      const retryAfter: RetryAfter = (...delay) => {
         this.#delays.set(url.href, delay);
         // A context that a test has built by hand supports only one delay for all events.
         if (callRecordOf(this.#ctx) === undefined) this.#ctx.retryAfter(...delay);
-      });
+      };
+      const report = await this.#shared.sender.post(message, first.event, this.#ctx, retryAfter, items);
       return report === null ? items : this.#withoutReported(items, report);
     } catch (error) {
       this.#requestFailed(url, items, error);
@@ -161,7 +176,13 @@ export class BatchDelivery {
     if (this.#blockedKeys.has(event.key)) return;
     this.#blockedKeys.add(event.key);
     const delay = url && this.#delays.get(url.href);
-    if (delay !== undefined) callRecordOf(this.#ctx)?.retryEventAfter(event, ...delay);
+    if (delay !== undefined) {
+      const [pause, options] = delay;
+      // Keys that their origin refuses together again return at different times, because only one of them may be limited.
+      const isSuspect = options?.rateLimited === 'key' && this.#ctx.attempt > 1;
+      const extra = isSuspect ? suspectDelay(this.#blockedKeys.size - 1, pause) : 0;
+      callRecordOf(this.#ctx)?.retryEventAfter(event, pause + extra, options);
+    }
     if (this.#ctx.fail === undefined) this.#thrown.push(error);
     else this.#ctx.fail(event, error);
   }

@@ -79,3 +79,10 @@ export function roundsOf(
   }
   return rounds;
 }
+
+/** The first event of each key. */
+export function headsOf(items: readonly BatchItem[]): OutboxEvent[] {
+  const heads = new Map<string, OutboxEvent>();
+  for (const { event } of items) if (!heads.has(event.key)) heads.set(event.key, event);
+  return [...heads.values()];
+}

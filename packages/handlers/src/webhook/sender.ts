@@ -1,16 +1,19 @@
 import {
   callRecordOf,
   DeferError,
+  presumedLimit,
   type ErrorDetails,
   type HandlerContext,
   type OutboxEvent,
   type RetryAfterOptions,
 } from '@strandline/core';
+import { headsOf, type BatchItem } from './batches.js';
 import { asRefusal, WebhookError, WebhookRefusedError } from './errors.js';
 import { exchange } from './exchange.js';
 import { failureOf } from './failures.js';
 import type { Message } from './message.js';
 import type { ValidOptions } from './options.js';
+import { OriginLimits } from './origin-limits.js';
 import { delayOf, isPermanent, outcomeOf, type WebhookResponse } from './outcome.js';
 import { Pools } from './pools.js';
 import { isProxyLoginRefused, PROXY_AUTHENTICATION_REQUIRED, ProxyError } from './proxy.js';
@@ -26,9 +29,10 @@ export type RetryAfter = (delay: number, options?: RetryAfterOptions) => void;
 
 /** Makes one attempt to post a message. The type of its error says whether a retry can help. */
 export class Sender {
+  /** Only for a `url` function in a pipeline without groups. Otherwise the pipeline knows the limits. */
+  readonly limits = new OriginLimits();
   readonly #options: ValidOptions;
   readonly #pools: Pools;
-  readonly #pauses = new OriginPauses();
   #inFlight = 0;
 
   constructor(options: ValidOptions) {
@@ -39,6 +43,7 @@ export class Sender {
   /**
    * @param head the event, or the first one of several
    * @param retryAfter by default `ctx.retryAfter`
+   * @param items the events of a batch
    * @returns the receiver's failure report for a batch; null when it accepted everything
    * @throws WebhookError, WebhookRefusedError, DeferError while the origin is paused, and the reason of `ctx.signal`.
    */
@@ -49,19 +54,23 @@ export class Sender {
     retryAfter: RetryAfter = (...args) => {
       ctx.retryAfter(...args);
     },
+    items?: readonly BatchItem[],
   ): Promise<Report | null> {
     const { permanent, maxRetryAfter } = this.#options;
-    const paused = this.#pauses.remaining(message.url.origin);
+    const { origin } = message.url;
+    const paused = this.limits.waitOf(origin, head);
     if (paused > 0) throw new DeferError(paused);
     const details = { position: head.position, key: head.key };
+    const request = this.limits.begin();
     const response = await this.#attempt(message, details, ctx);
     const outcome = outcomeOf(response, { permanent, maxRetryAfter }, Date.now());
-    if (outcome.kind !== 'settled') this.#pools.failed(message.url.origin);
+    if (outcome.kind !== 'settled') this.#pools.failed(origin);
+    else if (this.limits.hasRefusals) this.limits.succeeded(origin, items ? headsOf(items) : [head], request);
     const hasReport = response.report !== undefined;
     const delay =
       hasReport || outcome.kind === 'retry' ? delayOf(response.retryAfter, maxRetryAfter, Date.now()) : null;
     if (delay !== null && response.status === TOO_MANY_REQUESTS)
-      this.#slowDown(message.url, delay, ctx, retryAfter);
+      retryAfter(...this.#slowDown(origin, items ? headsOf(items) : [head], delay, ctx));
     else if (delay !== null) retryAfter(delay);
     if (hasReport) {
       const report = parseReport(response.report, message.batchKeys ?? [], message.url, details);
@@ -85,13 +94,20 @@ export class Sender {
     await this.#pools.close(this.#inFlight > 0);
   }
 
-  /** With groups, the event's group waits. Otherwise the whole pipeline does, or with a `url` function the keys of this origin. */
-  #slowDown({ origin }: URL, asked: number, ctx: HandlerContext, retryAfter: RetryAfter): void {
+  /**
+   * With groups, the event's group waits. Otherwise the whole pipeline does, or with a `url` function the keys of this origin. An event
+   * that turns out to be limited alone waits alone.
+   */
+  #slowDown(
+    origin: string,
+    heads: readonly OutboxEvent[],
+    asked: number,
+    ctx: HandlerContext,
+  ): Parameters<RetryAfter> {
     const delay = Math.max(asked, Math.min(SHORTEST_PAUSE, this.#options.maxRetryAfter));
-    const withoutGroups = this.#options.url === null ? 'key' : 'pipeline';
-    const rateLimited = callRecordOf(ctx)?.hasGroups === true ? 'group' : withoutGroups;
-    if (rateLimited === 'key') this.#pauses.pause(origin, delay);
-    retryAfter(delay, { rateLimited });
+    if (callRecordOf(ctx)?.hasGroups === true) return [delay, presumedLimit('group')];
+    if (this.#options.url !== null) return [delay, presumedLimit('pipeline')];
+    return [this.limits.refused(origin, heads, delay), { rateLimited: 'key' }];
   }
 
   async #attempt(message: Message, details: ErrorDetails, ctx: HandlerContext): Promise<WebhookResponse> {
@@ -166,34 +182,5 @@ function statusError(
       );
     case 'retry':
       return new WebhookError('WEBHOOK_STATUS', problem, "See the receiver's log.", details, status);
-  }
-}
-
-/**
- * Bounds memory when the `url` function keeps returning new origins. A forgotten origin gets one more request, and
- * answers 429 again.
- */
-const MAX_ORIGINS = 10_000;
-
-/** The origins that have answered 429 with `Retry-After`, and when each pause ends. */
-class OriginPauses {
-  /** On the monotonic clock, oldest entry first. */
-  readonly #until = new Map<string, number>();
-
-  pause(origin: string, milliseconds: number): void {
-    const remaining = Math.max(milliseconds, this.remaining(origin));
-    this.#until.delete(origin);
-    this.#until.set(origin, performance.now() + remaining);
-    const [oldest] = this.#until.keys();
-    if (this.#until.size > MAX_ORIGINS && oldest !== undefined) this.#until.delete(oldest);
-  }
-
-  /** Milliseconds; 0 when requests may be sent. */
-  remaining(origin: string): number {
-    const until = this.#until.get(origin);
-    if (until === undefined) return 0;
-    const remaining = until - performance.now();
-    if (remaining <= 0) this.#until.delete(origin);
-    return Math.max(0, remaining);
   }
 }

@@ -64,8 +64,8 @@ export function readResult(from: ByteReader): CallResult {
   const id = from.uint32();
   const kind = KINDS[from.byte()] ?? 'succeeded';
   if (kind !== 'failed' && kind !== 'reported') return { id, kind };
-  const { notBefore, rateLimited } = readDelay(from);
-  if (kind === 'failed') return { id, kind, notBefore, rateLimited, error: decodeThrown(from.string()) };
+  const delay = readDelay(from);
+  if (kind === 'failed') return { id, kind, ...delay, error: decodeThrown(from.string()) };
   const threw = from.byte() === 1;
   const failures = Array.from({ length: from.uint32() }, () => ({
     index: from.uint32(),
@@ -73,14 +73,16 @@ export function readResult(from: ByteReader): CallResult {
     ...readDelay(from),
   }));
   const ignored = Array.from({ length: from.uint32() }, () => from.uint32());
-  return { id, kind, notBefore, rateLimited, threw, failures, ignored };
+  return { id, kind, ...delay, threw, failures, ignored };
 }
 
-function writeDelay(to: ByteWriter, { notBefore, rateLimited }: RetryDelay): void {
+function writeDelay(to: ByteWriter, { notBefore, rateLimited, isPresumed }: RetryDelay): void {
   to.number(notBefore);
   to.byte(RATE_LIMITED.indexOf(rateLimited));
+  to.byte(Number(isPresumed === true));
 }
 
 function readDelay(from: ByteReader): RetryDelay {
-  return { notBefore: from.number(), rateLimited: RATE_LIMITED[from.byte()] ?? null };
+  const delay = { notBefore: from.number(), rateLimited: RATE_LIMITED[from.byte()] ?? null };
+  return from.byte() === 1 ? { ...delay, isPresumed: true } : delay;
 }

@@ -158,10 +158,10 @@ export class CallRunner {
   }
 
   #failed(id: number, ctx: CallContext, error: unknown): void {
-    const { notBefore, rateLimited } = ctx;
+    const { notBefore, rateLimited, isPresumed } = ctx;
     this.#running.delete(id);
     this.#options.results.add(
-      endCall(id, ctx, true) ?? { id, kind: 'failed', error, notBefore, rateLimited },
+      endCall(id, ctx, true) ?? { id, kind: 'failed', error, notBefore, rateLimited, isPresumed },
     );
   }
 }
@@ -172,7 +172,7 @@ function endCall(id: number, ctx: CallContext, threw: boolean): CallResult | nul
   if (!(ctx instanceof BatchCallContext)) return null;
   const ignored = ctx.ignoredIn(ctx.events);
   if (!ctx.hasFailures && (threw || ignored.length === 0)) return null;
-  const { notBefore, rateLimited } = ctx;
+  const { notBefore, rateLimited, isPresumed } = ctx;
   return {
     id,
     kind: 'reported',
@@ -181,6 +181,7 @@ function endCall(id: number, ctx: CallContext, threw: boolean): CallResult | nul
     threw,
     notBefore,
     rateLimited,
+    isPresumed,
   };
 }
 
