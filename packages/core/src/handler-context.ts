@@ -34,8 +34,8 @@ export interface HandlerContext {
    */
   readonly sessionId?: string | undefined;
   /**
-   * Aborts when the handler should give up: `handlerTimeout` has passed, ownership is lost, or `drainTimeout` has passed
-   * during shutdown. The event is settled only if the handler still succeeds.
+   * Aborts when the handler should give up: `handlerTimeout` has passed, ownership is lost, or a shutdown no longer waits
+   * for it. The event is settled only if the handler still succeeds.
    */
   readonly signal: AbortSignal;
   /**

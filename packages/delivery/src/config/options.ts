@@ -189,7 +189,7 @@ interface CommonOptions {
    * 100 ms.
    */
   readonly commitInterval?: Duration;
-  /** How long shutdown waits for running handlers before it aborts `ctx.signal`. Default 30 s, and 5 s for a group whose calls time out. */
+  /** How long shutdown waits for running handlers before it aborts `ctx.signal`. Default 30 s, and 5 s for calls that are known to hang. */
   readonly drainTimeout?: Duration;
   /**
    * Clears the projection of `start.key`, or of all keys if that is undefined. It is awaited before the first event of a

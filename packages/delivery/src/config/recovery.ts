@@ -19,7 +19,7 @@ export interface RecoveryConfig {
   readonly slowRetry: SlowRetry | null;
   /** Slow, failing and held keys overflow to the dead-letter table. */
   readonly isolates: boolean;
-  /** A drain aborts the calls of hanging groups before `drainTimeout`. */
+  /** A drain gives up the calls that are known to hang before `drainTimeout`. */
   readonly abortsHanging: boolean;
   /** `parking.concurrency`, or null if dead letters share `concurrency` with live events. */
   readonly storedConcurrency: number | null;
@@ -37,7 +37,7 @@ export function recoveryOf(
   return {
     slowRetry: slowRetryOf(options, parking?.schedule === undefined ? undefined : schedule),
     isolates: deadLetters !== undefined && maxPerKey === undefined && overflow !== 'pause' && keepsPolicy,
-    abortsHanging: options.groups !== undefined && options.drainTimeout === undefined,
+    abortsHanging: options.drainTimeout === undefined,
     storedConcurrency: parking?.concurrency ?? null,
   };
 }

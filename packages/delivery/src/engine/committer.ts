@@ -94,6 +94,9 @@ export class Committer {
   #pending: Promise<void> | null = null;
   #stopped = false;
   #isFinished = false;
+  #hasGivenUp = false;
+  /** Why it is not `available`. */
+  #error: unknown;
   #mustRewrite = false;
   #isPreparing = false;
   /** Something waits until this many settled events are saved. */
@@ -150,6 +153,11 @@ export class Committer {
     return isSqlStore && !this.#offsetStore.isFailing ? 'SQL store' : 'offset store';
   }
 
+  /** Whether a store that a commit needs has failed, and has not answered since. */
+  get isFailing(): boolean {
+    return !this.available || this.#offsetStore.isFailing || this.#sqlStore.isFailing;
+  }
+
   /** Commits early when half a window is unsaved. */
   hurry(): void {
     if (this.available && this.#pending === null && !this.#stopped && this.unsaved >= this.#hurryAt)
@@ -172,8 +180,15 @@ export class Committer {
     this.#stopped = true;
     clearTimeout(this.#timer);
     await this.commit();
+    if (!this.available && !this.#hasGivenUp) this.#warnOfFinalOffset();
     this.#isFinished = true;
     await this.#prerequisite?.close();
+  }
+
+  /** For a stop that no longer waits for `finish`. Sends no further offset, because the log is about to be given up. */
+  giveUp(): void {
+    this.#hasGivenUp = true;
+    if (!this.#isFinished) this.#warnOfFinalOffset();
   }
 
   /** Commits everything that is settled. Resolves with false if a later commit has yet to do that. Never rejects. */
@@ -197,7 +212,7 @@ export class Committer {
     const { watermark, settled } = this.#context.executor.progress;
     const hasMoved = watermark !== this.watermark || settled !== this.savedSettled;
     const isNeeded = this.#prerequisite?.needsCommit === true || this.#letters?.needsCommit === true;
-    if (!hasMoved && !this.#mustRewrite && !isNeeded) return;
+    if (this.#hasGivenUp || (!hasMoved && !this.#mustRewrite && !isNeeded)) return;
     const mayWait =
       kind === 'routine' && this.savedSettled >= this.#awaited && this.#prerequisite?.mayWait?.() === true;
     this.#pending = this.#save(watermark, settled, mayWait).finally(() => {
@@ -277,7 +292,7 @@ export class Committer {
       // In a backlog, the window would fill before the first interval has passed.
       for (
         let wait = this.unsaved >= this.#hurryAt ? 0 : interval;
-        !(await within(wait, storing));
+        !(await within(wait, storing)) && !this.#hasGivenUp;
         wait = interval
       ) {
         const { settled } = executor.progress;
@@ -301,6 +316,7 @@ export class Committer {
 
   async #send({ watermark, completed }: Positions, records: Records): Promise<CommitResult> {
     const { stream } = this.#context;
+    if (this.#hasGivenUp) return 'stale';
     this.#sent = { watermark, completed };
     const letters = this.#letters && (await this.#letters.beforeCommit(watermark));
     const result = await this.#store({
@@ -324,7 +340,7 @@ export class Committer {
       this.#offsetStore.succeeded({ watermark: offset.watermark });
       return result;
     } catch (error) {
-      // After a stop nothing is retried, and `#onError` says what that means.
+      // After a stop nothing is retried, and `finish` says what that means.
       if (isRetryable(error) && !this.#stopped) this.#offsetStore.failed(error);
       throw error;
     }
@@ -354,16 +370,19 @@ export class Committer {
   }
 
   #onError(error: unknown): void {
-    const { log, signals } = this.#context;
+    const { signals } = this.#context;
     if (!isRetryable(error)) {
       (error instanceof OwnershipLostError ? signals.lost : signals.failed)(error);
       return;
     }
-    if (this.#stopped)
-      log.warn(
-        errorWarning(error),
-        'cannot save the final offset; events settled since the last save will be delivered again',
-      );
+    this.#error = error;
     this.available = false;
+  }
+
+  #warnOfFinalOffset(): void {
+    this.#context.log.warn(
+      this.available ? {} : errorWarning(this.#error),
+      'cannot save the final offset; events settled since the last save will be delivered again',
+    );
   }
 }

@@ -28,6 +28,8 @@ export interface RunningCall {
   readonly context: CallContext;
   /** The call has exceeded `handlerTimeout`. */
   readonly stuck: boolean;
+  /** It has done that, or is reported as hung. */
+  readonly isOverdue: boolean;
   /** When it was called, Unix milliseconds. */
   readonly startedAt: number;
 }
@@ -71,6 +73,8 @@ class Slot implements Linked<Slot> {
 
 /** The handler calls whose promises are pending, and their timeouts. */
 export class InFlight {
+  /** The milliseconds of the longest overdue call that has succeeded after all. */
+  slowestSuccess = 0;
   readonly #context: SessionContext;
   readonly #ended: CallEnded;
   readonly #free: Slot[] = [];
@@ -133,15 +137,6 @@ export class InFlight {
     for (const slot of this.#busy) slot.ctx?.abort(reason);
   }
 
-  /** Aborts the calls of the groups that hang. They spend no attempt. */
-  abortHanging(reason: unknown): void {
-    for (const { ctx } of this.#busy) {
-      if (ctx?.inGroup?.group.trouble !== 'hanging' || ctx.signal.aborted) continue;
-      this.#context.cutShort.add(ctx);
-      ctx.abort(reason);
-    }
-  }
-
   close(): void {
     clearInterval(this.#sweeper);
   }
@@ -150,8 +145,9 @@ export class InFlight {
   *calls(): Generator<RunningCall> {
     for (const { strand: first, batch, ctx, stuckAt, startedAt } of this.#busy) {
       if (first === null || ctx === null) continue;
+      const isOverdue = stuckAt !== null;
       for (const strand of batch?.strands ?? [first])
-        yield { strand, context: ctx, stuck: this.#hasTimeout && stuckAt !== null, startedAt };
+        yield { strand, context: ctx, stuck: this.#hasTimeout && isOverdue, isOverdue, startedAt };
     }
   }
 
@@ -184,6 +180,8 @@ export class InFlight {
       const { key, position } = strand.head.event;
       const late = Math.round(performance.now() - stuckAt);
       const succeeded = !threw && value !== NOT_CALLED;
+      if (succeeded)
+        this.slowestSuccess = Math.max(this.slowestSuccess, hungAfter(this.#context.config) + late);
       reportTimeoutEnd(this.#context, strand.head.event, ctx);
       this.#context.log.info({ key, position, late, succeeded }, 'a timed-out handler call has ended');
     }

@@ -26,6 +26,7 @@ import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
 import { HoldFlush } from './hold-flush.js';
 import { Interventions } from './interventions.js';
+import { behindLeftCalls } from './left-calls.js';
 import { OffsetKeeper } from './offset-keeper.js';
 import { Shutdown } from './shutdown.js';
 import type { SessionView } from './view.js';
@@ -139,7 +140,7 @@ export class Session implements SessionView {
     };
     this.dispatcher = new Dispatcher(
       context,
-      rebuilt?.guard(handle as AnyHandler) ?? handle,
+      behindLeftCalls(context.scope.eventsOf, rebuilt?.guard(handle as AnyHandler) ?? (handle as AnyHandler)),
       exhausted,
       deadLetters?.crashes.mayCall,
     );

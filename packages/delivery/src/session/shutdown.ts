@@ -1,4 +1,4 @@
-import { OwnershipLostError } from '@strandline/core';
+import { OwnershipLostError, StrandlineError } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Committer } from '../engine/committer.js';
@@ -10,12 +10,15 @@ import { problemWarning } from '../support/warnings.js';
 import type { Background } from './background.js';
 import type { Backpressure } from './backpressure.js';
 import type { ControlSync } from './control-sync.js';
+import { FailingStores } from './failing-stores.js';
+import { HangingCalls } from './hanging-calls.js';
 import type { Interventions } from './interventions.js';
+import { leaveCalls } from './left-calls.js';
 import type { OffsetKeeper } from './offset-keeper.js';
 
 /** Milliseconds that handlers get after their signal is aborted. */
 const ABORT_GRACE = 5_000;
-/** Milliseconds for which a drain awaits the calls of groups that hang, unless `drainTimeout` is set. */
+/** Milliseconds for which a drain awaits the calls that are known to hang, unless `drainTimeout` is set. */
 const HANGING_GRACE = 5_000;
 const NOT_ENDED = 'handlers did not end in time; their events will be delivered again';
 
@@ -35,6 +38,8 @@ export class Shutdown {
   readonly #context: SessionContext;
   readonly #components: Components;
   readonly #background: Background | undefined;
+  readonly #hanging: HangingCalls;
+  readonly #stores: FailingStores;
   readonly #begun = withResolvers();
   readonly #stopped = withResolvers();
   /** The first cause wins. Its error is null after `stop`. */
@@ -44,6 +49,8 @@ export class Shutdown {
     this.#background = background;
     this.#context = context;
     this.#components = components;
+    this.#hanging = new HangingCalls(context, components.dispatcher.inFlight);
+    this.#stores = new FailingStores(components.committer, components.deadLetters);
   }
 
   /** Runs `work` until it or the session ends, then shuts down. Rejects with the cause, unless that was `stop`. */
@@ -70,12 +77,21 @@ export class Shutdown {
       this.#components.backpressure.close();
       stream.lost.removeEventListener('abort', onLost);
     }
-    if (error !== null) throw error as unknown;
+    if (error === null) return;
+    // The runner starts another session after a transient error.
+    const { dispatcher } = this.#components;
+    const reopens =
+      error instanceof StrandlineError && error.transient && !(error instanceof OwnershipLostError);
+    if (reopens && !this.#stores.isStopped && dispatcher.inFlight.keys().length > 0)
+      await this.#outlast(dispatcher.idle());
+    throw error as unknown;
   }
 
   /** Ends the session without an error. */
   readonly stop = (): void => {
     this.#stopped.resolve();
+    this.#hanging.stopped();
+    this.#stores.isStopped = true;
     this.begin(null);
   };
 
@@ -102,49 +118,61 @@ export class Shutdown {
 
   async #drain(): Promise<void> {
     const { gate, guard, signals, stream } = this.#context;
+    const { dispatcher, keeper } = this.#components;
     if (guard.unconfirmed) this.#stopTaking();
     gate.drain();
     signals.dispatch();
-    if (!(await this.#awaitCalls())) {
+    const letters = (): Promise<unknown> => this.#stores.letters();
+    const end = await this.#awaitCalls(dispatcher.idle().then(letters));
+    if (end === 'expired') {
       this.#abort(new Error('The pipeline is stopping, and drainTimeout has expired'));
-      if (!(await within(ABORT_GRACE, this.idle()))) this.#warn(NOT_ENDED);
+      if (!(await within(ABORT_GRACE, dispatcher.idle().then(letters)))) this.#warn(NOT_ENDED);
     }
     this.#stopTaking();
-    await this.#components.keeper?.finish();
-    await this.#components.committer.finish();
+    if (end === 'hanging') await this.#stores.lettersBriefly();
+    await keeper?.finish();
+    await this.#stores.finalCommit();
     await this.#background?.stop();
-    await this.#close(true);
+    await this.#stores.table(this.#close(true));
     await stream.close();
   }
 
-  /** False if `drainTimeout` expires. No group is served meanwhile, so one that hangs does not get all of that time. */
-  async #awaitCalls(): Promise<boolean> {
-    const { drainTimeout, recovery } = this.#context.config;
-    const abortHanging = (): void => {
-      const reason = new Error("The pipeline is stopping, and this group's last calls have timed out");
-      this.#components.dispatcher.inFlight.abortHanging(reason);
+  /** `hanging`: a stop has left the last calls behind. `expired`: `drainTimeout` has passed. */
+  async #awaitCalls(idle: Promise<unknown>): Promise<'ended' | 'hanging' | 'expired'> {
+    const { config, scope } = this.#context;
+    const deadline = performance.now() + config.drainTimeout + ABORT_GRACE;
+    const onlyHanging = withResolvers();
+    const check = (): void => {
+      if (this.#hanging.check()) onlyHanging.resolve();
     };
-    // It repeats, because a group's first timeout may come during the drain.
-    const timer = recovery.abortsHanging ? setInterval(abortHanging, HANGING_GRACE) : undefined;
-    try {
-      return await within(drainTimeout, this.idle());
-    } finally {
+    // It repeats, because a call's or a group's first timeout may come during the drain.
+    const timer = config.recovery.abortsHanging ? setInterval(check, HANGING_GRACE) : undefined;
+    const end = Promise.race([idle.then(() => 'ended'), onlyHanging.promise]);
+    const isInTime = await within(config.drainTimeout, end).finally(() => {
       clearInterval(timer);
-    }
+    });
+    if (!isInTime) return 'expired';
+    if ((await end) === 'ended') return 'ended';
+    leaveCalls(scope.eventsOf, this.#components.dispatcher.inFlight.calls(), deadline);
+    this.#warn(NOT_ENDED);
+    return 'hanging';
   }
 
   /** Waits for every handler, so that the next session cannot overlap one. After `stop` there is no next session. */
   async #abandon(error: OwnershipLostError): Promise<void> {
-    const { config, stream } = this.#context;
+    const { dispatcher, keeper } = this.#components;
     this.#abort(error);
-    this.#components.keeper?.close();
-    await stream.close();
+    keeper?.close();
+    await this.#context.stream.close();
     // This saves the settled work if no other process has claimed the offset yet, and is fenced otherwise.
-    await this.#components.committer.finish();
+    await this.#stores.finalCommit();
     await this.#background?.stop();
-    const idle = this.idle();
-    void idle.then(() => this.#close(false));
-    if (await within(config.drainTimeout, idle)) return;
+    void this.idle().then(() => this.#close(false));
+    const idle = dispatcher.idle().then(() => this.#stores.letters());
+    if ((await this.#awaitCalls(idle)) === 'expired') await this.#outlast(idle);
+  }
+
+  async #outlast(idle: Promise<unknown>): Promise<void> {
     this.#warn(
       'handlers are ignoring their abort signal; this process cannot become a standby until they end',
     );

@@ -1,0 +1,185 @@
+import { StrandlineError, type HandlerContext } from '@strandline/core';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { FakeStore, gate, keysOf, position } from '../helpers/fixtures.js';
+import { pass, sleep, useManualClock } from '../helpers/manual-clock.js';
+import { SessionHarness, type Options } from '../helpers/session-harness.js';
+
+const DRAIN_TIMEOUT = 30_000;
+
+/** The key `hung` ignores its signal until `unblock` opens. A key such as `9000` takes so long, unless it is aborted. */
+class Shop extends SessionHarness {
+  readonly unblock = gate();
+
+  override behave: SessionHarness['behave'] = ({ key }, ctx) =>
+    key === 'hung' ? this.unblock.promise : work(Number(key) || 0, ctx);
+
+  override start(options: Options = {}): Promise<this> {
+    onTestFinished(() => {
+      this.unblock.open();
+    });
+    return super.start({ commitInterval: 1_000, ...options });
+  }
+
+  /** Seconds. */
+  async timeToStop(): Promise<number> {
+    const began = Date.now();
+    const stopped = this.ended.then(() => Date.now());
+    this.session.shutdown.stop();
+    for (;;) {
+      await pass(500);
+      const at = await Promise.race([stopped, Promise.resolve(null)]);
+      if (at !== null) return Math.round((at - began) / 1_000);
+    }
+  }
+}
+
+function work(milliseconds: number, { signal }: HandlerContext): Promise<void> {
+  return new Promise((resolve, reject) => {
+    setTimeout(resolve, milliseconds);
+    signal.addEventListener('abort', () => {
+      reject(signal.reason as Error);
+    });
+  });
+}
+
+function unavailable(): StrandlineError {
+  return new StrandlineError('OFFSETS_UNAVAILABLE', 'No answer.', 'Wait.', { transient: true });
+}
+
+/** Like a server that has gone silent. */
+async function timeOut(): Promise<never> {
+  await sleep(10_000);
+  throw unavailable();
+}
+
+useManualClock();
+
+describe('a stop with a call that is known to hang', () => {
+  it.each<[string, Options, number, number]>([
+    ['has exceeded handlerTimeout', { handlerTimeout: 1_000 }, 2_000, 5],
+    ['exceeds handlerTimeout meanwhile', { handlerTimeout: 2_000 }, 100, 10],
+    ['is reported as hung', {}, 32_000, 10],
+    ['is in a batch across keys', { handlerTimeout: 1_000, batch: { across: 'keys', max: 1 } }, 2_000, 5],
+  ])('does not wait out drainTimeout if it %s, and saves the rest', async (_, options, age, seconds) => {
+    const shop = await new Shop().start(options);
+    shop.put(['a', 'hung', 'b']);
+    await pass(age);
+    expect(await shop.timeToStop()).toBe(seconds);
+    expect(shop.saved).toMatchObject({ watermark: position(1), completed: [expect.anything()] });
+    expect(shop.logs.matching('did not end in time')).toHaveLength(1);
+  });
+
+  it('still awaits a healthy call', async () => {
+    const shop = await new Shop().start();
+    shop.put(['hung']);
+    await pass(32_000);
+    shop.put(['18000']);
+    await pass(100);
+    expect([await shop.timeToStop(), shop.countOf('18000')]).toEqual([20, 1]);
+  });
+
+  it('spends no attempt on a call that it aborts', async () => {
+    const shop = await new Shop().start({ retry: { attempts: 1 }, onFailure: 'skip' });
+    shop.put(['999000']);
+    await pass(32_000);
+    expect(await shop.timeToStop()).toBe(5);
+    expect((await shop.operator.counts('shop')).skipped).toBe(0);
+  });
+
+  it('does not wait for the probe of a destination whose calls time out', async () => {
+    const shop = await new Shop().start();
+    let timeout = 100;
+    shop.behave = async (_, ctx) => {
+      await work(timeout, ctx);
+      throw new DOMException('no answer', 'TimeoutError');
+    };
+    shop.put(keysOf('k', 20));
+    await pass(2_000);
+    timeout = DRAIN_TIMEOUT;
+    await pass(3_000);
+    expect(await shop.timeToStop()).toBe(5);
+  });
+
+  it('keeps the next session of this process from running its key until it ends', async () => {
+    const shop = await new Shop().start({ handlerTimeout: 1_000 });
+    shop.put(['hung']);
+    await pass(2_000);
+    await shop.timeToStop();
+    await shop.start();
+    shop.put(['other']);
+    await pass(10_000);
+    expect(shop.calls.map(({ event }) => event.key)).toEqual(['hung', 'other']);
+    shop.unblock.open();
+    await pass(1_000);
+    expect(shop.calls.map(({ event }) => event.key)).toEqual(['hung', 'other', 'hung']);
+  });
+
+  it('leaves it the whole of an explicit drainTimeout', async () => {
+    const shop = await new Shop().start({ handlerTimeout: 1_000, drainTimeout: 20_000 });
+    shop.put(['hung']);
+    await pass(2_000);
+    expect(await shop.timeToStop()).toBe(25);
+  });
+});
+
+describe('a stop with a slow call', () => {
+  it('awaits one that is reported as hung only meanwhile', async () => {
+    const shop = await new Shop().start();
+    shop.put(['50000']);
+    await pass(25_000);
+    expect([await shop.timeToStop(), shop.isComplete]).toEqual([25, true]);
+  });
+
+  it('awaits one that is reported as hung, if such calls have succeeded before', async () => {
+    const shop = await new Shop().start();
+    shop.put(['50000'], 2);
+    await pass(50_000 + 35_000);
+    expect([await shop.timeToStop(), shop.isComplete]).toEqual([15, true]);
+  });
+});
+
+it('a transient error ends no session while its handler runs, because the next one would overlap it', async () => {
+  const shop = await new Shop().start({ drainTimeout: 1_000 });
+  let hasEnded = false;
+  const ended = shop.ended.catch(() => (hasEnded = true));
+  shop.put(['hung']);
+  await pass(100);
+  shop.log.fail(unavailable());
+  await pass(20_000);
+  expect(hasEnded).toBe(false);
+  shop.unblock.open();
+  expect(await ended).toBe(true);
+});
+
+describe('a stop with a store', () => {
+  it('that is known not to answer gives up the final offset, and says so once', async () => {
+    const offsets = new FakeStore();
+    const shop = await new Shop().start({ offsets });
+    offsets.answer = timeOut;
+    shop.put(['a']);
+    await pass(13_000);
+    expect(await shop.timeToStop()).toBe(2);
+    const sent = offsets.commits.length;
+    await pass(30_000);
+    expect([offsets.commits.length, shop.session.committer.unsaved]).toEqual([sent, 1]);
+    expect(shop.logs.matching('cannot save the final offset')).toHaveLength(1);
+  });
+
+  it('that is only slow saves the final offset', async () => {
+    const offsets = new FakeStore();
+    const shop = await new Shop().start({ offsets });
+    offsets.answer = () => sleep(8_000).then(() => 'saved');
+    shop.put(['a']);
+    await pass(100);
+    expect([await shop.timeToStop(), offsets.saved?.watermark]).toEqual([8, position(1)]);
+  });
+
+  it('for dead letters that is known not to answer still saves the offset', async () => {
+    const shop = new Shop();
+    await shop.start({ deadLetters: { ...shop.table.store(), released: timeOut, release: timeOut } });
+    await pass(13_000);
+    shop.put(['a']);
+    await pass(100);
+    expect([await shop.timeToStop(), shop.saved?.watermark]).toEqual([2, position(1)]);
+  });
+});
