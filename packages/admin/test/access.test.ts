@@ -17,6 +17,8 @@ const reading: Caller = {
 };
 const changing: Caller = { ...reading, method: 'POST', contentType: 'application/json' };
 const withToken = { host: 'ops.example:9464', authorization: `Bearer ${TOKEN}` };
+const guarded: AccessRules = { ...closed, loopback: true };
+const overHttp: Caller = { ...changing, origin: 'http://proxy.example', pageOrigin: 'http://proxy.example' };
 
 describe('a request is allowed', () => {
   test.each([
@@ -31,6 +33,16 @@ describe('a request is allowed', () => {
       'changing, from the console behind a proxy that has changed the host',
       { ...changing, ...withToken, origin: 'https://ops.example', host: 'inside:9464', site: 'same-origin' },
       closed,
+    ],
+    [
+      "under a proxy's name on loopback, with the token",
+      { ...reading, ...withToken, target: 'ops.example' },
+      guarded,
+    ],
+    [
+      'changing, from the console over plain HTTP with a rewritten host',
+      { ...overHttp, ...withToken },
+      guarded,
     ],
     ['from elsewhere, with the token', { ...changing, ...withToken }, closed],
     ['reading from a read-only server', reading, { ...open, readOnly: true }],
@@ -53,6 +65,26 @@ describe('a request is refused', () => {
     ['a read with a foreign Origin', { ...reading, origin: 'https://evil.example' }, open, 'ADMIN_ORIGIN'],
     ['a cross-site change without an Origin', { ...changing, site: 'cross-site' }, open, 'ADMIN_ORIGIN'],
     ['a repeated token', { ...reading, authorization: `Bearer ${TOKEN} ${TOKEN}` }, closed, 'ADMIN_TOKEN'],
+    ['a rebound name without the token', { ...reading, host: 'evil.example' }, guarded, 'ADMIN_TOKEN'],
+    [
+      'a rebound name if only the wait token is set',
+      { ...reading, host: 'evil.example' },
+      { ...open, waitToken: 'wait' },
+      'ADMIN_HOST',
+    ],
+    ['a page that is rebound to a proxy, where no token is required', overHttp, open, 'ADMIN_ORIGIN'],
+    [
+      'another site with the token',
+      { ...overHttp, ...withToken, site: 'cross-site' },
+      guarded,
+      'ADMIN_ORIGIN',
+    ],
+    [
+      'a foreign Origin with the token',
+      { ...overHttp, ...withToken, origin: 'http://evil.example' },
+      guarded,
+      'ADMIN_ORIGIN',
+    ],
     ['no host', { ...reading, host: null }, open, 'ADMIN_HOST'],
     ['no token', { ...reading, host: 'ops.example' }, closed, 'ADMIN_TOKEN'],
     ['a wrong token', { ...reading, authorization: 'Bearer correct-horsf' }, closed, 'ADMIN_TOKEN'],

@@ -10,6 +10,8 @@ export interface Caller {
   readonly target: string;
   readonly host: string | null;
   readonly origin: string | null;
+  /** `Strandline-Origin`, in which the console repeats its origin. */
+  readonly pageOrigin?: string | null;
   /** `Sec-Fetch-Site`, which browsers set and scripts cannot override. */
   readonly site: string | null;
   readonly authorization: string | null;
@@ -30,7 +32,7 @@ export interface AccessRules {
 export interface Refusal {
   readonly status: 400 | 401 | 403 | 415;
   readonly code:
-    /** A loopback server was addressed by another host name. Use `localhost`, `127.0.0.1` or `[::1]`. */
+    /** A loopback server without an admin token was addressed by another host name. Use `localhost`, `127.0.0.1` or `[::1]`, or behind a proxy set `STRANDLINE_ADMIN_TOKEN`. */
     | 'ADMIN_HOST'
     /** The request lacks a valid token. Send `Authorization: Bearer <token>` or `Strandline-Token: <token>`. */
     | 'ADMIN_TOKEN'
@@ -77,7 +79,8 @@ export function checkTokens(tokens: {
 /**
  * Returns the reason to refuse a request, or null if it is allowed.
  *
- * - A loopback server accepts only loopback host names, which defeats DNS rebinding.
+ * - Without an admin token, a loopback server accepts only loopback host names, which defeats DNS rebinding. With one, any name
+ *   will do, such as a proxy's: a rebound page does not have the token. The wait token alone leaves the other routes open.
  * - Cross-site requests are refused, including reads. The other site could not see the response, but a read has a cost:
  *   the live stream has a limited number of clients, and the doctor opens database connections.
  * - A change must have a JSON body, which an HTML form on another site cannot send.
@@ -86,13 +89,17 @@ export function refusalOf(
   caller: Caller,
   { loopback, token, waitToken, readOnly }: AccessRules,
 ): Refusal | null {
-  if (loopback && !(LOOPBACK_HOST.test(caller.host ?? '') && LOOPBACK_HOST.test(caller.target)))
+  if (
+    loopback &&
+    token === null &&
+    !(LOOPBACK_HOST.test(caller.host ?? '') && LOOPBACK_HOST.test(caller.target))
+  )
     return WRONG_HOST;
   if (waitToken !== undefined && isToken(caller, waitToken)) {
     if (caller.method !== 'GET' || !WAIT_PATH.test(caller.path)) return ONLY_WAIT;
   } else if (token === null ? !loopback : !isToken(caller, token))
     return hasHostLogin(caller) ? { ...NO_TOKEN, status: 403 } : NO_TOKEN;
-  if (isCrossSite(caller)) return OTHER_ORIGIN;
+  if (isCrossSite(caller, token !== null)) return OTHER_ORIGIN;
   if (caller.method === 'GET' || caller.method === 'HEAD') return null;
   if (readOnly) return READ_ONLY;
   return /^application\/json(?:;|$)/i.test(caller.contentType ?? '') ? null : NOT_JSON;
@@ -101,10 +108,14 @@ export function refusalOf(
 /**
  * Whether the browser reports that another site sent the request. `none` means that the user navigated directly.
  * `same-origin` is trusted without comparing hosts, because a proxy may have rewritten the host.
+ *
+ * Over plain HTTP, browsers send `Sec-Fetch-Site` only to loopback addresses. If a proxy then rewrites the host or drops its port, the
+ * console's changes are known by `Strandline-Origin`. Another origin's script cannot add a header, because no preflight request is
+ * granted. A page that is rebound to the proxy can, so the header counts only where a token is required.
  */
-function isCrossSite({ origin, site, host }: Caller): boolean {
+function isCrossSite({ origin, pageOrigin, site, host }: Caller, needsToken: boolean): boolean {
   if (site !== null) return site !== 'same-origin' && site !== 'none';
-  return origin !== null && !isOwn(origin, host);
+  return origin !== null && !isOwn(origin, host) && !(needsToken && origin === pageOrigin);
 }
 
 /** A 401 would make the browser forget the host's password, and ask for it again. */
@@ -131,8 +142,8 @@ function isOwn(origin: string, host: string | null): boolean {
 const WRONG_HOST: Refusal = {
   status: 400,
   code: 'ADMIN_HOST',
-  problem: 'This server accepts only the host names localhost, 127.0.0.1 and [::1].',
-  remedy: 'Use one of these names in the URL.',
+  problem: 'Without an admin token, this server accepts only the host names localhost, 127.0.0.1 and [::1].',
+  remedy: 'Use one of these names in the URL. Behind a proxy, set STRANDLINE_ADMIN_TOKEN.',
 };
 const NO_TOKEN: Refusal = {
   status: 401,

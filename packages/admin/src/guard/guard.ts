@@ -19,6 +19,8 @@ export function guard(rules: AccessRules, log: Logger): MiddlewareHandler {
       // A host's compression would buffer the stream, and its connection would delay the host's shutdown.
       context.header('cache-control', 'no-store, no-transform');
       context.header('connection', 'close');
+      // Without this, nginx holds back the snapshots until its buffer is full.
+      context.header('x-accel-buffering', 'no');
       return;
     }
     const { status, ...problem } = refusal;
@@ -36,6 +38,7 @@ function callerOf({ req }: Context): Caller {
     target: new URL(req.url).host,
     host: header('host'),
     origin: header('origin'),
+    pageOrigin: header('strandline-origin'),
     site: header('sec-fetch-site'),
     authorization: header('authorization'),
     token: header('strandline-token'),
