@@ -5,6 +5,7 @@ import { Hono } from 'hono';
 import type { Finding, Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { createApi, routeNotFound, errorHandler } from './api/api.js';
+import { atMostOnce } from './api/at-most-once.js';
 import type { ApiDependencies } from './api/route-helpers.js';
 import { ownerOnly } from './api/owner-only.js';
 import { pipelineView } from './api/pipelines.js';
@@ -136,6 +137,7 @@ export class AdminApp {
         },
       }),
     );
+    app.use('/api/*', atMostOnce());
     app.use('/api/*', ownerOnly(deps.pipelines));
     app.get('/api/v1/live', async (context) => {
       await Promise.all(deps.pipelines.map((pipeline) => deps.reports.refresh(pipeline)));

@@ -328,3 +328,49 @@ test('a list of dead letters is filled from short pages, because the console tak
   const response = await fetch(`${url}/api/v1/pipelines/orders/letters?after=4&limit=3`);
   expect(await response.json()).toMatchObject({ letters: [{ id: '5' }, { id: '6' }, { id: '7' }] });
 });
+
+describe('behind a balancer', () => {
+  const hold = (url: string, headers: Record<string, string>): Promise<Response> =>
+    fetch(`${url}/api/v1/pipelines/orders/keys/hold`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: '{"key":"a"}',
+    });
+  const actionFor = async (url: string): Promise<Record<string, string>> => {
+    const { headers } = await fetch(`${url}/api/v1/audit`);
+    return { 'strandline-action': `${String(headers.get('strandline-process'))} 1` };
+  };
+
+  test('a standby declines a request for the owner, and closes the connection', async () => {
+    const url = await serving(pipelineThat({ status: () => statusWith({ owned: false }) }));
+    const { status, headers } = await hold(url, { 'strandline-if-owner': 'orders' });
+    expect([status, headers.get('connection'), held]).toEqual([204, 'close', []]);
+  });
+
+  test('an action is carried out once, and only by the process that it names', async () => {
+    const [url, other] = [await serving(), await serving()];
+    const action = await actionFor(url);
+    const responses = [
+      ...(await Promise.all([hold(url, action), hold(url, action)])),
+      await hold(url, action),
+    ];
+    for (const response of responses)
+      expect([response.status, await response.json()]).toMatchObject([200, { held: { key: 'a' } }]);
+    expect((await hold(other, action)).status).toBe(204);
+    expect((await fetch(`${url}/api/v1/audit`, { headers: action })).status).toBe(204);
+    expect(held).toEqual(['a']);
+  });
+
+  test('a withdrawn action is never carried out', async () => {
+    const url = await serving();
+    const action = await actionFor(url);
+    expect((await fetch(`${url}/api/v1/audit`, { headers: action })).status).toBe(200);
+    expect([(await hold(url, action)).status, held]).toEqual([204, []]);
+  });
+
+  test('the live stream tells nginx not to buffer it', async () => {
+    const { headers, body } = await fetch(`${await serving()}/api/v1/live`);
+    await body?.cancel();
+    expect(headers.get('x-accel-buffering')).toBe('no');
+  });
+});
