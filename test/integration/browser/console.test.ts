@@ -236,11 +236,17 @@ test('a mounted console shows the plan of a rebuild, and clears nothing until it
   await page.getByLabel('Key to rebuild').fill('a');
   await button(page, 'Show the plan').click();
   await dialog(page).getByText('onReplayStart clears 1 of 1 key.').waitFor(SOON);
+  await dialog(page)
+    .getByRole('heading', { name: 'Rebuild the projection of totals for key a', exact: true })
+    .waitFor();
   await dialog(page).getByText('The live handler then gets 2 events.').waitFor();
   await page.keyboard.press('Escape');
   await page.getByLabel('Clear and rebuild').selectOption('all');
   await button(page, 'Show the plan').click();
   await dialog(page).getByText('The live handler then gets 3 events.').waitFor(SOON);
+  await dialog(page)
+    .getByRole('heading', { name: 'Rebuild the projection of totals for all keys' })
+    .waitFor();
   expect([own.cleared, own.handled.length]).toEqual([[], 3]);
 
   await button(dialog(page), 'Rebuild').click();

@@ -3,6 +3,7 @@ import { get, pipelinePath, post } from '../api/client.ts';
 import { Problem } from '../api/problem.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
 import { amount, count } from '../text/numbers.ts';
+import { visible } from '../text/visible.ts';
 import { operatorField, runAction } from './run-action.ts';
 
 export interface RebuildRequest {
@@ -36,7 +37,7 @@ export async function startRebuild(pipeline: string, request: RebuildRequest): P
   );
   if (plan?.state !== 'completed') return;
   const text = planText(plan, request);
-  const title = `Rebuild the projection of ${pipeline}`;
+  const title = `Rebuild the projection of ${pipeline} for ${selectionText(request)}`;
   if ((await requestConfirmation({ title, text, confirm: 'Rebuild', danger: true, note: false })) === null)
     return;
   await runAction(
@@ -58,6 +59,11 @@ async function ended(pipeline: string, started: Plan): Promise<Plan> {
     plan = { ...plan, ...found };
   }
   return plan;
+}
+
+function selectionText({ key, keysChangedSince }: RebuildRequest): string {
+  if (key !== undefined) return `key ${visible(key)}`;
+  return keysChangedSince ? `the keys changed since ${visible(keysChangedSince.time)}` : 'all keys';
 }
 
 function planText(

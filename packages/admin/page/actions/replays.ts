@@ -1,6 +1,7 @@
 import type { BookmarkResponse, ReplayResponse } from '@strandline/admin';
 import { pipelinePath, post } from '../api/client.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
+import { visible } from '../text/visible.ts';
 import { runAction, operatorField } from './run-action.ts';
 
 /** A point in the log, in the API's format. */
@@ -49,7 +50,7 @@ export function deleteBookmark(pipeline: string, { name, position }: BookmarkRes
 export async function startReplay(pipeline: string, request: ReplayRequest): Promise<boolean> {
   if (request.dryRun !== true) {
     const note = await requestConfirmation({
-      title: `Replay events of ${pipeline}`,
+      title: `Replay events of ${pipeline}${request.key === undefined ? '' : ` for key ${visible(request.key)}`}`,
       text: [
         'The handler is called again for past events, with ctx.replay set.',
         request.handler === undefined

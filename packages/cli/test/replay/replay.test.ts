@@ -2,7 +2,7 @@ import { StrandlineError } from '@strandline/core';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { parseFrom, parseTo, type ReplayCommandOptions } from '../../src/commands/replay/options.js';
 import { progressText, timeText } from '../../src/commands/replay/progress.js';
-import { replay } from '../../src/commands/replay/replay.js';
+import { rebuild, replay } from '../../src/commands/replay/replay.js';
 import { keptStreams, ReplayedPipeline, SUMMARY } from './scripted-replay.js';
 
 const never = new AbortController().signal;
@@ -211,4 +211,15 @@ describe('the progress of a replay', () => {
     expect(timeText(milliseconds)).toBe(text);
     expect(progressText({ ...SUMMARY, remaining: milliseconds })).toContain(`${text} left`);
   });
+});
+
+test('the confirmation of a rebuild names its key', async () => {
+  const pipeline = Object.assign(new ReplayedPipeline(), {
+    rebuild: () => Promise.resolve({ finished: Promise.resolve(SUMMARY) }),
+  });
+  const { streams, wrote } = keptStreams('no\n');
+  await expect(
+    rebuild(pipeline.asPipeline, { key: 'order-42', restart: true }, streams, never),
+  ).rejects.toMatchObject({ code: 'CLI_CANCELLED' });
+  expect(wrote.stderr).toContain('Rebuild the projection of orders for key order-42?');
 });

@@ -3,7 +3,7 @@ import type { Pipeline, Replay, ReplayOptions, ReplaySummary } from '@strandline
 import { confirm } from '../../command-kit/confirm.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
-import { commandHint, json } from '../../output/text.js';
+import { commandHint, json, visible } from '../../output/text.js';
 import {
   commandOf,
   selectionOf,
@@ -84,7 +84,8 @@ export async function rebuild(
           'Otherwise this command continues it, and may not clear or deliver again what it has finished. ' +
           'If the handler has changed since, add --restart.\n',
       );
-    await confirm(`Rebuild the projection of ${pipeline.name}?`, options.yes, streams);
+    const forKey = asked.key === undefined ? '' : ` for key ${visible(asked.key)}`;
+    await confirm(`Rebuild the projection of ${pipeline.name}${forKey}?`, options.yes, streams);
   }
   const running = await start(pipeline, () => pipeline.rebuild(asked), { streams, stop });
   return running === null ? interrupted(options, streams) : finish(running, options, streams);
