@@ -11,7 +11,7 @@ import { TokenForm } from './components/token-form.tsx';
 import { Header } from './header.tsx';
 import { listenForShortcuts } from './keyboard/shortcuts.ts';
 import type { Route } from './routing/route.ts';
-import { snapshots, connectionError } from './state/live.ts';
+import { snapshots, connectionError, shownPipeline } from './state/live.ts';
 import { currentRoute, replaceRoute } from './routing/current-route.ts';
 import { tokenRequired } from './browser/settings.ts';
 import { AuditView } from './views/audit.tsx';
@@ -37,6 +37,7 @@ export function App(): JSX.Element {
   // A layout effect runs at once. A frame later the user may have navigated, and this would restore the old route.
   useLayoutEffect(() => {
     if (route !== currentRoute.value) replaceRoute(route);
+    shownPipeline.value = route.view === 'pipelines' ? null : route.pipeline;
   }, [route]);
   if (tokenRequired.value) return <TokenForm />;
   const pipeline =

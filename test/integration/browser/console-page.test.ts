@@ -132,6 +132,27 @@ test('asks for the token, which stays in the tab alone', async () => {
   expect(await faults.all()).toEqual([]);
 });
 
+test.each(['to\u200Bken', 'пароль', 'a\u0000b'])(
+  'the token %j, stored or typed, leads back to the form',
+  async (wrong) => {
+    const guarded = await stage.serve({ token: 'open-sesame' });
+    await using opened = await openConsole(browser, guarded.url, '#/orders/overview');
+    const { page } = opened;
+    const enter = async (token: string): Promise<void> => {
+      await page.getByLabel('Token').fill(token, SOON);
+      await page.getByLabel('Token').press('Enter');
+    };
+    await page.getByLabel('Token').waitFor(SOON);
+    await page.evaluate(`sessionStorage.setItem('strandline.token', ${JSON.stringify(wrong)})`);
+    await page.reload();
+    await page.getByText('printable ASCII').waitFor(SOON);
+    await enter(`${wrong}€`);
+    await page.getByText('printable ASCII').waitFor(SOON);
+    await enter('open-sesame');
+    await heading(page, 'Overview').waitFor(SOON);
+  },
+);
+
 test('where nothing may be changed nothing can be pressed, and what is forced is refused', async () => {
   const shown = await stage.serve({ readOnly: true });
   await stage.breakDown('only-seen');

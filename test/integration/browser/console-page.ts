@@ -27,7 +27,7 @@ export async function openConsole(
 }
 
 /**
- * The page pauses for 20 times as long as a response took, so on a busy machine one response of half a second would use up `SOON`.
+ * The page pauses for 20 times as long as its responses take, so on a busy machine two responses of half a second would use up `SOON`.
  * This stops the stopwatch. Call it after installing a clock, which replaces `performance`.
  */
 export async function pollSteadily(page: Page): Promise<void> {

@@ -42,7 +42,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],
   [/patroni/, () => ['16', '18'].map(preparePatroni)],
   [/galera/, () => [prepareGalera()]],
-  [/patroni|galera/, () => [prepareHaproxy()]],
+  [/patroni|galera|console-proxies/, () => [prepareHaproxy()]],
   [/postgres-standbys|doctor-postgres|postgres-bad-input/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [

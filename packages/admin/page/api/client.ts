@@ -1,18 +1,16 @@
 import { EventSourceParserStream } from 'eventsource-parser/stream';
-import { token } from '../browser/settings.ts';
-import { problemFrom, problemOf } from './problem.ts';
+import type { ApiRequest } from './attempt.ts';
+import { askOwner, repeat } from './balancer.ts';
+import { change } from './change.ts';
+import { problemOf } from './problem.ts';
 
-/** Relative to the page's URL, because a proxy may serve the console under a prefix. */
-const API = 'api/v1';
-
-/** A balancer that picks among ten processes at random misses the owner in 1.5% of such series. */
-const TRIES = 40;
-const FEW_TRIES = 3;
-const DECLINED = 204;
-/** The pipelines whose owner the last request has not reached, as on a standby's own address. */
-const outOfReach = new Set<string>();
-
-type Request = Omit<RequestInit, 'headers'> & { readonly headers?: Readonly<Record<string, string>> };
+/**
+ * Milliseconds for which an answer is awaited. Each exceeds the process's own limit: 2 s for the list of pipelines and the stream, 15 s
+ * for another read, and up to 60 s for a change, the doctor or an export.
+ */
+const TIMEOUT = { list: 5_000, read: 20_000, long: 65_000 };
+/** Milliseconds. While the owner is out of reach, reads leave most full searches to the live stream, which no view waits for. */
+const TRUST_MISS_FOR = 10_000;
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
@@ -27,25 +25,34 @@ export async function get<T>(
   signal?: AbortSignal,
   pipeline?: string,
 ): Promise<T> {
-  return parseResponse<T>(await send(pathWith(path, query), { ...(signal && { signal }) }, pipeline));
+  const timeout =
+    path === 'pipelines' ? TIMEOUT.list : path.endsWith('/doctor') ? TIMEOUT.long : TIMEOUT.read;
+  return parseResponse<T>(await read({ path: pathWith(path, query), timeout, signal }, pipeline));
 }
 
-/** Throws `Problem`. */
+/** Makes a change, at most once, to the pipeline that the path names. Throws `Problem`. */
 export async function post<T>(path: string, body: object): Promise<T> {
-  const headers = { 'content-type': 'application/json' };
-  return parseResponse<T>(await send(path, { method: 'POST', headers, body: JSON.stringify(body) }));
+  const request = { path, body: JSON.stringify(body), timeout: TIMEOUT.long };
+  return parseResponse<T>(await change(request, pipelineIn(path) ?? ''));
 }
 
-/** Opens an event stream, and resolves when its headers arrive. Throws `Problem`. */
-export async function open(path: string, signal: AbortSignal): Promise<Response> {
-  const response = await send(path, { signal, headers: { accept: 'text/event-stream' } });
-  if (!response.ok) await parseResponse(response);
-  return response;
+export type EventStream = ReadableStream<Uint8Array<ArrayBuffer>>;
+
+/**
+ * Opens the live stream, and resolves when its headers arrive. Throws `Problem`.
+ *
+ * @param pipeline the one whose owner must answer. The result is null if that process is out of reach.
+ */
+export async function openLive(pipeline?: string): Promise<EventStream | null> {
+  const request = { path: 'live', timeout: TIMEOUT.list, headers: { accept: 'text/event-stream' } };
+  const response = await (pipeline === undefined ? repeat(request) : askOwner(request, pipeline, 0));
+  if (response?.ok === false) await parseResponse(response);
+  return response?.body ?? null;
 }
 
 /** Saves a response as a file, once all of it has arrived. Throws `Problem`. */
 export async function download(path: string, query: Query, name: string): Promise<void> {
-  const response = await send(pathWith(path, query), {});
+  const response = await read({ path: pathWith(path, query), timeout: TIMEOUT.long });
   if (!response.ok) await parseResponse(response);
   const href = URL.createObjectURL(await response.blob());
   Object.assign(document.createElement('a'), { href, download: name }).click();
@@ -56,46 +63,14 @@ export function pipelinePath(pipeline: string, rest = ''): string {
   return `pipelines/${encodeURIComponent(pipeline)}${rest}`;
 }
 
-/**
- * A request about a pipeline goes to its owner if the address leads there, as that of a load balancer does in turn. Other processes
- * decline it without doing anything. If the owner is out of reach, any process answers with what it knows.
- */
-async function send(path: string, request: Request, pipeline = pipelineIn(path)): Promise<Response> {
-  if (pipeline !== undefined) {
-    const tries = outOfReach.has(pipeline) ? FEW_TRIES : TRIES;
-    for (let tried = 0; tried < tries; tried += 1) {
-      const response = await sendOnce(path, {
-        ...request,
-        headers: { ...request.headers, 'strandline-if-owner': pipeline },
-      });
-      if (response.status === DECLINED) continue;
-      outOfReach.delete(pipeline);
-      return response;
-    }
-    outOfReach.add(pipeline);
-  }
-  return sendOnce(path, request);
+/** A read about a pipeline goes to its owner. If the owner is out of reach, any process answers with what it knows. */
+async function read(request: ApiRequest, pipeline = pipelineIn(request.path)): Promise<Response> {
+  const response = pipeline === undefined ? null : await askOwner(request, pipeline, TRUST_MISS_FOR);
+  return response ?? repeat(request);
 }
 
 function pipelineIn(path: string): string | undefined {
   return /^pipelines\/([^/?]+)/.exec(path)?.[1];
-}
-
-async function sendOnce(path: string, { headers, ...request }: Request): Promise<Response> {
-  try {
-    // The page's own URL may have a user and password in it, which `fetch` refuses.
-    return await fetch(new URL(`${API}/${path}`, location.origin + location.pathname), {
-      ...request,
-      headers: { ...headers, ...(token.value !== '' && { 'strandline-token': token.value }) },
-      // The host's login needs its Authorization header or its cookie. Neither counts with our API.
-      credentials: 'same-origin',
-      cache: 'no-store',
-      redirect: 'error',
-    });
-  } catch (error) {
-    if (error instanceof DOMException && error.name === 'AbortError') throw error;
-    throw problemFrom(error);
-  }
 }
 
 async function parseResponse<T>(response: Response): Promise<T> {
@@ -117,11 +92,12 @@ function pathWith(path: string, query: Query): string {
  * send the token's header.
  */
 export async function readEvents(
-  body: ReadableStream<Uint8Array<ArrayBuffer>>,
+  body: EventStream,
+  signal: AbortSignal,
   onData: (data: string) => void,
 ): Promise<void> {
   const events = body
-    .pipeThrough(new TextDecoderStream())
+    .pipeThrough(new TextDecoderStream(), { signal })
     .pipeThrough(new EventSourceParserStream())
     .getReader();
   for (;;) {

@@ -32,6 +32,11 @@ effect(() => {
   write(localStorage, SHORTCUTS, shortcuts.value ? '' : 'off');
 });
 
+/** The server refuses to start with any other token, and `fetch` throws on some of the other characters. */
+export function isSendable(text: string): boolean {
+  return /^[\x21-\x7e]+$/.test(text);
+}
+
 function themeOf(text: string): Theme {
   return text === 'light' || text === 'dark' ? text : 'auto';
 }

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { token, tokenRequired } from '../browser/settings.ts';
+import { isSendable, token, tokenRequired } from '../browser/settings.ts';
 import { Field } from './field.tsx';
 
 export function TokenForm(): JSX.Element {
@@ -9,7 +9,13 @@ export function TokenForm(): JSX.Element {
     <main class="token">
       <h1>Strandline</h1>
       <p>Enter the admin token, the value of STRANDLINE_ADMIN_TOKEN. It is kept until you close this tab.</p>
-      {token.value !== '' && <p class="why">The token was not accepted.</p>}
+      {token.value !== '' && (
+        <p class="why">
+          The token was not accepted.
+          {!isSendable(token.value) &&
+            ' A token has only printable ASCII characters and no spaces. Check for an invisible character, or for a dash or quote that an editor has replaced.'}
+        </p>
+      )}
       <form
         onSubmit={(event) => {
           event.preventDefault();

@@ -8,15 +8,13 @@ const MAX_SAMPLES = 900;
 /** The recent samples of each pipeline, oldest first. */
 export const histories = signal<ReadonlyMap<string, readonly Sample[]>>(new Map());
 
-/** Adds the samples that are older or newer than those already known. */
+/** Adds the samples that are not known yet. They may fill a gap, from the time in which the stream came from another process. */
 export function addSamples(pipeline: string, samples: readonly Sample[]): void {
   const known = histories.value.get(pipeline) ?? [];
-  const last = known.at(-1)?.at ?? 0;
-  const newer = samples.filter(({ at }) => at > last);
-  const first = known[0]?.at ?? Infinity;
-  const older = known.length === 0 ? [] : samples.filter(({ at }) => at < first);
-  if (newer.length === 0 && older.length === 0) return;
-  const kept = [...older, ...known, ...newer].slice(-MAX_SAMPLES);
+  const times = new Set(known.map(({ at }) => at));
+  const added = samples.filter(({ at }) => !times.has(at));
+  if (added.length === 0) return;
+  const kept = [...known, ...added].sort((a, b) => a.at - b.at).slice(-MAX_SAMPLES);
   histories.value = new Map(histories.value).set(pipeline, kept);
 }
 

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { PipelineResponse } from '@strandline/admin';
-import { get, open, readEvents } from '../api/client.ts';
+import { get, openLive, readEvents, type EventStream } from '../api/client.ts';
 import { problemFrom, type Problem } from '../api/problem.ts';
 import { addSamples } from './history.ts';
 import { tokenRequired } from '../browser/settings.ts';
@@ -9,6 +9,8 @@ export type Connection = 'connecting' | 'live' | 'lost';
 
 /** The newest snapshot of each pipeline. Null until the first one arrives. */
 export const snapshots = signal<readonly PipelineResponse[] | null>(null);
+/** The pipeline that the page shows. The stream moves to its owner. */
+export const shownPipeline = signal<string | null>(null);
 export const connection = signal<Connection>('connecting');
 /** The error that interrupted the live stream. */
 export const connectionError = signal<Problem | null>(null);
@@ -21,6 +23,8 @@ export const now = signal(Date.now());
 /** Milliseconds before reconnecting, and without a snapshot before the stream counts as lost. */
 const RECONNECT_DELAY = 1_000;
 const SILENCE_TIMEOUT = 5_000;
+/** Milliseconds between searches for an owner that is out of reach. */
+const SEARCH_DELAY = 3_000;
 
 interface Snapshot {
   readonly pipelines: readonly PipelineResponse[];
@@ -37,38 +41,71 @@ export async function follow(): Promise<never> {
       if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
     }
     connection.value = 'lost';
-    await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY));
+    await delay(RECONNECT_DELAY);
     while (tokenRequired.value) await untilTokenIsGiven();
   }
 }
 
+/** Begins with any process, since each has the owners' reports. */
 async function followOnce(): Promise<void> {
-  const silent = new AbortController();
-  let watch: ReturnType<typeof setTimeout> | undefined;
-  const listen = (): void => {
-    clearTimeout(watch);
-    watch = setTimeout(() => {
-      silent.abort();
-    }, SILENCE_TIMEOUT);
+  readOnly.value = (await get<{ readOnly: boolean }>('pipelines')).readOnly;
+  let stream = await openLive();
+  while (stream !== null) stream = await readUntilMoved(stream);
+}
+
+/**
+ * Reads a stream until it ends, or until the owner of the shown pipeline has opened another, which is the result. The page keeps
+ * one stream and not one for each owner, because all its tabs share the browser's six connections to a host.
+ */
+async function readUntilMoved(stream: EventStream): Promise<EventStream | null> {
+  const ended = new AbortController();
+  const end = (): void => {
+    ended.abort();
   };
-  listen();
+  let watch = setTimeout(end, SILENCE_TIMEOUT);
+  let next = null as EventStream | null;
+  let isSearching = false;
+  const moveToOwner = async (pipeline: string): Promise<void> => {
+    isSearching = true;
+    const found = await openLive(pipeline).catch(() => null);
+    if (found === null) await delay(SEARCH_DELAY);
+    else if (ended.signal.aborted) await found.cancel().catch(() => undefined);
+    else {
+      next = found;
+      end();
+    }
+    isSearching = false;
+  };
   try {
-    readOnly.value = (await get<{ readOnly: boolean }>('pipelines', {}, silent.signal)).readOnly;
-    const { body } = await open('live', silent.signal);
-    if (body === null) return;
-    await readEvents(body, (data) => {
-      listen();
-      applySnapshot(JSON.parse(data) as Snapshot);
+    await readEvents(stream, ended.signal, (data) => {
+      clearTimeout(watch);
+      watch = setTimeout(end, SILENCE_TIMEOUT);
+      const snapshot = JSON.parse(data) as Snapshot;
+      applySnapshot(snapshot);
+      const shown = snapshot.pipelines.find(({ name }) => name === shownPipeline.value);
+      if (shown?.owned === false && !isSearching && !document.hidden) void moveToOwner(shown.name);
     });
+  } catch (error) {
+    if (next === null) throw error;
   } finally {
     clearTimeout(watch);
+    end();
   }
+  return next;
+}
+
+function delay(milliseconds: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}
+
+/** The page shows the whole pipeline, whichever process answers. */
+export function wholePipeline(snapshot: PipelineResponse): PipelineResponse {
+  return { ...snapshot, look: snapshot.report?.look ?? snapshot.look };
 }
 
 function applySnapshot({ pipelines }: Snapshot): void {
   now.value = Date.now();
-  // The page shows the whole pipeline, whichever process answers.
-  snapshots.value = pipelines.map((each) => ({ ...each, look: each.report?.look ?? each.look }));
+  snapshots.value = pipelines.map(wholePipeline);
   connection.value = 'live';
   connectionError.value = null;
   for (const { name, sample } of pipelines) if (sample !== null) addSamples(name, [sample]);

@@ -10,9 +10,13 @@ export interface Polled<T> {
   readonly refresh: () => void;
 }
 
-/** The interval grows to 20 times the response time, so that polling takes at most 5% of the server process's time. */
 const POLL_INTERVAL = 2_000;
+/**
+ * The interval grows to 20 times the response time, so that polling takes about 5% of the server process's time. One slow response
+ * says nothing about that cost, so the faster of the last two counts. The limit keeps a list current after a slow spell has ended.
+ */
 const LOAD_FACTOR = 20;
+const MAX_SLOWED_INTERVAL = 10_000;
 
 /** The refresh function of each active poll. */
 const wakes = new Set<() => void>();
@@ -53,6 +57,7 @@ export function usePolled<T>(
     wake.current = refresh;
     wakes.add(refresh);
     void (async () => {
+      let tookBefore = 0;
       while (!signal.aborted) {
         const before = timesWoken;
         const startedAt = performance.now();
@@ -71,8 +76,9 @@ export function usePolled<T>(
           }));
         }
         const took = performance.now() - startedAt;
-        if (timesWoken === before)
-          await pause(Math.max(interval, took * LOAD_FACTOR), signal, (end) => (endPause = end));
+        const slowed = Math.min(Math.min(took, tookBefore) * LOAD_FACTOR, MAX_SLOWED_INTERVAL);
+        tookBefore = took;
+        if (timesWoken === before) await pause(Math.max(interval, slowed), signal, (end) => (endPause = end));
       }
     })();
     return () => {

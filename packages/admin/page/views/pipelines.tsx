@@ -5,10 +5,11 @@ import { Badge, StateBadge } from '../components/badge.tsx';
 import { PageTitle } from '../components/page-title.tsx';
 import { UntrustedText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
-import { snapshots } from '../state/live.ts';
+import { useOwnersSnapshots } from '../state/owners.ts';
 import { bytes, count, lagEvents, rate } from '../text/numbers.ts';
 
 export function PipelinesView(): JSX.Element {
+  const pipelines = useOwnersSnapshots();
   return (
     <>
       <PageTitle title="Pipelines" />
@@ -26,7 +27,7 @@ export function PipelinesView(): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {(snapshots.value ?? []).map((pipeline) => (
+            {pipelines.map((pipeline) => (
               <Row key={pipeline.name} pipeline={pipeline} />
             ))}
           </tbody>
