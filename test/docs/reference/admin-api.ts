@@ -9,12 +9,12 @@ const INTRODUCTION = `
 
 ## Access
 
-- A port alone means loopback, where the token is optional and only loopback host names are accepted. On any other address, the API and
-  console are served only if \`STRANDLINE_ADMIN_TOKEN\` is set. Send it as \`Authorization: Bearer <token>\`, or as
+- A port alone means loopback, where the token is optional. Without it, only loopback host names are accepted, so set it behind a proxy. On any other address, the API and
+  console are served only if \`STRANDLINE_ADMIN_TOKEN\` is set. It must be printable ASCII without spaces. Send it as \`Authorization: Bearer <token>\`, or as
   \`Strandline-Token: <token>\` if your own login uses that header.
-- \`STRANDLINE_WAIT_TOKEN\` sets a second token, valid only for \`GET /wait\`.
+- \`STRANDLINE_WAIT_TOKEN\` sets a second token, valid only for \`GET /wait\`. It does not lift the check of the host name.
 - There is no TLS: use a proxy on untrusted networks.
-- Cross-site browser requests are rejected, and changes must be sent as JSON. \`--admin-read-only\` rejects every change.
+- Cross-site browser requests are rejected, even with a token, and changes must be sent as JSON. \`--admin-read-only\` rejects every change.
 - Health checks and \`/metrics\` are exempt. They contain no keys or payloads. Metrics name groups, unless \`logKeys\` hides names.
 
 ## Several processes
@@ -23,7 +23,8 @@ A pipeline's \`state\`, \`health\` and \`look\` are those of the process that an
 pipeline. \`report\` and \`rootCauses\` come from the owners' reports, and \`report\` is null if there is none.
 
 To reach the owner through a load balancer, send \`Strandline-If-Owner: <pipeline>\`, and repeat the request
-while the status is 204: any other process does nothing.
+while the status is 204: any other process does nothing. It also closes the connection, so that a balancer that chooses by connection
+chooses again.
 
 ## Audit log
 
