@@ -170,6 +170,33 @@ describe('behind a proxy that chooses by request', () => {
     expect(changes).toEqual([['pipeline.pause orders'], [], []]);
   });
 
+  test('the stream leaves the owner if it makes the balancer take all other requests elsewhere', async () => {
+    let streamsAtOwner = 0;
+    let hasLeft = false;
+    let turn = 0;
+    using proxy = await httpProxy(({ url = '', headers, socket }) => {
+      const isStream = url.endsWith('/live');
+      // The first stream goes to the standby, so that the page moves it.
+      const isFirstStream = isStream && headers['strandline-if-owner'] === undefined;
+      if (streamsAtOwner > 0 || isFirstStream || (turn += 1) % 2 === 0) return { to: standby };
+      if (isStream) {
+        streamsAtOwner += 1;
+        socket.once('close', () => {
+          streamsAtOwner -= 1;
+          hasLeft = true;
+        });
+      }
+      return { to: owner };
+    });
+    const changes = await changesDuring(async () => {
+      await using opened = await signIn(proxy.url, '#/orders/overview');
+      await expect.poll(() => hasLeft, EVENTUALLY).toBe(true);
+      await pause(opened.page);
+      await opened.page.getByText('orders is paused.').waitFor(EVENTUALLY);
+    });
+    expect([changes, streamsAtOwner]).toEqual([[['pipeline.pause orders'], [], []], 0]);
+  });
+
   test('one slow response does not put off the next request for a list', async () => {
     let answer: (what: 'pass') => void = () => undefined;
     const slow = new Promise<'pass'>((resolve) => (answer = resolve));

@@ -7,6 +7,8 @@ const FEW_TRIES = 3;
 /** If half of the backends are dead, a random choice fails that often in a row in 0.4% of the series. */
 const MAX_FAILURES = 8;
 export const DECLINED = 204;
+/** A read that costs nothing. Its response names the process. */
+export const PROBE: ApiRequest = { path: 'audit?limit=1', timeout: 5_000 };
 
 /** The pipelines whose owner is out of reach, as on a standby's own address, with the time of the last full series of tries. */
 const missedAt = new Map<string, number>();
@@ -54,6 +56,11 @@ export async function askOwner(
   }
   if (isFull) missedAt.set(pipeline, Date.now());
   return null;
+}
+
+/** Whether requests have missed a pipeline's owner, and a new full series misses it too. Throws `Problem`. */
+export async function isOutOfReach(pipeline: string): Promise<boolean> {
+  return missedAt.has(pipeline) && (await askOwner(PROBE, pipeline, 0)) === null;
 }
 
 export function forOwner(request: ApiRequest, pipeline: string): ApiRequest {

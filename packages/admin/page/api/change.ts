@@ -1,9 +1,7 @@
 import type { ApiRequest } from './attempt.ts';
-import { askOwner, DECLINED, forOwner, repeat } from './balancer.ts';
+import { askOwner, DECLINED, forOwner, PROBE, repeat } from './balancer.ts';
 import { Problem } from './problem.ts';
 
-/** A read that costs nothing. Its response names the process. */
-const PROBE: ApiRequest = { path: 'audit?limit=1', timeout: 5_000 };
 /** Milliseconds. An action on many keys does not search for an absent owner once for each. */
 const TRUST_MISS_FOR = 1_000;
 /** Milliseconds. A change may take longer, but its repetition waits for the same answer. */

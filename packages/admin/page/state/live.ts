@@ -3,6 +3,7 @@ import type { PipelineResponse } from '@strandline/admin';
 import { get, openLive, readEvents, type EventStream } from '../api/client.ts';
 import { problemFrom, type Problem } from '../api/problem.ts';
 import { addSamples } from './history.ts';
+import { StreamPlace } from './stream-place.ts';
 import { tokenRequired } from '../browser/settings.ts';
 
 export type Connection = 'connecting' | 'live' | 'lost';
@@ -23,8 +24,6 @@ export const now = signal(Date.now());
 /** Milliseconds before reconnecting, and without a snapshot before the stream counts as lost. */
 const RECONNECT_DELAY = 1_000;
 const SILENCE_TIMEOUT = 5_000;
-/** Milliseconds between searches for an owner that is out of reach. */
-const SEARCH_DELAY = 3_000;
 
 interface Snapshot {
   readonly pipelines: readonly PipelineResponse[];
@@ -41,7 +40,7 @@ export async function follow(): Promise<never> {
       if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
     }
     connection.value = 'lost';
-    await delay(RECONNECT_DELAY);
+    await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY));
     while (tokenRequired.value) await untilTokenIsGiven();
   }
 }
@@ -49,15 +48,13 @@ export async function follow(): Promise<never> {
 /** Begins with any process, since each has the owners' reports. */
 async function followOnce(): Promise<void> {
   readOnly.value = (await get<{ readOnly: boolean }>('pipelines')).readOnly;
+  const place = new StreamPlace();
   let stream = await openLive();
-  while (stream !== null) stream = await readUntilMoved(stream);
+  while (stream !== null) stream = await readUntilMoved(stream, place);
 }
 
-/**
- * Reads a stream until it ends, or until the owner of the shown pipeline has opened another, which is the result. The page keeps
- * one stream and not one for each owner, because all its tabs share the browser's six connections to a host.
- */
-async function readUntilMoved(stream: EventStream): Promise<EventStream | null> {
+/** Reads a stream until it ends, or until a better process has opened another, which is the result. */
+async function readUntilMoved(stream: EventStream, place: StreamPlace): Promise<EventStream | null> {
   const ended = new AbortController();
   const end = (): void => {
     ended.abort();
@@ -65,12 +62,11 @@ async function readUntilMoved(stream: EventStream): Promise<EventStream | null> 
   let watch = setTimeout(end, SILENCE_TIMEOUT);
   let next = null as EventStream | null;
   let isSearching = false;
-  const moveToOwner = async (pipeline: string): Promise<void> => {
+  const search = async (shown: PipelineResponse): Promise<void> => {
     isSearching = true;
-    const found = await openLive(pipeline).catch(() => null);
-    if (found === null) await delay(SEARCH_DELAY);
-    else if (ended.signal.aborted) await found.cancel().catch(() => undefined);
-    else {
+    const found = await place.better(shown).catch(() => null);
+    if (ended.signal.aborted) await found?.cancel().catch(() => undefined);
+    else if (found !== null) {
       next = found;
       end();
     }
@@ -83,7 +79,7 @@ async function readUntilMoved(stream: EventStream): Promise<EventStream | null> 
       const snapshot = JSON.parse(data) as Snapshot;
       applySnapshot(snapshot);
       const shown = snapshot.pipelines.find(({ name }) => name === shownPipeline.value);
-      if (shown?.owned === false && !isSearching && !document.hidden) void moveToOwner(shown.name);
+      if (shown !== undefined && !isSearching && !document.hidden) void search(shown);
     });
   } catch (error) {
     if (next === null) throw error;
@@ -92,10 +88,6 @@ async function readUntilMoved(stream: EventStream): Promise<EventStream | null> 
     end();
   }
   return next;
-}
-
-function delay(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
 
 /** The page shows the whole pipeline, whichever process answers. */
