@@ -10,8 +10,9 @@ export const DECLINED = 204;
 /** A read that costs nothing. Its response names the process. */
 export const PROBE: ApiRequest = { path: 'audit?limit=1', timeout: 5_000 };
 
-/** The pipelines whose owner is out of reach, as on a standby's own address, with the time of the last full series of tries. */
+/** The pipelines whose owner is out of reach, as on a standby's own address, with the time of the last search. */
 const missedAt = new Map<string, number>();
+const searches = new Map<string, Promise<boolean>>();
 
 /**
  * Repeats a request that is declined or meets a dead backend, so that a balancer takes it elsewhere. If it runs out of tries, it
@@ -41,26 +42,40 @@ export async function repeat(
  * Takes a read to a pipeline's owner if the address leads there, as that of a load balancer does in turn. Other processes decline it
  * without doing anything. Null if the owner is out of reach. Throws `Problem`.
  *
- * @param trustMissFor for so many milliseconds after a full series has missed the owner, a few tries are enough
+ * @param trustMissFor for so many milliseconds after a search has missed the owner, a few tries are enough
  */
 export async function askOwner(
   request: ApiRequest,
   pipeline: string,
   trustMissFor: number,
 ): Promise<Response | null> {
-  const isFull = Date.now() - (missedAt.get(pipeline) ?? -Infinity) >= trustMissFor;
-  const response = await repeat(forOwner(request, pipeline), { tries: isFull ? TRIES : FEW_TRIES });
-  if (response.status !== DECLINED) {
-    missedAt.delete(pipeline);
-    return response;
+  let response = await repeat(forOwner(request, pipeline), { tries: FEW_TRIES });
+  if (response.status === DECLINED) {
+    const isKnownMiss = Date.now() - (missedAt.get(pipeline) ?? -Infinity) < trustMissFor;
+    if (isKnownMiss || !(await search(pipeline))) return null;
+    response = await repeat(forOwner(request, pipeline));
   }
-  if (isFull) missedAt.set(pipeline, Date.now());
-  return null;
+  if (response.status === DECLINED) return null;
+  missedAt.delete(pipeline);
+  return response;
 }
 
-/** Whether requests have missed a pipeline's owner, and a new full series misses it too. Throws `Problem`. */
+/** Whether requests have missed a pipeline's owner, and a new search misses it too. Throws `Problem`. */
 export async function isOutOfReach(pipeline: string): Promise<boolean> {
-  return missedAt.has(pipeline) && (await askOwner(PROBE, pipeline, 0)) === null;
+  return missedAt.has(pipeline) && !(await search(pipeline));
+}
+
+/** Whether a full series of tries reaches the owner. The requests of a view share one, because each try costs a connection. */
+function search(pipeline: string): Promise<boolean> {
+  const run = async (): Promise<boolean> => {
+    const isFound = (await repeat(forOwner(PROBE, pipeline))).status !== DECLINED;
+    if (isFound) missedAt.delete(pipeline);
+    else missedAt.set(pipeline, Date.now());
+    return isFound;
+  };
+  const running = searches.get(pipeline) ?? run().finally(() => searches.delete(pipeline));
+  searches.set(pipeline, running);
+  return running;
 }
 
 export function forOwner(request: ApiRequest, pipeline: string): ApiRequest {

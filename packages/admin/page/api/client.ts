@@ -9,7 +9,7 @@ import { problemOf } from './problem.ts';
  * for another read, and up to 60 s for a change, the doctor or an export.
  */
 const TIMEOUT = { list: 5_000, read: 20_000, long: 65_000 };
-/** Milliseconds. While the owner is out of reach, reads leave most full searches to the live stream, which no view waits for. */
+/** Milliseconds. While the owner is out of reach, reads leave most searches to the live stream, which no view waits for. */
 const TRUST_MISS_FOR = 10_000;
 
 export type Query = Readonly<Record<string, string | number | undefined>>;

@@ -3,7 +3,7 @@ import { isOutOfReach } from '../api/balancer.ts';
 import { openLive, type EventStream } from '../api/client.ts';
 
 /** Milliseconds between searches for an owner that is out of reach. */
-const SEARCH_DELAY = 3_000;
+const SEARCH_DELAY = 5_000;
 
 /**
  * Decides which process the live stream comes from. The page keeps one stream and not one for each owner, because all its tabs share
