@@ -29,7 +29,7 @@ export interface RunningCall {
   /** The call has exceeded `handlerTimeout`. */
   readonly stuck: boolean;
   /** It has done that, or is reported as hung. */
-  readonly isOverdue: boolean;
+  readonly isOverdue?: boolean;
   /** When it was called, Unix milliseconds. */
   readonly startedAt: number;
 }

@@ -28,7 +28,7 @@ export class HangingCalls {
     if (this.#hungAtStop !== null) return;
     const calls = [...this.#inFlight.calls()];
     const longAgo = Date.now() - 2 * this.#inFlight.slowestSuccess;
-    const hung = calls.filter(({ isOverdue, startedAt }) => isOverdue && startedAt < longAgo);
+    const hung = calls.filter(({ isOverdue, startedAt }) => isOverdue === true && startedAt < longAgo);
     this.#hungAtStop = new Set(hung.map(({ context }) => context));
     for (const { context, stuck } of calls) if (stuck) this.#aborted.add(context);
   }
