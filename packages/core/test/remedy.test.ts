@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { failWith, StrandlineError } from '../src/index.js';
 import {
   advise,
@@ -8,6 +8,8 @@ import {
   makePasteable,
   pasteable,
   question,
+  resettingDatabase,
+  setInvocation,
   strandline,
   type Invocation,
 } from '../src/remedy/index.js';
@@ -114,3 +116,19 @@ describe('a pasteable command', () => {
     expect(received.split('\n').slice(0, -1)).toEqual(commands?.[0]?.args);
   });
 });
+
+it.each([
+  [[['orders', 'mail']], 2, false],
+  [[['orders', 'mail'], ['search']], 2, true],
+  [[], 1, true],
+])(
+  'the resets of a copy with the URLs of %j mention any pipeline that they may miss',
+  (byDatabase, resets, warns) => {
+    setInvocation({ ...STAGING, hasOneDatabase: byDatabase.length === 1, byDatabase });
+    onTestFinished(() => {
+      setInvocation(undefined);
+    });
+    const { remedy, commands } = resettingDatabase('orders');
+    expect([commands?.length, remedy.includes('Every other pipeline')]).toEqual([resets, warns]);
+  },
+);

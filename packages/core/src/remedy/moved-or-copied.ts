@@ -35,13 +35,17 @@ export function resetting(pipeline: string, undelivered?: number): Remedy {
  * the events that were waiting in production.
  */
 export function resettingDatabase(pipeline: string): Remedy {
-  const names = currentInvocation().byDatabase?.find((each) => each.includes(pipeline));
-  if (names === undefined)
-    return joined([
-      resetting(pipeline),
-      'Every other pipeline of this database needs the same before it starts.',
-    ]);
-  if (names.length === 1) return resetting(pipeline);
+  const { byDatabase = [], hasOneDatabase = false } = currentInvocation();
+  const resets = resettingAll(byDatabase.find((each) => each.includes(pipeline)) ?? [pipeline]);
+  // Another URL may lead to the same database.
+  return hasOneDatabase && byDatabase.length > 0
+    ? resets
+    : joined([resets, 'Every other pipeline of this database needs the same before it starts.']);
+}
+
+function resettingAll(names: readonly string[]): Remedy {
+  const [first] = names;
+  if (first !== undefined && names.length === 1) return resetting(first);
   const { remedy, commands = [] } = givingUp(
     advise`run ${joined(
       names.map((name) => strandline('setup', '--reset', '--pipeline', name)),
