@@ -74,13 +74,14 @@ type Query<T> = (store: CompleteStore, fence: DeadLetterFence) => Promise<T>;
 
 /** The owner's access to the dead-letter store. Every store call is idempotent, so transient errors are retried. */
 export class DeadLetterTable {
-  /** Whether the last call reached the store. */
+  /** False while any call is being retried. A store may answer reads and refuse every write. */
   available = true;
   readonly #context: SessionContext;
   readonly #claimed: ClaimedTable;
   readonly #stopping: AbortSignal;
   /** The log will not deliver events up to here again. Null while that is unknown. */
   #settledTo: Position | null = null;
+  #retrying = 0;
   #prunedAt = 0;
   #pruning: Promise<void> | null = null;
   #announcing: Promise<unknown> | null = null;
@@ -99,8 +100,9 @@ export class DeadLetterTable {
     for (let attempt = 0; ; attempt += 1) {
       try {
         const answer = await query(this.#claimed.store, this.#claimed.fence);
-        if (!this.available) log.info({}, 'the dead-letter table is reachable again');
-        this.available = true;
+        if (attempt > 0) this.#retrying -= 1;
+        if (!this.available && this.#retrying === 0) log.info({}, 'the dead-letter table is reachable again');
+        this.available = this.#retrying === 0;
         return answer;
       } catch (error) {
         if (!(error instanceof StrandlineError) || !error.transient) {
@@ -113,6 +115,7 @@ export class DeadLetterTable {
             `the dead-letter table ${error.code === 'LETTERS_CONFIG' ? 'refuses the login' : 'is unreachable'}; keys that need it wait, and other keys continue`,
           );
         this.available = false;
+        if (attempt === 0) this.#retrying += 1;
         if (this.#stopping.aborted) return null;
         await pause(DELAYS[Math.min(attempt, DELAYS.length - 1)] ?? 0, this.#stopping);
       }

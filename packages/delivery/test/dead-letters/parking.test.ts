@@ -146,7 +146,24 @@ describe('an event that is out of retries', () => {
     setup.table.unreachable = false;
     await settled(setup, 5);
     expect(setup.table.idsWaiting('a')).toEqual(['1', '3']);
+    await until('the poll has been retried too', () => setup.session?.deadLetters?.table.available === true);
     expect(setup.logs.matching('the dead-letter table is reachable again')).toHaveLength(1);
+    await setup.stop();
+  });
+
+  it('announces no recovery while the table answers only reads', async () => {
+    const setup = await new Setup().start();
+    setup.table.unreachable = true;
+    setup.table.store.released.mockResolvedValue([]);
+    setup.bad.add('1');
+    setup.stream.give(events('a'), 2);
+    await until('the problem is logged', () => setup.logs.matching('table is unreachable').length > 0);
+    const { polls } = setup.table;
+    await until('two polls have been answered', () => setup.table.polls > polls + 2);
+    expect(setup.logs.matching('reachable again')).toEqual([]);
+    setup.table.unreachable = false;
+    await settled(setup, 2);
+    expect(setup.logs.matching('reachable again')).toHaveLength(1);
     await setup.stop();
   });
 
