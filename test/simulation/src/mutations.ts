@@ -144,8 +144,8 @@ const delivery: readonly Mutation[] = [
   {
     name: 'a deferred key is never woken',
     file: 'delivery/engine/outcomes.js',
-    line: 'this.#wakeNoLaterThan(dueAt);',
-    becomes: '',
+    line: 'executor.defer(strand, dueAt);',
+    becomes: 'executor.defer(strand, dueAt); return;',
   },
   {
     name: 'a slow commit takes back the progress saved meanwhile',
@@ -574,8 +574,8 @@ const overflow: readonly Mutation[] = [
   {
     name: 'a failed head is stored behind the events that have overflowed',
     file: 'delivery/dead-letters/head-writer.js',
-    line: "chunk, 'front', retryAt",
-    becomes: "chunk, 'behind', retryAt",
+    line: "end), 'front', retryAt",
+    becomes: "end), 'behind', retryAt",
   },
 ];
 

@@ -280,6 +280,7 @@ export class LogRunner implements Runner {
     } catch (error) {
       if (error instanceof OwnershipLostError) how = 'taken';
       else if (!isTransient(error) && !(await this.#recovery.reopensAfter(error, session))) throw error;
+      await session.shutdown.beforeNextSession();
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
     } finally {
       lifecycle.signal.removeEventListener('abort', session.shutdown.stop);

@@ -1,4 +1,4 @@
-import { OwnershipLostError, StrandlineError } from '@strandline/core';
+import { OwnershipLostError } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Committer } from '../engine/committer.js';
@@ -77,14 +77,14 @@ export class Shutdown {
       this.#components.backpressure.close();
       stream.lost.removeEventListener('abort', onLost);
     }
-    if (error === null) return;
-    // The runner starts another session after a transient error.
+    if (error !== null) throw error as unknown;
+  }
+
+  /** Waits for the calls that the drain has left, so that the next session cannot overlap one. A stop ends the wait. */
+  async beforeNextSession(): Promise<void> {
     const { dispatcher } = this.#components;
-    const reopens =
-      error instanceof StrandlineError && error.transient && !(error instanceof OwnershipLostError);
-    if (reopens && !this.#stores.isStopped && dispatcher.inFlight.keys().length > 0)
+    if (!this.#stores.isStopped && dispatcher.inFlight.keys().length > 0)
       await this.#outlast(dispatcher.idle());
-    throw error as unknown;
   }
 
   /** Ends the session without an error. */

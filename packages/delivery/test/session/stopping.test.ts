@@ -1,7 +1,10 @@
-import { StrandlineError, type HandlerContext } from '@strandline/core';
+import { StrandlineError, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { memoryOffsets } from '@strandline/stores/local';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { FakeStore, gate, keysOf, position } from '../helpers/fixtures.js';
+import { event, FakeStore, gate, keysOf, position, recordingLog } from '../helpers/fixtures.js';
+import { livePipeline } from '../helpers/live-pipeline.js';
 import { pass, sleep, useManualClock } from '../helpers/manual-clock.js';
+import { ScriptedLog } from '../helpers/scripted-log.js';
 import { SessionHarness, type Options } from '../helpers/session-harness.js';
 
 const DRAIN_TIMEOUT = 30_000;
@@ -138,17 +141,26 @@ describe('a stop with a slow call', () => {
   });
 });
 
-it('a transient error ends no session while its handler runs, because the next one would overlap it', async () => {
-  const shop = await new Shop().start({ drainTimeout: 1_000 });
-  let hasEnded = false;
-  const ended = shop.ended.catch(() => (hasEnded = true));
-  shop.put(['hung']);
+it('no session begins while a handler of the last one runs, because it would overlap that call', async () => {
+  const [log, unblock, calls] = [new ScriptedLog(), gate(), [] as string[]];
+  const pipeline = livePipeline({
+    name: 'shop',
+    source: log,
+    offsets: memoryOffsets(),
+    drainTimeout: 1_000,
+    log: recordingLog().log,
+    handle: ({ id }: OutboxEvent) => (calls.push(id), unblock.promise),
+  });
+  await Promise.all([pipeline.start(), pass(100)]);
+  log.append(event('hung', 1));
   await pass(100);
-  shop.log.fail(unavailable());
+  log.fail(unavailable());
   await pass(20_000);
-  expect(hasEnded).toBe(false);
-  shop.unblock.open();
-  expect(await ended).toBe(true);
+  expect([calls, pipeline.status().epoch]).toEqual([['1'], 1]);
+  unblock.open();
+  await pass(5_000);
+  expect(pipeline.status().epoch).toBe(2);
+  await Promise.all([pipeline.stop(), pass(1_000)]);
 });
 
 describe('a stop with a store', () => {
