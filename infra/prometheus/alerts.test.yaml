@@ -431,3 +431,12 @@ tests:
               labels: '{alertname="StrandlineStandbyLost", severity="warning", pipeline="refused"}',
               value: 1,
             }
+
+  - name: the old poll of one process is not compared with the new poll of another
+    interval: 30s
+    input_series:
+      - { series: 'strandline_log_purge_distance_bytes{pipeline="shop",instance="a"}', values: '19000x20' }
+      - { series: 'strandline_log_retained_bytes{pipeline="shop",instance="a"}', values: '20000x20' }
+      - { series: 'strandline_log_retained_bytes{pipeline="shop",instance="b"}', values: '900000x20' }
+    promql_expr_test:
+      - { expr: 'ALERTS', eval_time: 5m, exp_samples: [] }

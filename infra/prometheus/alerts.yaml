@@ -123,11 +123,13 @@ groups:
           description: No handler has succeeded for five minutes. Fix the cause, then run `strandline retry-all`.
 
       # A small log or a low limit is always within 1 GB, so the margin must also be under half of the retained log.
+      # Both figures must come from one process, because each polls at its own time.
       - alert: StrandlinePurgeNear
         expr: |
-          min by (pipeline, cluster, namespace, job, environment, env) (strandline_log_purge_distance_bytes) < 1e9
-          and on (pipeline, cluster, namespace, job, environment, env)
-          2 * min by (pipeline, cluster, namespace, job, environment, env) (strandline_log_purge_distance_bytes) < max by (pipeline, cluster, namespace, job, environment, env) (strandline_log_retained_bytes)
+          min by (pipeline, cluster, namespace, job, environment, env) (
+            strandline_log_purge_distance_bytes < 1e9
+            and 2 * strandline_log_purge_distance_bytes < strandline_log_retained_bytes
+          )
         for: 1m
         labels: { severity: critical }
         annotations:
