@@ -8,6 +8,13 @@ import { Replica } from './replica.js';
 export type Database = 'postgres' | 'mysql';
 type Server = Awaited<ReturnType<typeof startPostgres | typeof startMysql>>;
 
+/** On a server without any, a lag of seconds is half of all binlogs, and that raises `StrandlinePurgeNear`. */
+const EARLIER_LOG = [
+  'create database earlier',
+  "create table earlier.traffic as select repeat('x', 10000000) as text",
+  'flush binary logs',
+];
+
 /** An owner and a standby of two pipelines, with the config and the role of `init`, and servers that nothing else uses. */
 export class Environment implements AsyncDisposable {
   readonly name: string;
@@ -25,6 +32,7 @@ export class Environment implements AsyncDisposable {
 
   static async create(name: string, database: Database): Promise<Environment> {
     const server = await (database === 'postgres' ? startPostgres : startMysql)({ exclusive: true });
+    if (database === 'mysql') await runSql(server.url, ...EARLIER_LOG);
     return new Environment(name, server, await severalPipelines(server, 2));
   }
 
