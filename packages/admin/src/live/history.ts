@@ -21,7 +21,7 @@ export interface Sample {
   readonly unsettled: number;
   readonly window: number;
   /** See `PipelineStatus`. */
-  readonly storedEvents?: number;
+  readonly storedEvents?: number | undefined;
   /** Bytes of log not yet read. */
   readonly lagBytes: number | null;
   /** Seconds since the oldest of those events was committed. */
