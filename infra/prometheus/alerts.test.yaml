@@ -135,6 +135,23 @@ tests:
           - { labels: '{alertname="StrandlineLagging"}', value: 1 }
           - { labels: '{alertname="StrandlineOldEvent"}', value: 1 }
 
+  - name: a hold is forgotten after its events have overflowed
+    interval: 30s
+    input_series:
+      - { series: 'strandline_oldest_unsettled_age_seconds{pipeline="shop",instance="a"}', values: '0x60' }
+      - { series: 'strandline_keys{pipeline="shop",instance="a",state="held"}', values: '1x40 0x20' }
+    promql_expr_test:
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 14m
+        exp_samples: []
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="StrandlineOldEvent"}', value: 1 }
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 22m
+        exp_samples: []
+
   - name: keys are in trouble
     interval: 30s
     input_series:

@@ -160,17 +160,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The pipeline {{ $labels.pipeline }} is {{ $value | humanizeDuration }} behind
-          description: Handlers are slower than the writers, or one key is filling the window. Run `strandline status` to see which.
+          description: Handlers are slower than the writers, or one key is slow or waits. Run `strandline status` to see which.
 
+      # The events of a held key leave the lag when they overflow, but a forgotten hold must still be noticed.
       - alert: StrandlineOldEvent
         expr: |
-          max by (pipeline, cluster, namespace, job, environment, env) (strandline_oldest_unsettled_age_seconds) > 900
+          (
+            max by (pipeline, cluster, namespace, job, environment, env) (strandline_oldest_unsettled_age_seconds) > 900
+            or 900 + 0 * max by (pipeline, cluster, namespace, job, environment, env) (
+              min_over_time(strandline_keys{state="held"}[15m]) > 0 and strandline_keys{state="held"} offset 15m > 0
+            )
+          )
           unless on (pipeline, cluster, namespace, job, environment, env) ALERTS{alertstate="firing", severity="critical", alertname=~"Strandline.+", alertname!="StrandlinePurgeNear"}
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: An event of {{ $labels.pipeline }} has waited for {{ $value | humanizeDuration }}
-          description: Its key is failing, hung, halted or held. Run `strandline status` to find the key.
+          summary: An event of {{ $labels.pipeline }} has waited for at least {{ $value | humanizeDuration }}
+          description: Its key is slow, failing, deferred, hung, halted or held. Run `strandline status` to find the key.
 
       - alert: StrandlineStuckKey
         expr: max by (pipeline, cluster, namespace, job, environment, env) (strandline_stuck_age_seconds) > 300
