@@ -131,16 +131,19 @@ async function record(production: Environment, scraper: Scraper, seconds: number
   return scrapes();
 }
 
-async function recordCalm(production: Environment, scraper: Scraper): Promise<Scrape[]> {
-  await vi.waitFor(async () => {
+/** The last scrape stands for many minutes, so it must not be one in which a commit is still being retried. */
+function recordCalm(production: Environment, scraper: Scraper): Promise<Scrape[]> {
+  return vi.waitFor(async () => {
     const health = await healthOf(production);
     expect(health.map((problems) => rootsOf(problems).filter(({ severity }) => severity !== 'info'))).toEqual(
       [[], []],
     );
+    const scrapes = await record(production, scraper, RECORDED.calm);
+    expect(Math.min(...scraper.latest('strandline_offsets_available'))).toBe(1);
     // These come from a poll.
     expect(Math.max(...scraper.latest('strandline_parked_keys'))).toBe(0);
+    return scrapes;
   }, PATIENCE);
-  return record(production, scraper, RECORDED.calm);
 }
 
 async function recordRestarts(production: Environment, scraper: Scraper): Promise<Scrape[]> {
