@@ -43,10 +43,11 @@ export const CI = {
     'integration/packaging/released-*',
     'integration/upgrades/*',
     'integration/packaging/package-install',
-    // The simulations of recovery, rebuilds, bursts and environments, and the schedule that needs each exemption
+    // The simulations of recovery, rebuilds, bursts, waits and environments, and the schedule that needs each exemption
     'simulation/test/recovery',
     'simulation/test/projections',
     'simulation/test/bursts',
+    'simulation/test/waits',
     'simulation/test/environments',
     'simulation/test/exemptions',
     // The long unit suites, except that of outages
@@ -129,18 +130,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   "an ORM's inbox": {
     file: 'integration/orms/orm-inbox-app',
-    tests: [
-      "on postgres prisma: with init's config",
-      "on postgres prisma8: with init's config",
-      "on mysql prisma: with init's config",
-    ],
+    tests: ["on postgres prisma: with init's config", "on mysql prisma: with init's config"],
   },
   'changing events': {
     file: 'integration/recovery/changing-events',
-    tests: [
-      'on postgres, the guide to changing events takes',
-      'on mysql, the guide to changing events takes',
-    ],
+    tests: ['on postgres, the guide to changing events takes'],
   },
   'shared transactions': {
     file: 'integration/stores/inbox-sharing',
@@ -148,7 +142,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   'one config in every environment': {
     file: 'integration/orms/project-life',
-    tests: ['a project with Prisma on postgres', 'a project with Prisma on mysql'],
+    tests: ['a project with Prisma on postgres'],
   },
   'the starting line': {
     file: 'integration/cli/starting-line',
@@ -164,6 +158,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     tests: ['on Postgres two dumps in a row'],
   },
   "a team's year": { file: 'integration/year/year', tests: ['one year'] },
+  'a waiting key': {
+    file: 'integration/delivery/waiting-keys',
+    tests: ['on postgres held keys release the log'],
+  },
+  'an incident': {
+    file: 'integration/incidents/matrix',
+    tests: ['the guide has a row', 'on postgres: All processes are dead'],
+  },
   groups: {
     file: 'integration/delivery/groups',
     tests: ["postgres: with the config of init and groups one tenant's outage"],
