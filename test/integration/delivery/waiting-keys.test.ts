@@ -6,6 +6,23 @@ import { VerifyProject } from '../shared/verify-project.js';
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
 
+test('a deferred key does not keep verify --repair from finishing', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  app.edit('import { PermanentError,', 'import { DeferError, PermanentError,');
+  app.edit(/async handle\(.*\{/, "$&\nif (event.key === 'deferred') throw new DeferError('1h');");
+  await app.deliver([1]);
+  await app.insert([2], 'deferred');
+  await app.insert([3]);
+  await app.loseLog();
+  const { stdout, stderr } = await app.command('verify --repair');
+  expect(app.handled(), stdout + stderr).toEqual(['1', '3']);
+  const pipeline = await app.start();
+  await app.insert([4]);
+  await app.untilHandled(4);
+  expect(await pipeline.deadLetters?.counts()).toMatchObject({ waiting: 1 });
+}, 240_000);
+
 // The other kinds of wait are in the simulation `waits`, whose clock is manual.
 describe.each(sourceKinds)('on %s', (kind) => {
   test('held keys release the log, and can still be skipped, parked and released after a restart', async () => {

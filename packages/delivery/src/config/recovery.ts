@@ -19,6 +19,8 @@ export interface RecoveryConfig {
   readonly slowRetry: SlowRetry | null;
   /** Slow, failing and held keys overflow to the dead-letter table. */
   readonly isolates: boolean;
+  /** The session reads only the rows of a repair, so no other key will come to show that a waiting one is no outage. */
+  readonly isRepairOnly?: boolean;
   /** A drain gives up the calls that are known to hang before `drainTimeout`. */
   readonly abortsHanging: boolean;
   /** `parking.concurrency`, or null if dead letters share `concurrency` with live events. */

@@ -52,10 +52,11 @@ export class WaitingKeys {
 
   /** The keys that have waited too long. To be called every `CHECK_INTERVAL`, except while all keys wait. */
   check(): Strand[] {
-    const { executor, gate } = this.#context;
+    const { config, executor, gate } = this.#context;
     const { progress, strands } = executor;
     this.#now += CHECK_INTERVAL;
-    if (gate.lastSuccess !== this.#lastSuccess) this.#flowedAt = this.#now;
+    if (gate.lastSuccess !== this.#lastSuccess || config.recovery.isRepairOnly === true)
+      this.#flowedAt = this.#now;
     this.#lastSuccess = gate.lastSuccess;
     // While the watermark moves, a check costs no scan.
     if (progress.oldest !== null && progress.oldest === this.#oldest)

@@ -62,7 +62,12 @@ export async function deliverRepair(
   };
   const lifecycle = new Lifecycle({ name: pipeline, log, changed });
   const runner = new LogRunner({
-    config: { ...config, prune: undefined, onGap: 'stop' },
+    config: {
+      ...config,
+      prune: undefined,
+      onGap: 'stop',
+      recovery: { ...config.recovery, isRepairOnly: true },
+    },
     log,
     lifecycle,
     happenings: new Happenings(),
