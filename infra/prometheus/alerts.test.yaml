@@ -152,6 +152,23 @@ tests:
         eval_time: 22m
         exp_samples: []
 
+  - name: the destination limits all keys, and then only now and then
+    interval: 30s
+    input_series:
+      - { series: 'strandline_throttled{pipeline="shop",instance="a"}', values: '0x20 1x40' }
+      - {
+          series: 'strandline_events_succeeded_total{pipeline="shop",instance="a"}',
+          values: '0+5x20 100x19 101+1x20',
+        }
+    promql_expr_test:
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="StrandlineNothingSucceeds"}', value: 1 }
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 22m
+        exp_samples: []
+
   - name: keys are in trouble
     interval: 30s
     input_series:
@@ -266,8 +283,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, pipeline: shop }
             exp_annotations:
-              summary: Every event of shop is being parked or skipped
-              description: No handler has succeeded for five minutes. Fix the cause, then run `strandline retry-all`.
+              summary: Every event of shop is being parked, skipped or rate-limited
+              description: No handler has succeeded for five minutes. Run `strandline status` for the error. Once parked keys can succeed, run `strandline retry-all`.
 
   - name: another environment hides nothing, and a replaced pod is no other environment
     interval: 30s

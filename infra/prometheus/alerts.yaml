@@ -110,17 +110,20 @@ groups:
           summary: Halted keys keep the offset of {{ $labels.pipeline }} from advancing
           description: They failed permanently, and the dead-letter table is full or not configured. Fix the cause, then run `strandline retry-all`.
 
-      # One poison event on a quiet outbox is left to StrandlineParkedKeys.
+      # One poison event on a quiet outbox is left to StrandlineParkedKeys. A rate limit of all keys opens no breaker.
       - alert: StrandlineNothingSucceeds
         expr: |
-          sum by (pipeline, cluster, namespace, job, environment, env) (increase(strandline_letters_stored_total{reason!~"overflow|operator"}[5m])) > 2
+          (
+            sum by (pipeline, cluster, namespace, job, environment, env) (increase(strandline_letters_stored_total{reason!~"overflow|operator"}[5m])) > 2
+            or max by (pipeline, cluster, namespace, job, environment, env) (avg_over_time(strandline_throttled[5m]) > 0.5 and strandline_throttled offset 5m >= 0)
+          )
           and sum by (pipeline, cluster, namespace, job, environment, env) (increase(strandline_events_succeeded_total[5m])) == 0
           unless on (pipeline, cluster, namespace, job, environment, env) ALERTS{alertstate="firing", alertname=~"Strandline(SourceAway|LettersUnavailable|CommitsFailing|Failed|NoOwner|BreakerOpen|HaltedKeys)"}
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Every event of {{ $labels.pipeline }} is being parked or skipped
-          description: No handler has succeeded for five minutes. Fix the cause, then run `strandline retry-all`.
+          summary: Every event of {{ $labels.pipeline }} is being parked, skipped or rate-limited
+          description: No handler has succeeded for five minutes. Run `strandline status` for the error. Once parked keys can succeed, run `strandline retry-all`.
 
       # A small log or a low limit is always within 1 GB, so the margin must also be under half of the retained log.
       # Both figures must come from one process, because each polls at its own time.
