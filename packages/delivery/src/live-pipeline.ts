@@ -203,7 +203,7 @@ export class LivePipeline {
     // Beside a session, it is a replay or a tail that waits.
     const { current } = this.#transactions;
     const waitsFor = current && !this.#runner.status().owned && current;
-    const loginRefused = this.#logins.refusal;
+    const loginRefused = this.#logins.refusalOf(() => this.#runner.status().owned);
     return {
       ...this.#runner.details(),
       ...(waitsFor && { waitsFor }),

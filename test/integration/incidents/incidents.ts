@@ -176,7 +176,6 @@ export const INCIDENTS: readonly Incident[] = [
   {
     name: 'The connection limit is reached',
     course: 'lasts',
-    reachesStandby: true,
     logs: /"code":"LOGIN_REFUSED".*allow more connections/,
     advises: /allow more connections/,
     cause: (production) => limitConnections(production, 1),

@@ -20,8 +20,10 @@ export class LoginWatch {
     this.#log = log;
   }
 
-  get refusal(): Refusal | null {
-    return this.#refusal;
+  /** A connection limit is no problem of an owner, which has its connections and needs no change to get new ones. It only logs that. */
+  refusalOf(isOwner: () => boolean): Refusal | null {
+    const isLimit = /_(UNREACHABLE|UNAVAILABLE)$/.test(this.#refusal?.causeCode ?? '');
+    return isLimit && isOwner() ? null : this.#refusal;
   }
 
   /** Logs each refusal once. It asks no server. */

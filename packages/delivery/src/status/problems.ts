@@ -520,7 +520,7 @@ function* notices(details: InstanceDetails): Generator<Problem> {
     const keys = count(releasing + overflowing - heldReleased, 'key');
     yield problem(
       'KEYS_CATCHING_UP',
-      `${keys} being delivered through the dead-letter table, after an overflow or a retry`,
+      `${keys} waiting in the dead-letter table or being delivered from there, after an overflow or a retry`,
     );
   }
 }

@@ -1,4 +1,4 @@
-import type { Strand } from '@strandline/core';
+import type { OutboxEvent, Strand } from '@strandline/core';
 import { waitsForGroup } from '../dead-letters/slow-keys.js';
 import type { SessionView } from '../session/view.js';
 import { SQL_STORE } from '../support/problem-codes.js';
@@ -18,14 +18,33 @@ export class RetainedLog {
   /** Empty unless there is one, to be spread into a report. A pause, an outage and a halted key have problems of their own. */
   snapshot({ executor, dispatcher: { gate } }: SessionView, now: number): Pick<InstanceDetails, 'holdsLog'> {
     const { oldest } = executor.progress;
-    const allWait = executor.holds.paused || gate.isPaused || gate.awaitsInbox;
     const strand = oldest === null ? undefined : executor.strands.get(oldest.key);
-    if (strand !== this.#strand) [this.#strand, this.#since] = [strand, now];
-    if (strand?.origin !== 'log' || allWait || now - this.#since < REPORTED_AFTER) return {};
-    const waits = strand.state === 'held' || strand.hasBackedOff || waitsForGroup(strand);
-    if (!waits || strand.state === 'halted') return {};
-    return { holdsLog: { key: canonicalKey(strand.key), age: seconds(now - this.#since) } };
+    const waits = strand?.origin === 'log' && isWaiting(strand);
+    // When one waiting key is released and the next one has waited as long, the log is no better off.
+    const continues =
+      waits &&
+      this.#strand !== undefined &&
+      now - this.#since >= REPORTED_AFTER &&
+      ageOf(oldest) >= REPORTED_AFTER;
+    if (strand !== this.#strand && !continues) this.#since = now;
+    this.#strand = strand;
+    const allWait = executor.holds.paused || gate.isPaused || gate.awaitsInbox;
+    if (!waits || allWait || now - this.#since < REPORTED_AFTER) return {};
+    return {
+      holdsLog: { key: canonicalKey(strand.key), age: seconds(Math.max(REPORTED_AFTER, ageOf(oldest))) },
+    };
   }
+}
+
+function isWaiting(strand: Strand): boolean {
+  return (
+    strand.state !== 'halted' && (strand.state === 'held' || strand.hasBackedOff || waitsForGroup(strand))
+  );
+}
+
+/** Milliseconds since its commit. */
+function ageOf(event: OutboxEvent | null): number {
+  return event === null ? 0 : Date.now() - Date.parse(event.transaction.commitTime);
 }
 
 /** @param known absent for health output, which names no key. Its `retained` is the size of the server's log, as text. */

@@ -139,7 +139,7 @@ export const PROBLEMS = {
   ],
   LOGIN_REFUSED: [
     'warning',
-    "The source or the SQL store refuses new connections, as after a change of password or at a connection limit. The open ones still work, but the owner could not reconnect, and a standby cannot take over. The action is the error's remedy.",
+    "The source or the SQL store refuses new connections, as after a change of password or at a connection limit. The open ones still work, but the owner could not reconnect, and a standby cannot take over. Only a standby reports a connection limit. The action is the error's remedy.",
     advise`Run ${DOCTOR}`,
   ],
   INBOX_UNAVAILABLE: [
@@ -197,7 +197,7 @@ export const PROBLEMS = {
   LOG_RETAINED: [
     'warning',
     'A held, deferred or retrying key has held back the offset for a minute, and has not [overflowed](../guides/failures.md#slow-keys). Postgres keeps its WAL meanwhile, and MySQL may expire the binlog that a restart needs.',
-    "End the key's wait before the log fills the disk or expires. Keys overflow by themselves only with deadLetters, room within parking.limits, neither maxPerKey nor overflow: 'pause', and, unless they are held, while other keys succeed",
+    "End the key's wait before the log fills the disk or expires: release its hold, or retry, park or skip it in the console. Keys overflow by themselves only with deadLetters, room within parking.limits, neither maxPerKey nor overflow: 'pause', and, unless they are held, while other keys succeed",
   ],
   DEAD_LETTERS_UNREACHABLE: ['warning', 'The owner cannot use the dead-letter table.', 'Check its database'],
   SQL_STORE_UNWRITABLE: [
@@ -230,7 +230,7 @@ export const PROBLEMS = {
   CRASH_SEARCH: ['info', 'Events run one at a time, to find the one that crashes the process.', NO_ACTION],
   KEYS_CATCHING_UP: [
     'info',
-    'Released or overflowing keys are being delivered from the dead-letter table.',
+    'Released or overflowing keys are being delivered from the dead-letter table, or spend a backoff there.',
     NO_ACTION,
   ],
 } as const satisfies Record<string, readonly [Severity, string, RemedyLike]>;

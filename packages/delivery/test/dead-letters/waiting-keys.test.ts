@@ -287,6 +287,16 @@ it.each<[string, Partial<PipelineOptions>]>([
   expect(shop.problems).toEqual([]);
 });
 
+it('the retained log is still reported when the next waiting key holds it', async () => {
+  const shop = await Shop.start({ maxPerKey: 100 });
+  shop.others = ({ key }) => key === 'next' && deferred(HOUR)();
+  await shop.hold();
+  shop.put('slow', 'next');
+  await shop.flow(70);
+  await shop.release();
+  expect(shop.pipeline.details().holdsLog).toEqual({ key: 'next', age: expect.closeTo(73, 0) as number });
+});
+
 describe.each<[string, (shop: Shop) => unknown]>([
   ['held', (shop) => shop.hold()],
   ['in backoff', (shop) => (shop.behave = retriedAfter(HOUR))],

@@ -20,7 +20,7 @@ export function isEverything(options: RetryOptions): boolean {
 }
 
 export async function retry(
-  { pipeline, client, streams }: DeadLetterContext,
+  { pipeline, client, streams, explain }: DeadLetterContext,
   options: RetryOptions,
 ): Promise<void> {
   const { state, yes } = options;
@@ -28,14 +28,20 @@ export async function retry(
     const question = `Retry all dead letters? ${countsLine(pipeline, await client.counts()).trimEnd()}.`;
     await confirm(question, yes, streams);
   }
+  const before = options.key === undefined ? undefined : await client.waitingKeys?.([options.key]);
   const released = await client.retry({ ...filterOf(options), ...(state === undefined ? {} : { state }) });
   const keys = released.map((key) => shortKey(key));
   const counts = await client.counts();
+  // A key that has overflowed was released already. Its hold or backoff continues, so the output says what it waits for.
+  const overflowed = (before ?? []).filter(
+    ({ reason, releaseAt }) => reason === 'overflow' && releaseAt !== null,
+  );
+  const answers = options.json === true ? '' : await explain(overflowed.map(({ key }) => key));
   await written(
     streams.stdout,
     options.json === true
       ? json({ pipeline, counts, released: keys })
-      : `${amount(keys.length, 'key')} released${named(keys)}\n${countsLine(pipeline, counts)}`,
+      : `${amount(keys.length, 'key')} released${named(keys)}\n${answers}${countsLine(pipeline, counts)}`,
   );
 }
 
