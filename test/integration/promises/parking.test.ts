@@ -146,7 +146,7 @@ describe.each(sourceKinds)('%s: the dead-letter table', (kind) => {
     proxy.thaw();
     await shop.untilWaiting('a', [a1, a3]);
     await waitUntil('all is settled', () => pipeline.status().unsettled === 0);
-    expect(pipeline.status().lettersAvailable).toBe(true);
+    await waitUntil('no call is retried any more', () => pipeline.status().lettersAvailable);
     expect(shop.log.has('the dead-letter table is reachable again')).toBe(true);
   });
 
