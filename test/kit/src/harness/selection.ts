@@ -68,13 +68,13 @@ export const CI = {
     'kit/test/judge-properties',
   ],
   /**
-   * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on MySQL with at least one release, and the
+   * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on Postgres and MySQL with at least one release, and the
    * fixtures up to 5b5a124 also on MariaDB.
    */
   deferred: [
     '^(?:on |after a )?mariadb',
     '^on Postgres 17',
-    '^release (?:eaeb910|2775013|9cf288a) on m',
+    '^release (?:(?:eaeb910|2775013|9cf288a) on m|(?:eaeb910|2775013) on postgres)',
     '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
     '^(?:checks|rebuilds) of release (?:2775013 on postgres|9cf288a on mysql)',
     '^ids of release 9cf288a on mysql (?!its key stamps)',
@@ -112,7 +112,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   'shared connections': {
     file: 'integration/delivery/connection-counts',
-    tests: ['on postgres five pipelines', 'on postgres an operation', 'on mysql an operation'],
+    tests: ['on postgres five pipelines', 'on postgres an operation'],
   },
   'a repair': {
     file: 'integration/recovery/verify',
@@ -161,10 +161,6 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   'a waiting key': {
     file: 'integration/delivery/waiting-keys',
     tests: ['on postgres held keys release the log'],
-  },
-  'an incident': {
-    file: 'integration/incidents/matrix',
-    tests: ['the guide has a row', 'on postgres: All processes are dead'],
   },
   groups: {
     file: 'integration/delivery/groups',
