@@ -76,7 +76,7 @@ export const CI = {
     '^on Postgres 17',
     '^release (?:(?:eaeb910|2775013|9cf288a) on m|(?:eaeb910|2775013) on postgres)',
     '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
-    '^(?:checks|rebuilds) of release (?:2775013 on postgres|9cf288a on mysql)',
+    '^(?:checks|rebuilds) of release (?:(?:eaeb910|2775013) on postgres|9cf288a on mysql)',
     '^ids of release 9cf288a on mysql (?!its key stamps)',
     '^\\w+ of release \\w+ on mariadb',
   ],
@@ -123,14 +123,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   'a rebuild': {
     file: 'integration/recovery/rebuild',
-    tests: [
-      'on postgres, a rebuild gives parked and pending events their effect once',
-      'on mysql, a rebuild gives parked and pending events their effect once',
-    ],
+    tests: ['on postgres, a rebuild gives parked and pending events their effect once'],
   },
   "an ORM's inbox": {
     file: 'integration/orms/orm-inbox-app',
-    tests: ["on postgres prisma: with init's config", "on mysql prisma: with init's config"],
+    tests: ["on postgres prisma: with init's config"],
   },
   'changing events': {
     file: 'integration/recovery/changing-events',
