@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { suggestsReadOnly } from '../../packages/handlers/src/inbox/driver-errors.ts';
+import { suggestsReadOnly } from '../../packages/handlers/src/inbox/common/driver-errors.ts';
 import * as mysqlSource from '../../packages/mysql/src/connection/connect-errors.ts';
 import { streamError } from '../../packages/mysql/src/continuity/stream-errors.ts';
 import * as mysqlInit from '../../packages/mysql/src/setup/session.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { databaseKinds } from '@strandline/test-kit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { inboxGrants } from '../../../packages/handlers/src/inbox/needs.js';
+import { inboxGrants } from '../../../packages/handlers/src/inbox/statements/needs.js';
 import { context, increment, InboxDatabase, outboxEvent, type Handle } from '../shared/inbox-database.js';
 
 const event = outboxEvent('1');

@@ -1,8 +1,8 @@
-import { beforeCall, type Method } from './before-call.js';
-import { ignore } from './database.js';
-import { MysqlSavepoint } from './mysql-savepoint.js';
-import { fieldsOf, prismaTransactionId, type Kysely } from './orm-endings.js';
-import { has } from './pools.js';
+import { beforeCall, type Method } from './common/before-call.js';
+import { ignore } from './common/database.js';
+import { MysqlSavepoint } from './pools/mysql-savepoint.js';
+import { fieldsOf, prismaTransactionId, type Kysely } from './orms/endings.js';
+import { has } from './pools/recognize.js';
 
 /*
  * Tells whether an effect has sent anything through its transaction. A proxy around `tx` would give the effect another object, and

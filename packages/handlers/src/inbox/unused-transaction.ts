@@ -1,5 +1,5 @@
 import { callRecordOf, warning, type CallRecord, type HandlerContext } from '@strandline/core';
-import { beforeCall } from './before-call.js';
+import { beforeCall } from './common/before-call.js';
 import { watchUse, type UseWatch } from './transaction-use.js';
 
 const EFFECTS = 100;

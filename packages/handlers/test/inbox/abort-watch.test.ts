@@ -1,6 +1,6 @@
 import { CALL_RECORD, type HandlerContext } from '@strandline/core';
 import { describe, expect, it, vi } from 'vitest';
-import { AbortWatch } from '../../src/inbox/abort-watch.js';
+import { AbortWatch } from '../../src/inbox/common/abort-watch.js';
 
 const reason = new Error('enough');
 

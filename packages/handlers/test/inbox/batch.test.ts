@@ -1,10 +1,10 @@
 import type { BatchContext, OutboxEvent } from '@strandline/core';
 import { testContext, testEvent } from 'strandline/testing';
 import { expect, it } from 'vitest';
-import { runBatch } from '../../src/inbox/batch.js';
-import type { Database, InboxConnection } from '../../src/inbox/database.js';
-import { Inbox } from '../../src/inbox/inbox.js';
-import { validate } from '../../src/inbox/options.js';
+import { runBatch } from '../../src/inbox/common/batch.js';
+import type { Database, InboxConnection } from '../../src/inbox/common/database.js';
+import { Inbox } from '../../src/inbox/common/inbox.js';
+import { validate } from '../../src/inbox/common/options.js';
 
 /** A transaction is the list of ids that the effect has applied. */
 function memoryInbox(committed: string[]): Inbox<string[]> {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { validate } from '../../src/inbox/options.js';
+import { validate } from '../../src/inbox/common/options.js';
 
 describe('the options of an inbox', () => {
   it('have defaults', () => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Pace, timeLimits } from '../../src/inbox/shared-pace.js';
+import { Pace, timeLimits } from '../../src/inbox/sharing/pace.js';
 
 let [now, utilization] = [0, 0];
 

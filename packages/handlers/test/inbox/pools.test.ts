@@ -5,7 +5,7 @@ import { definePipeline, memoryOffsets, postgres, route, routeEffect, webhook } 
 import { testContext, testEvent } from 'strandline/testing';
 import { describe, expect, it } from 'vitest';
 import { inbox } from '../../src/inbox/index.js';
-import { isMysqlPool, isPostgresPool } from '../../src/inbox/pools.js';
+import { isMysqlPool, isPostgresPool } from '../../src/inbox/pools/recognize.js';
 
 describe('the arguments of inbox()', () => {
   it('may be a pg pool', () => {

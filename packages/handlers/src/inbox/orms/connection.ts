@@ -1,0 +1,305 @@
+import type { HandlerContext } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import type { Library } from './libraries/adapter.js';
+import {
+  DISCONNECTED,
+  ignore,
+  transactionOver,
+  without,
+  type Abandonment,
+  type Found,
+  type InboxConnection,
+  type Records,
+} from '../common/database.js';
+import { InboxEndedError, rolledBackError } from '../common/errors.js';
+import type { OrmAddress } from './address.js';
+import type { Confirmations } from './confirmations.js';
+import type { OrmDialect, OrmSession } from './dialect.js';
+import { isBehindSavepoint } from './libraries/prisma.js';
+import type { OrmTransaction, OrmTransactions } from './transactions.js';
+import { has } from '../pools/recognize.js';
+import type { Sql } from '../common/sql.js';
+import type { InboxTable, Pruning } from '../common/table.js';
+
+/** Milliseconds for which the statement of an aborted effect may run, before another connection is taken to end it. */
+const INTERRUPT_AFTER = 100;
+/** Each further interruption waits twice as long, up to this. */
+const INTERRUPT_EVERY = 1_000;
+/** The most connections that one call ends. Beyond that, the server does not let it. */
+const MAX_STALE = 100;
+const ENDING_METHODS = ['commit', 'rollback'] as const;
+
+/** What the connections of one inbox share. */
+export interface OrmParts<Tx> {
+  readonly library: Library<Tx>;
+  readonly transactions: OrmTransactions<Tx>;
+  readonly dialect: OrmDialect;
+  readonly table: InboxTable;
+  /** Null without `detectFailover`. */
+  readonly address: OrmAddress | null;
+  /** Null if the dialect needs none. */
+  readonly confirmations: Confirmations | null;
+  /** Logs the warnings that have not been logged yet. */
+  readonly warn: (ctx: HandlerContext) => void;
+}
+
+interface Open<Tx> extends OrmTransaction<Tx> {
+  readonly session: OrmSession;
+}
+
+/**
+ * The inbox's view of one transaction of an ORM. It has a connection only from `record` to the end of that transaction, and can
+ * close it only by asking the server to.
+ */
+export class OrmConnection<Tx> implements InboxConnection<Tx> {
+  readonly pooled = null;
+  readonly needsRestore = false;
+  server: string | null = null;
+  readonly #parts: OrmParts<Tx>;
+  #open: Open<Tx> | null = null;
+  #recording: Promise<unknown> = Promise.resolve();
+  #effect: Promise<unknown> = Promise.resolve();
+  #inserted: Records = { inbox: '', digests: [] };
+  /** Set while the effect may use the transaction. It undoes what `run` has done to that. */
+  #reclaim: (() => void) | null = null;
+  /** The method of the transaction with which the effect has ended it. */
+  #endedBy: (typeof ENDING_METHODS)[number] | null = null;
+  #isAbandoned = false;
+
+  constructor(parts: OrmParts<Tx>) {
+    this.#parts = parts;
+  }
+
+  record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
+    const recording = this.#record(records, also, ctx);
+    this.#recording = recording;
+    return recording;
+  }
+
+  async #record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
+    const { transactions, dialect, table, address, warn } = this.#parts;
+    warn(ctx);
+    for (let ended = 0; ; ended += 1) {
+      const transaction = await transactions.begin();
+      const session = dialect.session(transaction, table.name);
+      this.#open = Object.assign(transaction, { session });
+      if (this.#isAbandoned) throw rolledBackError();
+      const found = await session.record(records, also);
+      if (ended === MAX_STALE || (await address?.isStale(ctx, session)) !== true) {
+        this.server = session.server;
+        this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+        return found;
+      }
+      await this.#disconnect();
+    }
+  }
+
+  run(effect: (tx: Tx) => unknown): unknown {
+    const { tx, scope, session } = this.#current;
+    const { fence, endsOnCall } = this.#parts.library;
+    this.#reclaim = endsOnCall === true ? this.#intercept(tx as object, session) : ignore;
+    const check = (): void => {
+      if (this.#reclaim === null) throw transactionOver();
+    };
+    // Some libraries start a statement only when its `then` is called, and look for the current transaction at that moment.
+    this.#effect = scope.runInAsyncScope(async () => await effect(fence?.(tx, check) ?? tx));
+    return this.#effect;
+  }
+
+  async share(longest: number): Promise<boolean> {
+    await this.#current.session.share?.(longest);
+    return true;
+  }
+
+  /** MikroORM writes at a flush. The next effect's native update would miss a new row, and its `findOne` would return a stale entity. */
+  async finishEffect(): Promise<void> {
+    const tx = Object(this.#current.tx) as { flush(): Promise<void>; clear(): void };
+    if (
+      this.#parts.library.mayWriteAtCommit !== true ||
+      !has(tx, 'function', 'getUnitOfWork', 'flush', 'clear')
+    )
+      return;
+    await tx.flush();
+    tx.clear();
+  }
+
+  get hasEnded(): boolean {
+    return this.#endedBy === 'commit';
+  }
+
+  async unrecord(records: Records): Promise<void> {
+    await this.#current.session.unrecord(records);
+    this.#inserted = { ...this.#inserted, digests: without(this.#inserted.digests, records.digests) };
+  }
+
+  /**
+   * These methods would commit half an effect, or return the connection to the application with the inbox's settings. Sequelize
+   * calls `rollback` by itself after a deadlock. So the connection is ended first.
+   *
+   * @returns the function that restores them
+   */
+  #intercept(tx: object, session: OrmSession): () => void {
+    const methods = tx as Record<(typeof ENDING_METHODS)[number], (...args: unknown[]) => unknown>;
+    const originals = { commit: methods.commit, rollback: methods.rollback };
+    for (const name of ENDING_METHODS) {
+      methods[name] = async (...args) => {
+        this.#endedBy ??= name;
+        await session.disconnect();
+        return originals[name].apply(tx, args);
+      };
+    }
+    return () => void Object.assign(methods, originals);
+  }
+
+  async commit(): Promise<void> {
+    const { session, end } = this.#current;
+    this.#takeBack();
+    if (this.#endedBy !== null) throw this.#endedBy === 'commit' ? new InboxEndedError() : rolledBackError();
+    await session.beforeCommit();
+    this.#open = null;
+    await session.beforeEnd?.('commit');
+    await end('commit').catch((error: unknown) => {
+      throw session.commitFailure(error);
+    });
+  }
+
+  async confirm(ctx: HandlerContext): Promise<void> {
+    const { confirmations } = this.#parts;
+    const sample = { ...this.#inserted, digests: this.#inserted.digests.slice(0, 1) };
+    if (sample.digests.length === 0 || confirmations === null) return;
+    if (await confirmations.isCommitted(sample.inbox, sample.digests[0] ?? '')) return;
+    // That answer may be from a replica or a former primary. Inserting the record again settles it.
+    try {
+      if ((await this.record(sample, undefined, ctx)).existing.length === 0) throw rolledBackError();
+    } finally {
+      await this.restore();
+    }
+  }
+
+  async rollback(): Promise<boolean> {
+    this.#takeBack();
+    if (this.#endedBy !== null) return this.#endedBy === 'commit';
+    return (await this.#open?.session.beforeRollback()) ?? false;
+  }
+
+  async isReadOnly(): Promise<boolean> {
+    return (await this.#open?.session.isReadOnly()) ?? false;
+  }
+
+  /** Lets the ORM roll back, if its transaction is still open. */
+  async restore(): Promise<void> {
+    const open = this.#open;
+    this.#open = null;
+    await open?.session.beforeEnd?.('rollback');
+    await open?.end('rollback');
+  }
+
+  prune(pruning: Pruning): Promise<number> {
+    const { transactions, table } = this.#parts;
+    return transactions.within((sql) => table.dialect.prune(sql, table.name, pruning));
+  }
+
+  release(): void {
+    // The ORM has released the connection at the end of its transaction.
+  }
+
+  destroy(): void {
+    void this.#disconnect();
+  }
+
+  /**
+   * After the ORM's ROLLBACK, the next statement of a running effect could commit by itself, or land in another event's
+   * transaction. `Library.atTimeout` says what prevents that. The inbox cannot wait for an effect that may be waiting for the pool.
+   */
+  abandon(): Abandonment {
+    this.#isAbandoned = true;
+    if (this.#open === null) {
+      void this.#recording.catch(ignore).then(() => this.#rollBack());
+      return DISCONNECTED;
+    }
+    if (this.#reclaim === null)
+      return { ended: this.#stopRecording(this.#open.session), awaitsEffect: false };
+    const { library, transactions } = this.#parts;
+    const how = library.atTimeout ?? (transactions.waiting > 0 ? 'disconnect' : 'wait');
+    return { ended: this.#stopEffect(this.#open.session, how), awaitsEffect: how === 'wait' };
+  }
+
+  /** The insert may be waiting for another process. On Postgres it cannot be interrupted, because only its result names the backend. */
+  async #stopRecording(session: OrmSession): Promise<void> {
+    const stopInterrupting = this.#interruptSoon(session, 'statement');
+    await this.#recording.catch(ignore);
+    await stopInterrupting();
+    await this.#rollBack();
+  }
+
+  /** Resolves as `Abandonment.ended`. */
+  async #stopEffect(session: OrmSession, how: 'release' | 'disconnect' | 'wait'): Promise<void> {
+    const stopInterrupting = this.#interruptSoon(session, how === 'disconnect' ? 'connection' : 'statement');
+    // Once its callback has ended, typeorm-transactional sends the effect's further queries to the pool. TypeORM's pool replaces a
+    // closed connection without waiting for that.
+    const keepsCallback =
+      this.#parts.library.atTimeout === undefined && 'queryRunner' in Object(this.#current.tx);
+    if (how === 'disconnect') await (keepsCallback ? session.disconnect() : this.#disconnect());
+    else {
+      this.#takeBack();
+      // An interruption that comes late may fail the rollback itself.
+      await session
+        .disarm()
+        .catch(() => session.disarm())
+        .catch((error: unknown) => {
+          if (isBehindSavepoint(error))
+            this.#parts.transactions.within((sql) => session.interrupt(sql, 'connection')).catch(ignore);
+        });
+    }
+    // A statement that the effect has begun since then would hold up the rollback.
+    if (how === 'release') return this.#rollBack(stopInterrupting);
+    await stopInterrupting();
+    const rollBack = (): Promise<void> => this.#rollBack();
+    void (how === 'wait' || keepsCallback ? this.#effect.then(rollBack, rollBack) : rollBack());
+  }
+
+  /**
+   * Takes another connection to end a statement that keeps running. It does so again and again, because the attempt can fail, and the
+   * effect may have sent further statements ahead of the rollback.
+   * @returns a function that resolves once no interruption can come any more, and hit the connection's next user
+   */
+  #interruptSoon(session: OrmSession, what: 'statement' | 'connection'): () => Promise<void> {
+    const stop = new AbortController();
+    let interruption = Promise.resolve();
+    const interrupt = (sql: Sql): Promise<void> =>
+      stop.signal.aborted ? Promise.resolve() : (interruption = session.interrupt(sql, what));
+    const repeat = async (delay: number): Promise<void> => {
+      await pause(delay, stop.signal);
+      if (stop.signal.aborted) return;
+      await this.#parts.transactions.within(interrupt).catch(ignore);
+      void repeat(Math.min(2 * delay, INTERRUPT_EVERY));
+    };
+    void repeat(INTERRUPT_AFTER);
+    return () => {
+      stop.abort();
+      return interruption.catch(ignore);
+    };
+  }
+
+  get #current(): Open<Tx> {
+    if (this.#open === null) throw rolledBackError();
+    return this.#open;
+  }
+
+  #takeBack(): void {
+    this.#reclaim?.();
+    this.#reclaim = null;
+  }
+
+  async #rollBack(beforeRelease?: () => Promise<void>): Promise<void> {
+    const [{ status }] = await Promise.allSettled([this.rollback()]);
+    await beforeRelease?.();
+    await (status === 'fulfilled' ? this.restore() : this.#disconnect());
+  }
+
+  async #disconnect(): Promise<void> {
+    await this.#open?.session.disconnect();
+    this.#takeBack();
+    await this.restore();
+  }
+}

@@ -1,0 +1,54 @@
+import { createRequire } from 'node:module';
+import { beforeCall } from '../../common/before-call.js';
+import { ignore } from '../../common/database.js';
+import type { Sql } from '../../common/sql.js';
+
+/*
+ * An adapter may keep its mysql2 connection in a closure, as in `work({ query: (sql) => connection.query(sql) })`. The inbox needs
+ * that connection to hold the COMMIT. So it sends a statement through the adapter, and looks which connection gets it.
+ *
+ * The driver's methods are wrapped only for that synchronous call. If the statement reaches them later, or the driver is bundled,
+ * nothing is found, and the inbox warns that it commits in two steps.
+ */
+
+/** Private: the file of the class `Connection`, which both entry points of the package load. */
+const CONNECTION_FILE = /[\\/]mysql2[\\/]lib[\\/]connection\.js$/;
+const METHODS = ['query', 'execute'];
+const NOTHING = 'DO 0';
+
+/** Returns the connection of a transaction, or undefined. It costs a round trip. */
+export type FindConnection = (sql: Sql) => object | undefined;
+
+export function mysql2Finder(): FindConnection {
+  let prototypes: readonly object[] | undefined;
+  return (sql) => {
+    prototypes ??= loadedPrototypes();
+    const found = new Set<unknown>();
+    const listener = (_args: readonly unknown[], connection: unknown): null => {
+      found.add(connection);
+      return null;
+    };
+    const removals = prototypes.flatMap((owner) => METHODS.map((name) => beforeCall(owner, name, listener)));
+    try {
+      // If the connection is broken, the next statement fails too.
+      sql(NOTHING).catch(ignore);
+    } finally {
+      for (const remove of removals) remove();
+    }
+    // Of two connections, either could be the transaction's.
+    return found.size === 1 ? ([...found][0] as object) : undefined;
+  };
+}
+
+/** Of every copy of mysql2, because the application may have its own. All paths share the cache, and a bundle may lack `import.meta`. */
+function loadedPrototypes(): object[] {
+  return Object.entries(createRequire(process.execPath).cache).flatMap(([file, loaded]) =>
+    CONNECTION_FILE.test(file) ? (ownerOfQuery(Reflect.get(Object(loaded?.exports), 'prototype')) ?? []) : [],
+  );
+}
+
+/** Newer releases have the methods in a base class. */
+function ownerOfQuery(prototype: unknown): object | null {
+  if (typeof prototype !== 'object' || prototype === null) return null;
+  return Object.hasOwn(prototype, 'query') ? prototype : ownerOfQuery(Object.getPrototypeOf(prototype));
+}

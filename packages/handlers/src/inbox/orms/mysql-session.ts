@@ -1,0 +1,236 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { errnoOf, isContention, MYSQL_INSTANCE } from '@strandline/sql';
+import { ignore, transactionOver, without, type Found, type Records } from '../common/database.js';
+import { errorKind, unwrapped } from '../common/driver-errors.js';
+import { ormCommitError, rolledBackError } from '../common/errors.js';
+import { deleteMark } from '../statements/mysql-marks.js';
+import {
+  deleteRecords,
+  firstsOf,
+  insertRecords,
+  refuseMarked,
+  type RecordSession,
+} from '../statements/mysql-records.js';
+import { literal } from '../statements/mysql-send.js';
+import { isReadOnly } from '../pools/mysql-servers.js';
+import type { FindConnection } from './libraries/mysql2.js';
+import type { OrmSession } from './dialect.js';
+import type { OrmTransaction } from './transactions.js';
+import type { Sql } from '../common/sql.js';
+
+const READ_ONLY_TRANSACTION = 1792;
+const WRONG_VALUE = 1231;
+
+/** Naming the server reads its status variables, which is slow. So the name is kept in a variable of the connection. */
+const IDENTIFY = `SELECT CAST(@strandline_server AS CHAR) AS server, CONNECTION_ID() AS id, @@autocommit AS autocommit,
+  CAST(UTC_TIMESTAMP(6) AS CHAR) AS began`;
+
+/** The highest connection id that a server had given out by some time. MySQL does not tell when a connection was opened. */
+interface NewestId {
+  readonly id: number;
+  /** On the monotonic clock. */
+  readonly at: number;
+}
+
+/** What the sessions on one client share. */
+export interface MysqlOrm {
+  /** The server's name for `transaction_read_only`. */
+  readonly readOnly: string;
+  readonly newestIds: Map<string, NewestId>;
+  /** As in `Library`. */
+  readonly mayEndUnasked: boolean;
+  readonly findConnection: FindConnection;
+  readonly begin: () => Promise<OrmTransaction<unknown>>;
+}
+
+const ROLLBACK = 'ROLLBACK NO RELEASE';
+const RESTART = 'ROLLBACK AND CHAIN NO RELEASE';
+const CLOSE_AT_END = "SET @strandline_completion = @@completion_type, completion_type = 'RELEASE'";
+const RESTORE_COMPLETION = 'completion_type = @strandline_completion, @strandline_completion = NULL';
+
+/**
+ * Two settings keep an effect from committing anything by itself once the transaction has ended under it. Neither affects the
+ * open transaction. Without `autocommit`, statements after a caught deadlock form a new one, which is rolled back. With
+ * `transaction_read_only`, writes after a COMMIT or ROLLBACK fail.
+ *
+ * The connection goes back to the application, so both must be restored before the ORM releases it. Restoring `autocommit`
+ * commits, so that statement is the real commit, and the ORM's own finds nothing to do.
+ *
+ * An adapter can end the transaction without asking, as Prisma does after five seconds, and then accepts no statement that could
+ * restore them. So it gets a third setting, `completion_type`, with which the server closes the connection at such a COMMIT or
+ * ROLLBACK. That one is changed first and restored last.
+ */
+export class MysqlSession implements OrmSession {
+  server: string | null = null;
+  protected readonly transaction: OrmTransaction<unknown>;
+  protected readonly orm: MysqlOrm;
+  #records: RecordSession;
+  #inserted: Records = { inbox: '', digests: [] };
+  /** The records after which the marks are named. */
+  #marked: readonly string[] = [];
+  #id = 0;
+  /** The connection's own settings, while they are changed. */
+  #own: { readonly autocommit: string; readonly readOnly: string } | null = null;
+  #closesAtEnd = false;
+
+  constructor(transaction: OrmTransaction<unknown>, table: string, orm: MysqlOrm) {
+    this.transaction = transaction;
+    this.orm = orm;
+    this.#records = { table, sql: this.sql, send: this.sql, restart: RESTART, now: '', marksAtOnce: true };
+  }
+
+  /** After the end, some libraries would still send the statement, on a connection that the application may be using. */
+  protected readonly sql: Sql = (text) =>
+    this.transaction.hasEnded() ? Promise.reject(unwrapped(transactionOver())) : this.transaction.sql(text);
+
+  /** False if all events were recorded before, and after the commit or rollback. */
+  protected get isGuarding(): boolean {
+    return this.#own !== null;
+  }
+
+  async record(records: Records, also?: Records): Promise<Found> {
+    this.#closesAtEnd = this.orm.mayEndUnasked;
+    if (this.#closesAtEnd) await this.sql(CLOSE_AT_END);
+    const [server, id, autocommit = '1', began = '', readOnly = '0'] = await identify(this.sql, this.orm);
+    this.server = server ?? null;
+    this.#id = Number(id);
+    this.#records = { ...this.#records, now: literal(began) };
+    const found = await this.insert(records, also);
+    this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+    if (this.#inserted.digests.length === 0) return found;
+    this.#marked = firstsOf(this.#inserted);
+    this.#own = { autocommit, readOnly };
+    await this.sql(`SET ${this.orm.readOnly} = 1, autocommit = 0`);
+    return found;
+  }
+
+  async unrecord(records: Records): Promise<void> {
+    await deleteRecords(this.#records, records);
+    this.#inserted = { ...this.#inserted, digests: without(this.#inserted.digests, records.digests) };
+  }
+
+  protected insert(records: Records, also?: Records): Promise<Found> {
+    return insertRecords(this.#records, records, also);
+  }
+
+  async isNewerThan(time: number): Promise<boolean> {
+    const newest = this.orm.newestIds.get(this.server ?? '');
+    if (newest !== undefined && newest.at >= time) return this.#id > newest.id;
+    const id = Number(await this.sql('SELECT MAX(ID) AS id FROM information_schema.PROCESSLIST'));
+    this.orm.newestIds.set(this.server ?? '', { id, at: performance.now() });
+    return false;
+  }
+
+  async beforeCommit(): Promise<void> {
+    if (this.isGuarding) await this.#commit(() => this.deleteMarks(), this.#lastSettings);
+    else if (this.#closesAtEnd) await this.sql(`SET ${RESTORE_COMPLETION}`);
+    this.#closesAtEnd = false;
+  }
+
+  /** Leaves `completion_type` to `beforeCommit`. */
+  protected commitWithMarks(): Promise<void> {
+    return this.#commit(() => this.sql(`DELETE FROM ${this.#records.table} WHERE inbox = '' LIMIT 0`), '');
+  }
+
+  /**
+   * @param write fails as read-only if the effect has committed
+   * @param settings further assignments, each after a comma
+   */
+  async #commit(write: () => Promise<unknown>, settings: string): Promise<void> {
+    if (this.#own === null) return;
+    const { autocommit, readOnly } = this.#own;
+    try {
+      await write();
+      // If the record is gone, the value is invalid, and the statement fails without committing.
+      await this.sql(`SET ${this.orm.readOnly} = ${readOnly},
+        autocommit = COALESCE((SELECT ${autocommit} ${this.#fromRecord}), 2)${settings}`);
+      this.#own = null;
+    } catch (error) {
+      if (errnoOf(error) !== WRONG_VALUE && errnoOf(error) !== READ_ONLY_TRANSACTION)
+        throw this.commitFailure(error);
+      await this.sql(ROLLBACK);
+      await this.refuseMarked(this.sql);
+      throw rolledBackError();
+    }
+  }
+
+  get #fromRecord(): string {
+    const { table, now } = this.#records;
+    const { inbox, digests } = this.#inserted;
+    return `FROM ${table} WHERE inbox = ${literal(inbox)} AND event = x'${digests[0] ?? ''}' AND recorded_at = ${now}`;
+  }
+
+  get #lastSettings(): string {
+    return this.#closesAtEnd ? `, ${RESTORE_COMPLETION}` : '';
+  }
+
+  protected async deleteMarks(): Promise<void> {
+    for (const digest of this.#marked)
+      await this.sql(deleteMark(this.#records.table, this.#inserted.inbox, digest));
+  }
+
+  /** @throws `INBOX_ENDED` if `sql` sees the records of this session with their mark */
+  protected refuseMarked(sql: Sql, cause?: unknown): Promise<void> {
+    return refuseMarked({ ...this.#records, sql }, this.#inserted, cause);
+  }
+
+  commitFailure(error: unknown): unknown {
+    const cause = unwrapped(error);
+    // The server has certainly refused these commits. A cluster reports a failed certification as a deadlock.
+    const kind = errorKind(cause);
+    return isContention(kind) || kind === 'read-only' || kind === 'privilege' ? cause : ormCommitError(cause);
+  }
+
+  /**
+   * Part of a failed effect may go on, as in `Promise.all`. So the settings are restored in steps, between which no write is
+   * possible, and the last leaves a read-only transaction to the ORM. If the effect has committed, the next attempt finds the mark.
+   */
+  async beforeRollback(): Promise<boolean> {
+    if (this.#own !== null) {
+      const steps = [
+        ROLLBACK,
+        `SET autocommit = ${this.#own.autocommit}`,
+        RESTART,
+        `SET ${this.orm.readOnly} = ${this.#own.readOnly}${this.#lastSettings}`,
+      ];
+      for (const statement of steps) {
+        // Prisma silently skips a statement behind a failed one of the same tick, and a user's adapter does not repeat it.
+        if (this.#closesAtEnd) await nextTurn();
+        await this.sql(statement);
+      }
+    } else if (this.#closesAtEnd) await this.sql(`SET ${RESTORE_COMPLETION}`);
+    this.#own = null;
+    this.#closesAtEnd = false;
+    return false;
+  }
+
+  isReadOnly(): Promise<boolean> {
+    return isReadOnly(this.sql);
+  }
+
+  async disarm(): Promise<void> {
+    await this.sql(ROLLBACK);
+    // The MariaDB driver sends a ROLLBACK only within a transaction, and without one the connection would stay open.
+    if (this.#closesAtEnd) await this.sql(RESTART);
+  }
+
+  async disconnect(): Promise<void> {
+    await this.sql('KILL CONNECTION CONNECTION_ID()').catch(ignore);
+  }
+
+  /** The connection's id may be somebody else's on another server. */
+  async interrupt(other: Sql, what: 'statement' | 'connection'): Promise<void> {
+    const [server] = await identify(other, this.orm);
+    if (server === this.server)
+      await other(`KILL ${what === 'statement' ? 'QUERY' : 'CONNECTION'} ${String(this.#id)}`);
+  }
+}
+
+/** @returns the columns of `IDENTIFY`, and whether the session is read-only */
+async function identify(sql: Sql, { readOnly }: MysqlOrm): Promise<readonly string[]> {
+  const query = `${IDENTIFY}, @@${readOnly} + 0 AS refuses`;
+  const [known = []] = await sql(query);
+  if (known[0] !== '') return known;
+  await sql(`SET @strandline_server = ${MYSQL_INSTANCE}`);
+  return (await sql(query))[0] ?? [];
+}

@@ -1,0 +1,83 @@
+import { backquoteTable, errnoOf, ownDatabaseOf } from '@strandline/sql';
+import type { Library } from './libraries/adapter.js';
+import { literal } from '../statements/mysql-send.js';
+import { MYSQL_TABLE } from '../statements/mysql-table.js';
+import { mysql2Finder } from './libraries/mysql2.js';
+import type { OrmDialect } from './dialect.js';
+import { canHoldCommit } from './held-ending.js';
+import { HeldSession, TwoStepSession } from './mysql-commits.js';
+import { MysqlSession, type MysqlOrm } from './mysql-session.js';
+import type { OrmTransaction } from './transactions.js';
+import type { Sql } from '../common/sql.js';
+
+const IN_TRANSACTION = 1568;
+
+const TWO_STEPS = {
+  problem:
+    "The inbox does not recognize this adapter's transaction, so on MySQL it commits in two steps. A failure or crash between them stops the event with INBOX_ENDED.",
+  remedy:
+    "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property. " +
+    'Or, if the adapter writes nothing between the end of work() and its COMMIT, add writesAtCommit: false to it.',
+};
+
+export function isInMysqlTransaction(sql: Sql): Promise<boolean> {
+  return sql('SET TRANSACTION READ WRITE').then(
+    () => false,
+    (error: unknown) => {
+      if (errnoOf(error) === IN_TRANSACTION) return true;
+      throw error;
+    },
+  );
+}
+
+/** @param trial a transaction of the library, which this may commit */
+export async function ormMysql<Tx>(
+  trial: OrmTransaction<Tx>,
+  library: Library<Tx>,
+  begin: MysqlOrm['begin'],
+): Promise<OrmDialect> {
+  // MariaDB has the standard name from 11.1.
+  const hasName = (await trial.sql("SHOW VARIABLES LIKE 'transaction_read_only'")).length > 0;
+  const orm: MysqlOrm = {
+    readOnly: hasName ? 'transaction_read_only' : 'tx_read_only',
+    newestIds: new Map(),
+    mayEndUnasked: library.mayEndUnasked === true,
+    findConnection: mysql2Finder(),
+    begin,
+  };
+  let Session = MysqlSession;
+  if (library.mayWriteAtCommit === true) {
+    // A held COMMIT is right whatever the adapter declares.
+    if (await canHoldCommit(trial, orm.findConnection, () => isInMysqlTransaction(trial.sql)))
+      Session = HeldSession;
+    else if (library.writesAtCommit !== false) Session = TwoStepSession;
+  }
+  return {
+    kind: 'mysql',
+    table: MYSQL_TABLE,
+    ...(Session === TwoStepSession && { warning: TWO_STEPS }),
+
+    async schemas(sql, { schema, name }) {
+      const [[database = '', login = ''] = []] = await sql(
+        'SELECT DATABASE() AS db, CURRENT_USER() AS login',
+      );
+      const target = schema ?? ownDatabaseOf(database);
+      const exists = async (where: string): Promise<boolean> =>
+        (await sql(`SELECT 1 AS found FROM information_schema.${where}`)).length > 0;
+      const hasTable = (within: string): Promise<boolean> =>
+        exists(`TABLES WHERE TABLE_SCHEMA = ${literal(within)} AND TABLE_NAME = ${literal(name)}`);
+      const at = login.lastIndexOf('@');
+      return {
+        visible: (await hasTable(database)) ? database : null,
+        target,
+        targetExists: await exists(`SCHEMATA WHERE SCHEMA_NAME = ${literal(target)}`),
+        targetHasTable: await hasTable(target),
+        user: `'${login.slice(0, at)}'@'${login.slice(at + 1)}'`,
+      };
+    },
+
+    move: (from, to) => `RENAME TABLE ${backquoteTable(from)} TO ${backquoteTable(to)}`,
+
+    session: (transaction, table) => new Session(transaction, table, orm),
+  };
+}

@@ -1,0 +1,232 @@
+import { isContention, mysqlErrorKind } from '@strandline/sql';
+import type { Connection } from 'mysql2';
+import type { Pool, PoolConnection } from 'mysql2/promise';
+import {
+  DISCONNECTED,
+  ignore,
+  without,
+  type Abandonment,
+  type Database,
+  type Found,
+  type InboxConnection,
+  type PooledConnection,
+  type Records,
+} from '../common/database.js';
+import { commitError, InboxEndedError, rolledBackError } from '../common/errors.js';
+import { deleteMark, insertMark } from '../statements/mysql-marks.js';
+import {
+  deleteRecords,
+  firstsOf,
+  insertRecords,
+  refuseMarked,
+  selectExisting,
+  type RecordSession,
+} from '../statements/mysql-records.js';
+import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
+import { driverOf, send, sqlOn } from '../statements/mysql-send.js';
+import { breakOff, isReadOnly, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
+import { lacks, MYSQL_TABLE } from '../statements/mysql-table.js';
+import type { ValidOptions } from '../common/options.js';
+import { InboxTable, type Pruning } from '../common/table.js';
+
+export class MysqlDatabase implements Database<PoolConnection> {
+  readonly needsSpare = false;
+  readonly #pool: Pool;
+  readonly #table: InboxTable;
+  readonly #create: boolean;
+  readonly #servers = new MysqlServers();
+  readonly #access: DriverAccess = { isExposed: false };
+  #mayMark = true;
+
+  constructor(pool: Pool, { table, create }: ValidOptions) {
+    this.#pool = pool;
+    this.#table = new InboxTable(MYSQL_TABLE, sqlOn(pool), table);
+    this.#create = create;
+  }
+
+  table(): Promise<InboxTable> {
+    return Promise.resolve(this.#table);
+  }
+
+  async prepare(): Promise<void> {
+    const { sql, name } = this.#table;
+    await this.#table.prepare(this.#create);
+    // An inbox has always worked without this privilege, apart from its pruning. Another failure says nothing about it.
+    this.#mayMark = !(await lacks(sql, name, 'delete').catch(() => false));
+  }
+
+  async open(): Promise<InboxConnection<PoolConnection>> {
+    const tx = await this.#pool.getConnection();
+    return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#access, this.#mayMark);
+  }
+
+  async tryLock(records: Records): Promise<void> {
+    const tx = await this.#pool.getConnection();
+    try {
+      await MYSQL_TABLE.tryLock(sqlOn(tx), this.#table.name, records);
+    } finally {
+      // The pool's sessions may be without `autocommit`.
+      await tx.query('ROLLBACK').then(tx.release.bind(tx), tx.destroy.bind(tx));
+    }
+  }
+
+  get size(): number {
+    const { connectionLimit = 0 } = (this.#pool.pool as Partial<Pool['pool']>).config ?? {};
+    return connectionLimit > 0 ? connectionLimit : Infinity;
+  }
+
+  get waiting(): number {
+    // mysql2 has no public count.
+    const { _connectionQueue: queue } = this.#pool.pool as { _connectionQueue?: { length?: number } };
+    return queue?.length ?? Infinity;
+  }
+}
+
+const NO_RECORDS: Records = { inbox: '', digests: [] };
+
+class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledConnection {
+  readonly pooled = this;
+  needsRestore = false;
+  server: string | null = null;
+  /** The pool creates a new wrapper for each checkout, so this is the connection inside it. */
+  readonly driverConnection: Connection;
+  readonly #servers: MysqlServers;
+  readonly #session: RecordSession;
+  readonly #savepoint: MysqlSavepoint;
+  readonly #mayMark: boolean;
+  #inserted = NO_RECORDS;
+  /** The records whose marks the transaction holds. */
+  #marked: readonly string[] = NO_RECORDS.digests;
+
+  constructor(
+    readonly tx: PoolConnection,
+    table: string,
+    servers: MysqlServers,
+    access: DriverAccess,
+    mayMark: boolean,
+  ) {
+    this.driverConnection = driverOf(tx);
+    this.#servers = servers;
+    this.#savepoint = new MysqlSavepoint(tx, access);
+    this.#mayMark = mayMark;
+    this.#session = {
+      table,
+      // A wrapper of its own, because the effect's is closed after a failure.
+      sql: (text) => sqlOn(this.driverConnection.promise())(text),
+      send: (text) => send(this.driverConnection, text),
+      restart: 'ROLLBACK',
+      now: 'UTC_TIMESTAMP(6)',
+      marksAtOnce: false,
+    };
+  }
+
+  async record(records: Records, also?: Records): Promise<Found> {
+    this.server ??= await this.askServer();
+    // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
+    // further statement would commit by itself, without the record.
+    if (!this.needsRestore)
+      await send(this.driverConnection, 'SET @strandline_autocommit = @@autocommit, autocommit = 0');
+    this.needsRestore = true;
+    const found = await insertRecords(this.#session, records, also);
+    this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+    this.#marked = NO_RECORDS.digests;
+    this.#savepoint.begin(this.#mark);
+    return found;
+  }
+
+  readonly #mark = (): string[] => {
+    if (this.#mayMark) this.#marked = firstsOf(this.#inserted);
+    return this.#marked.map((digest) => insertMark(this.#session.table, this.#inserted.inbox, digest));
+  };
+
+  run(effect: (tx: PoolConnection) => unknown): unknown {
+    return effect(this.tx);
+  }
+
+  /** Without a mark, an effect that commits would leave the records of events that have not run. */
+  share(): Promise<boolean> {
+    this.#savepoint.isShared = true;
+    return Promise.resolve(this.#mayMark);
+  }
+
+  finishEffect(): Promise<void> {
+    const { refusal } = this.#savepoint;
+    return refusal === null ? Promise.resolve() : Promise.reject(refusal);
+  }
+
+  async unrecord(records: Records): Promise<void> {
+    await deleteRecords(this.#session, records);
+    this.#inserted = { ...this.#inserted, digests: without(this.#inserted.digests, records.digests) };
+  }
+
+  async commit(): Promise<void> {
+    const state = await this.#savepoint.release();
+    if (state === 'ended' || (state === 'reported-open' && !(await this.#seesRecords()))) {
+      await this.rollback();
+      await refuseMarked(this.#session, this.#inserted);
+      throw (await this.#seesRecords()) ? new InboxEndedError() : rolledBackError();
+    }
+    const { table, send: sendOwn } = this.#session;
+    for (const digest of this.#marked) await sendOwn(deleteMark(table, this.#inserted.inbox, digest));
+    // The connection outlives the transaction.
+    this.#inserted = NO_RECORDS;
+    try {
+      await send(this.driverConnection, 'COMMIT');
+    } catch (error) {
+      // The server has certainly refused these commits. A cluster reports a failed certification as a deadlock.
+      const kind = mysqlErrorKind(error);
+      throw isContention(kind) || kind === 'read-only' ? error : commitError(error);
+    }
+  }
+
+  /** If the effect has committed, the next attempt finds the mark. */
+  async rollback(): Promise<boolean> {
+    this.#savepoint.close();
+    await this.#session.send('ROLLBACK');
+    return false;
+  }
+
+  isReadOnly(): Promise<boolean> {
+    return isReadOnly(this.#session.sql);
+  }
+
+  askServer(): Promise<string | null> {
+    return this.#servers.of(this.tx);
+  }
+
+  askAddress(): Promise<string | null> {
+    return serverAtAddress(this.driverConnection);
+  }
+
+  async restore(): Promise<void> {
+    if (!this.needsRestore) return;
+    await send(
+      this.driverConnection,
+      'SET autocommit = @strandline_autocommit, @strandline_autocommit = NULL',
+    );
+  }
+
+  prune(pruning: Pruning): Promise<number> {
+    return MYSQL_TABLE.prune(this.#session.sql, this.#session.table, pruning);
+  }
+
+  async #seesRecords(): Promise<boolean> {
+    return (await selectExisting(this.#session, this.#inserted)).length > 0;
+  }
+
+  release(): void {
+    this.tx.release();
+  }
+
+  destroy(): void {
+    this.#savepoint.cancel();
+    this.tx.destroy();
+  }
+
+  abandon(): Abandonment {
+    this.destroy();
+    breakOff(this.driverConnection);
+    if (this.server !== null) kill(this.driverConnection, this.server).catch(ignore);
+    return DISCONNECTED;
+  }
+}

@@ -1,0 +1,233 @@
+import { EventEmitter } from 'node:events';
+import type { Pool, PoolClient } from 'pg';
+import {
+  DISCONNECTED,
+  ignore,
+  type Abandonment,
+  type Database,
+  type Found,
+  type InboxConnection,
+  type PooledConnection,
+  type Records,
+} from '../common/database.js';
+import type { ValidOptions } from '../common/options.js';
+import {
+  CLOSE_GUARD,
+  commitFailure,
+  isGuardGone,
+  limitShared,
+  TRIP_GUARD,
+} from '../common/postgres-guard.js';
+import { deleteRecords, PostgresRecords, selectRelated } from '../statements/postgres-records.js';
+import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
+import { POSTGRES_TABLE } from '../statements/postgres-table.js';
+import { cellsOf, type Script } from '../common/sql.js';
+import { InboxTable, type Pruning } from '../common/table.js';
+
+export class PostgresDatabase implements Database<PoolClient> {
+  readonly needsSpare = false;
+  readonly #pool: Pool;
+  readonly #table: InboxTable;
+  readonly #create: boolean;
+  readonly #records: PostgresRecords;
+
+  constructor(pool: Pool, { table, create, detectFailover }: ValidOptions) {
+    this.#pool = pool;
+    // A wrapper around a pool may have no events.
+    if (pool instanceof EventEmitter && !pool.listeners('error').includes(ignore)) hearErrors(pool);
+    this.#table = new InboxTable(POSTGRES_TABLE, sqlOn(pool), table);
+    this.#create = create;
+    this.#records = new PostgresRecords(this.#table.name, detectFailover);
+  }
+
+  table(): Promise<InboxTable> {
+    return Promise.resolve(this.#table);
+  }
+
+  prepare(): Promise<void> {
+    return this.#table.prepare(this.#create);
+  }
+
+  async open(): Promise<PostgresInboxConnection> {
+    return new PostgresInboxConnection(
+      await this.#pool.connect(),
+      this.#pool,
+      this.#table.name,
+      this.#records,
+    );
+  }
+
+  async tryLock(records: Records): Promise<void> {
+    const connection = await this.open();
+    try {
+      await connection.tx.query('BEGIN');
+      await POSTGRES_TABLE.tryLock(sqlOn(connection.tx), this.#table.name, records);
+    } finally {
+      await connection
+        .rollback()
+        .then(connection.release.bind(connection), connection.destroy.bind(connection));
+    }
+  }
+
+  get size(): number {
+    return (this.#pool as Partial<Pool>).options?.max ?? Infinity;
+  }
+
+  get waiting(): number {
+    return this.#pool.waitingCount;
+  }
+}
+
+/** The statements of one message run in one transaction. */
+function sqlOn(client: Pool | PoolClient): Script {
+  return async (...statements) => cellsOf(await client.query(statements.join(';')));
+}
+
+class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConnection {
+  readonly pooled = this;
+  readonly needsRestore = false;
+  server: string | null = null;
+  readonly #pool: Pool;
+  readonly #table: string;
+  readonly #records: PostgresRecords;
+  /** The effect's statements that have ended outside a transaction. */
+  #outside = 0;
+  #isShared = false;
+
+  constructor(
+    readonly tx: PoolClient,
+    pool: Pool,
+    table: string,
+    records: PostgresRecords,
+  ) {
+    this.#pool = pool;
+    this.#table = table;
+    this.#records = records;
+    // The pool has no error listener on a client that is checked out, and an unhandled error event ends the process.
+    tx.on('error', ignore);
+  }
+
+  get driverConnection(): object {
+    return this.tx;
+  }
+
+  async record(records: Records, also?: Records): Promise<Found> {
+    const { existing, existingAlso, server } = await this.#records.insert(this.tx, records, also);
+    this.server = server;
+    if (existing.length === 0) return { existing, existingAlso, related: [] };
+    return {
+      existing,
+      existingAlso,
+      related: await selectRelated(sqlOn(this.tx), this.#table, records, existing),
+    };
+  }
+
+  run(effect: (tx: PoolClient) => unknown): unknown {
+    this.tx.on('drain', this.#count);
+    return effect(this.tx);
+  }
+
+  async share(longest: number): Promise<boolean> {
+    this.#isShared = true;
+    await this.tx.query(limitShared(longest));
+    return true;
+  }
+
+  /** Waits for the status that follows the effect's last statement. */
+  async finishEffect(): Promise<void> {
+    if (isBusy(this.tx)) await this.tx.query('SELECT');
+  }
+
+  get hasEnded(): boolean {
+    return this.#outside > 0;
+  }
+
+  unrecord(records: Records): Promise<void> {
+    return deleteRecords(sqlOn(this.tx), this.#table, records);
+  }
+
+  /** Older versions of pg do not tell the status. */
+  readonly #count = (): void => {
+    if ((this.tx as Partial<PoolClient>).getTransactionStatus?.() === 'I') this.#outside += 1;
+  };
+
+  async commit(): Promise<void> {
+    this.tx.off('drain', this.#count);
+    try {
+      // CLOSE fails if the effect has ended the transaction, and COMMIT is then not run.
+      await this.tx.query(`${CLOSE_GUARD}; COMMIT`);
+    } catch (error) {
+      throw commitFailure(error);
+    }
+  }
+
+  /** An effect that only sends ROLLBACK before it throws has committed nothing. Any further statement has. */
+  async rollback(): Promise<boolean> {
+    const hasGoneOn = this.#outside > 1;
+    // Without the status, an earlier effect of a shared transaction may have ended it unseen.
+    const mustAsk = this.#isShared && !('getTransactionStatus' in (this.tx as object));
+    const isGone =
+      (mustAsk || isBusy(this.tx)) && (await this.tx.query(TRIP_GUARD).then(() => false, isGuardGone));
+    await this.tx.query('ROLLBACK');
+    return hasGoneOn || (mustAsk && isGone);
+  }
+
+  async isReadOnly(): Promise<boolean> {
+    return String(await sqlOn(this.tx)('SHOW transaction_read_only')) === 'on';
+  }
+
+  askServer(): Promise<string | null> {
+    return selectServer(this.tx);
+  }
+
+  askAddress(): Promise<string | null> {
+    return serverAtAddress(this.#pool, this.tx);
+  }
+
+  restore(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  prune(pruning: Pruning): Promise<number> {
+    return POSTGRES_TABLE.prune(sqlOn(this.tx), this.#table, pruning);
+  }
+
+  release(): void {
+    this.#removeListeners();
+    this.tx.release();
+  }
+
+  destroy(): void {
+    this.#removeListeners();
+    this.tx.release(true);
+  }
+
+  abandon(): Abandonment {
+    cancelStatement(this.tx);
+    try {
+      this.destroy();
+    } catch {
+      // The effect has released the client itself. A throw from an abort listener would end the process.
+    }
+    return DISCONNECTED;
+  }
+
+  #removeListeners(): void {
+    const { tx } = this;
+    tx.off('drain', this.#count);
+    // A broken client may emit its error until the next event loop iteration.
+    setImmediate(() => tx.off('error', ignore));
+  }
+}
+
+/**
+ * A failover ends every connection, and an error event that nobody hears ends the process. The pool emits that of an idle connection.
+ * A new one can get its error in the same packet as its login, before the caller of `connect` has resumed.
+ */
+function hearErrors(pool: Pool): void {
+  pool.on('error', ignore);
+  pool.on('connect', (client) => {
+    client.on('error', ignore);
+    setImmediate(() => client.off('error', ignore));
+  });
+}

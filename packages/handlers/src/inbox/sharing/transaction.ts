@@ -1,0 +1,82 @@
+import { pasteable, type HandlerContext, type OutboxEvent, type SharedCall } from '@strandline/core';
+import type { OpenTransaction } from '../common/database.js';
+import { InboxEndedError, MISSING_GRANTS } from '../common/errors.js';
+import { isRefusedCommit } from '../common/postgres-guard.js';
+import { timeLimits, type Pace } from './pace.js';
+
+export type SingleEffect<Tx> = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
+
+/** Runs effects one after another in an open transaction, within its time limits, and remembers how far they came. */
+export class SharedTransaction<Tx> {
+  /** The events whose effects have begun. */
+  readonly begun: OutboxEvent[] = [];
+  /** The event whose effect is running, or has failed. */
+  current: OutboxEvent | null = null;
+  /** The first event for which no time was left. It and all later ones have no records. */
+  firstLeft: OutboxEvent | null = null;
+  /** The effect of `current` is known to have ended the transaction, so no other has run outside it. */
+  isEndedByCurrent = false;
+  /** The transaction took too long, and its events have been put back. */
+  isAbandoned = false;
+  readonly #effect: SingleEffect<Tx>;
+  readonly #call: SharedCall;
+  readonly #pace: Pace;
+
+  constructor(effect: SingleEffect<Tx>, call: SharedCall, pace: Pace) {
+    this.#effect = effect;
+    this.#call = call;
+    this.#pace = pace;
+  }
+
+  readonly apply = async (tx: Tx, events: readonly OutboxEvent[], open: OpenTransaction): Promise<void> => {
+    const { lastStart, longest } = timeLimits(this.#call.handlerTimeout);
+    if (!(await open.connection.share(longest))) {
+      this.#pace.stopSharing();
+      throw new Error(
+        `shareTransactions is off until a restart, because the user lacks DELETE on the inbox table. ${pasteable(MISSING_GRANTS, undefined).remedy}`,
+      );
+    }
+    open.abort.throwIfAborted();
+    const startedAt = performance.now();
+    const timer = setTimeout(this.#abandon, longest, longest);
+    try {
+      for (const event of events) {
+        if (this.begun.length > 0 && performance.now() - startedAt > lastStart) {
+          this.firstLeft = event;
+          break;
+        }
+        await this.#run(tx, event, open);
+      }
+    } finally {
+      clearTimeout(timer);
+      if (!this.isAbandoned) this.#pace.ran(this.begun.length, performance.now() - startedAt);
+    }
+    if (this.firstLeft !== null) await open.unrecordFrom(this.firstLeft);
+  };
+
+  async #run(tx: Tx, event: OutboxEvent, { abort, connection }: OpenTransaction): Promise<void> {
+    this.begun.push(event);
+    this.current = event;
+    try {
+      await this.#call.run(event, async (own, ctx) => {
+        await this.#effect(tx, own, ctx);
+        abort.throwIfAborted();
+        await connection.finishEffect?.();
+      });
+      if (connection.hasEnded === true) throw new InboxEndedError();
+    } catch (error) {
+      this.isEndedByCurrent = connection.hasEnded === true || isRefusedCommit(error);
+      throw error;
+    }
+    abort.throwIfAborted();
+    this.current = null;
+  }
+
+  /** Aborting the call rolls the transaction back. */
+  readonly #abandon = (longest: number): void => {
+    if (this.current === null) return;
+    this.isAbandoned = true;
+    this.#pace.ran(this.begun.length, longest);
+    this.#call.abandon(this.current, new Error(`A shared transaction may take ${String(longest)} ms.`));
+  };
+}

@@ -1,0 +1,75 @@
+import type { InboxNeeds } from '@strandline/core';
+import {
+  backquoteTable,
+  DATABASE_PLACE,
+  mysqlLiteral,
+  quoteName,
+  quoteTable,
+  type DatabaseKind,
+} from '@strandline/sql';
+import { PRIVILEGES } from '../common/diagnose.js';
+import { MYSQL_TABLE } from './mysql-table.js';
+import type { TableName } from '../common/options.js';
+import { POSTGRES_TABLE } from './postgres-table.js';
+import type { InboxTable } from '../common/table.js';
+
+/** The client's place, default schema and user. */
+const SESSION = {
+  postgres: `SELECT ${DATABASE_PLACE.postgres} AS a, coalesce(current_schema(), 'public')::text AS b, quote_ident(current_user) AS c`,
+  mysql: `SELECT ${DATABASE_PLACE.mysql} AS a, DATABASE() AS b, CURRENT_USER() AS c`,
+};
+
+/** @param user quoted */
+export function inboxGrants(kind: DatabaseKind, table: TableName, user: string): string[] {
+  const privileges = PRIVILEGES.join(', ').toUpperCase();
+  if (kind === 'mysql') return [`GRANT ${privileges} ON ${backquoteTable(table)} TO ${user}`];
+  return [
+    `GRANT USAGE ON SCHEMA ${quoteName(table.schema ?? '')} TO ${user}`,
+    `GRANT ${privileges} ON ${quoteTable(table)} TO ${user}`,
+  ];
+}
+
+/**
+ * How an administrator creates the table for other users.
+ *
+ * @param users quoted, with commas between them
+ */
+export function inboxStatements(kind: DatabaseKind, table: TableName, users: string): string[] {
+  return [
+    ...(kind === 'mysql' ? MYSQL_TABLE : POSTGRES_TABLE).ddl(table),
+    ...inboxGrants(kind, table, users),
+  ];
+}
+
+/** The user is quoted. */
+export async function sessionOf(
+  table: InboxTable,
+): Promise<{ kind: DatabaseKind; place: string; schema: string; user: string }> {
+  const kind = table.dialect === MYSQL_TABLE ? 'mysql' : 'postgres';
+  const [[place = '', schema = '', login = ''] = []] = await table.sql(SESSION[kind]);
+  const user =
+    kind === 'mysql'
+      ? login
+          .split(/@(?=[^@]*$)/)
+          .map(mysqlLiteral)
+          .join('@')
+      : login;
+  return { kind, place, schema, user };
+}
+
+/** Changes nothing. A table with a wrong definition is left to `doctor`. */
+export async function inboxNeeds(table: InboxTable, create: boolean): Promise<InboxNeeds> {
+  const { kind, place, schema, user } = await sessionOf(table);
+  const { state } = await table.inspect(create);
+  return {
+    place,
+    statements: [
+      ...table.placement.before,
+      ...inboxStatements(kind, { ...table.table, schema: table.table.schema ?? schema }, user),
+    ],
+    areNeeded:
+      state.kind === 'missing'
+        ? !create || state.mayCreate !== 'yes'
+        : state.kind === 'present' && state.lacking.length > 0,
+  };
+}
