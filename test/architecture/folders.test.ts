@@ -27,6 +27,8 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/delivery/src/identity': '* decide.ts rules facts.ts',
 
   'packages/handlers/src': 'inbox webhook relay *',
+  'packages/handlers/src/inbox': '* sharing orms pools statements common',
+  'packages/handlers/src/inbox/orms': '* libraries',
   'packages/handlers/src/relay': 'aws nats pubsub rabbitmq shared *',
 
   'packages/kafka/src': 'source relay client *',

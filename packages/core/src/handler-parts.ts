@@ -2,6 +2,9 @@ import type { Finding } from './finding.js';
 import type { Logger } from './logger.js';
 import type { PipelineResource } from './resources.js';
 
+/** A property of the argument of `HandlerParts.open`, if the pipeline has the newest `defaults`. It is not public. */
+export const IS_GUARDED: unique symbol = Symbol.for('strandline.isGuarded');
+
 /** The argument of `HandlerParts.open` and `HandlerParts.diagnose`. */
 export interface HandlerDiagnosisRequest {
   readonly pipeline: string;

@@ -101,7 +101,7 @@ export { keepingOrder } from './keeping-order.js';
 export type { Mistake } from './mistake.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
 export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
-export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
+export { IS_GUARDED, type HandlerDiagnosisRequest, type HandlerParts } from './handler-parts.js';
 export type {
   DiscardedEvent,
   EventContent,

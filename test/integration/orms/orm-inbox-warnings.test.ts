@@ -90,8 +90,8 @@ describe.each(['postgres', 'mysql'] as const)(
         ...(orm === 'mikro' && { flush: (em) => void em['create']?.('Payment', { orderId: 'k', cents: 1 }) }),
       };
       for (const [name, use] of Object.entries(uses)) expect(await warningsAfter(use), name).toBe(0);
-      // The inbox cannot look into a transaction of Postgres.js.
-      expect(await warningsAfter(() => app.runAlone('SELECT 1'))).toBe(orm === 'adapter' ? 0 : 1);
+      const isObserved = orm !== 'adapter' && orm !== 'prisma8';
+      expect(await warningsAfter(() => app.runAlone('SELECT 1'))).toBe(isObserved ? 1 : 0);
     });
   },
 );

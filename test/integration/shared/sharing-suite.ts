@@ -189,6 +189,30 @@ export function sharingSuite(client: () => SharingClient): void {
     expect(log.count('an effect failed')).toBeLessThan(5);
   });
 
+  test.for(['a savepoint', 'an EXCEPTION block'])(
+    'loses no write if an effect catches its lock timeout in %s',
+    async (where, { skip }) => {
+      if (!db.isPostgres) skip('MySQL has no such limit.');
+      await db.run(`INSERT INTO counters VALUES ('0', 0), ('1', 0)`);
+      const events = eventsOf('ab', 100);
+      const locked = { a1: gate(), b1: gate() };
+      const { handled } = await deliver(events, async (run, event) => {
+        const row = (Number(event.id.slice(1)) + Number(event.key === 'a')) % 2;
+        const update = `UPDATE counters SET n = n + 1 WHERE k = '${String(row)}'`;
+        if (where === 'a savepoint') {
+          await run('SAVEPOINT own');
+          await run(update).catch(() => run('ROLLBACK TO SAVEPOINT own'));
+        } else await run(`DO 'BEGIN ${update.replaceAll("'", "''")}; EXCEPTION WHEN OTHERS THEN NULL; END'`);
+        await write(run, event);
+        if (event.id === 'a1' || event.id === 'b1') locked[event.id].open();
+        await Promise.all([locked.a1.promise, locked.b1.promise]);
+      });
+      expect([handled.length, await db.counter('0'), await db.counter('1')]).toEqual([200, 100, 100]);
+      expect(await appliedIn(db)).toBe(inOrder(events));
+      expect(log.has('as long as its lock_timeout')).toBe(true);
+    },
+  );
+
   test('with groups, shares a transaction only among consecutive events of one key and group', async () => {
     const tenants = ['x', 'x', 'y', 'y', 'x', 'x'];
     const events = ['a', 'b'].flatMap((key) =>

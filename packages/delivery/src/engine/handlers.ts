@@ -1,5 +1,12 @@
-import { isUndeliverable, type HandlerContext, type Logger, type OutboxEvent } from '@strandline/core';
+import {
+  IS_GUARDED,
+  isUndeliverable,
+  type HandlerContext,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import { isGuarded } from '../config/defaults.js';
 import { errorFields } from '../support/error-fields.js';
 import { parkedError } from '../support/undeliverable.js';
 
@@ -31,13 +38,11 @@ export function refusingUndeliverable(handle: AnyHandler): AnyHandler {
 }
 
 /** Loads the handlers and opens their resources, such as threads. Idempotent. */
-export async function openHandlers(
-  { name: pipeline, code, origin }: PipelineConfig,
-  log: Logger,
-  signal: AbortSignal,
-): Promise<void> {
+export async function openHandlers(config: PipelineConfig, log: Logger, signal: AbortSignal): Promise<void> {
+  const { name: pipeline, code, origin } = config;
   if (code.current === null) await code.load({ pipeline, log, signal });
-  await Promise.all(code.parts.map(async (part) => origin.run(() => part.open?.({ pipeline, log, signal }))));
+  const request = { pipeline, log, signal, ...(isGuarded(config) && { [IS_GUARDED]: true }) };
+  await Promise.all(code.parts.map(async (part) => origin.run(() => part.open?.(request))));
 }
 
 /** Never rejects: a fault in user code must not keep the stores open. */

@@ -16,13 +16,14 @@ import {
 import { checkedEffect, ownHandler } from '@strandline/core/mistakes';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
 import type { Pool as PostgresPool, PoolClient } from 'pg';
-import type { InboxAdapter, OrmClient, TransactionOf } from './orms/libraries/adapter.js';
+import type { InboxAdapter, OrmClient, TransactionOf } from './common/adapter.js';
 import { runBatch } from './common/batch.js';
 import type { Database } from './common/database.js';
 import { diagnoseInbox } from './common/diagnose.js';
 import { configError, givenBatchError } from './common/errors.js';
 import { Inbox } from './common/inbox.js';
 import { libraryOf } from './orms/libraries/recognize.js';
+import { Listeners } from './common/listeners.js';
 import { MysqlDatabase } from './pools/mysql.js';
 import { inboxNeeds, sessionOf } from './statements/needs.js';
 import { validate, type InboxOptions, type ValidOptions } from './common/options.js';
@@ -100,10 +101,11 @@ export function inbox<Tx>(
   given: Effect<Tx>,
   options: InboxOptions = {},
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
-  const { opened, parts } = open<Tx>(client, given, options);
+  const { opened, parts, listeners } = open<Tx>(client, given, options);
   const effect = warningIfUnused(checkedEffect(given));
   const sharing = options.shareTransactions === true ? new SharingInbox(opened, effect) : null;
   const handle = (event: OutboxEvent, ctx: HandlerContext & Partial<BatchContext>): Promise<void> => {
+    listeners.add();
     const paced = sharing?.handle(event, ctx);
     if (paced) return paced;
     if (Array.isArray(event)) return Promise.reject(givenBatchError());
@@ -154,14 +156,16 @@ export function batchInbox<Tx>(
   given: BatchEffect<Tx, BatchContext>,
   options: InboxOptions = {},
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
-  const { opened, parts } = open<Tx>(client, given, options);
+  const { opened, parts, listeners } = open<Tx>(client, given, options);
   if (options.shareTransactions === true)
     throw configError(
       'shareTransactions is an option of inbox(). The events of batchInbox() share a transaction already.',
     );
   const effect = warningIfUnused(checkedEffect(given));
-  const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-    runBatch(opened, eventsIn(events), ctx, effect);
+  const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
+    listeners.add();
+    return runBatch(opened, eventsIn(events), ctx, effect);
+  };
   const handler = Object.assign(ownHandler(keepingOrder(handle)), parts);
   setRouteCheck(handler, routeCheckOf(given));
   return handler;
@@ -171,29 +175,36 @@ function open<Tx>(
   client: unknown,
   effect: unknown,
   options: InboxOptions,
-): { readonly opened: Inbox<Tx>; readonly parts: HandlerParts } {
+): { readonly opened: Inbox<Tx>; readonly parts: HandlerParts; readonly listeners: Listeners } {
   const valid = validate(options);
   checkEffect(effect);
   // A Knex instance is a function. Anything else that is no object has none of the members that are looked for.
   const known = Object(client) as object;
-  const [found, watch] = databaseOf(known, valid);
+  const watch = valid.detectFailover ? ServerWatch.of(known) : null;
+  const found = databaseOf(known, valid, watch);
   // The overloads tie the type of the transaction to the type of the client.
   const database = found as Database<Tx>;
   const orm = found instanceof OrmDatabase ? found : null;
-  // There is no `close`, because the client belongs to the application.
+  const listeners = new Listeners([
+    database.listen,
+    watch === null || orm !== null ? undefined : (): (() => void) => ServerWatch.listen(known),
+  ]);
   const parts: HandlerParts = {
-    ...(orm?.usesPostgresJs3 === true && {
-      open: (request): Promise<void> => Promise.resolve(request).then(orm.warn),
-    }),
+    async open(request): Promise<void> {
+      listeners.open(request);
+      await orm?.start(request);
+    },
+    // The client stays open, because it belongs to the application.
+    close: () => Promise.resolve().then(listeners.close),
     async diagnose(): Promise<readonly Finding[]> {
       const table = await database.table();
       const facts = { ...(await table.inspect(valid.create)), user: (await sessionOf(table)).user };
-      return diagnoseInbox({ ...facts, usesPostgresJs3: orm?.usesPostgresJs3 ?? false });
+      return diagnoseInbox({ ...facts, hazards: orm?.hazards });
     },
     resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
     ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
-  return { opened: new Inbox(database, valid, watch, known), parts };
+  return { opened: new Inbox(database, valid, watch, known), parts, listeners };
 }
 
 function checkEffect(effect: unknown): void {
@@ -208,13 +219,10 @@ function checkEffect(effect: unknown): void {
     );
 }
 
-function databaseOf(client: object, options: ValidOptions): [Database<unknown>, ServerWatch | null] {
-  const watching = (event: string | null): ServerWatch | null =>
-    options.detectFailover ? ServerWatch.of(client, event) : null;
-  if (isPostgresPool(client)) return [new PostgresDatabase(client, options), watching('connect')];
-  if (isMysqlPool(client)) return [new MysqlDatabase(client, options), watching('connection')];
+function databaseOf(client: object, options: ValidOptions, watch: ServerWatch | null): Database<unknown> {
+  if (isPostgresPool(client)) return new PostgresDatabase(client, options);
+  if (isMysqlPool(client)) return new MysqlDatabase(client, options);
   const library = libraryOf(client);
   if (library === null) throw unsupportedClient(client);
-  const watch = watching(null);
-  return [new OrmDatabase(library, options, watch && OrmAddress.of(watch)), watch];
+  return new OrmDatabase(library, options, watch && OrmAddress.of(watch));
 }

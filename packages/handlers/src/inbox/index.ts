@@ -1,4 +1,4 @@
-export type { InboxAdapter, TransactionOf } from './orms/libraries/adapter.js';
+export type { InboxAdapter, TransactionOf } from './common/adapter.js';
 export { batchInbox, inbox, type BatchEffect, type Effect } from './define.js';
 export { InboxEndedError, InboxError, type InboxErrorCode } from './common/errors.js';
 export type { InboxOptions } from './common/options.js';

@@ -1,6 +1,9 @@
 import { callRecordOf, warning, type CallRecord, type HandlerContext } from '@strandline/core';
 import { beforeCall } from './common/before-call.js';
-import { watchUse, type UseWatch } from './transaction-use.js';
+import { offers } from './common/members.js';
+import { pausable, UNKNOWN, watchCount, watchSocket, type UseWatch } from './common/use-watch.js';
+import { recognize } from './orms/libraries/recognize.js';
+import { MysqlSavepoint } from './pools/mysql-savepoint.js';
 
 const EFFECTS = 100;
 
@@ -32,6 +35,8 @@ export function warningIfUnused<Tx, Input, Context extends HandlerContext>(
       events = Math.max(0, events - 1);
       return null;
     });
+    // An effect that hangs must not leave its watch on the client.
+    record.addAbortListener?.(hasUsed);
     running += 1;
     try {
       await effect(tx, input, ctx);
@@ -46,6 +51,29 @@ export function warningIfUnused<Tx, Input, Context extends HandlerContext>(
   };
   return (tx, input, ctx) => {
     const record = isUsed || left <= 0 ? undefined : callRecordOf(ctx);
-    return record === undefined ? effect(tx, input, ctx) : observe(tx, input, ctx, record, watchUse(tx));
+    return record === undefined
+      ? effect(tx, input, ctx)
+      : observe(
+          tx,
+          input,
+          ctx,
+          record,
+          pausable(Object(tx) as object, () => watchUse(tx)),
+        );
   };
+}
+
+function watchUse(tx: unknown): UseWatch {
+  try {
+    // Reading `connection` of this wrapper would cost every later transaction a savepoint.
+    const savepoint = MysqlSavepoint.of(Object(tx) as object);
+    if (savepoint !== undefined) return watchCount(() => savepoint.uses);
+    const known = recognize(tx);
+    if (known !== null) return known.orm.watchUse?.(known.tx) ?? UNKNOWN;
+    // An adapter's own object may keep its writes for the commit.
+    return offers(tx, 'query', 'release') ? watchSocket(tx) : UNKNOWN;
+  } catch {
+    // A private member is missing, or an adapter's proxy refuses unknown ones.
+    return UNKNOWN;
+  }
 }

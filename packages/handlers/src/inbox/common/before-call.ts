@@ -1,8 +1,11 @@
 import { EventEmitter } from 'node:events';
 
 export type Method = (...args: unknown[]) => unknown;
-/** Returns the promise for which the call must wait, or null. */
-type CallListener = (args: readonly unknown[], receiver: unknown) => Promise<void> | null;
+/** Returns the promise for which the call must wait, or null. It may also return a function, which receives the call's result. */
+type CallListener = (
+  args: readonly unknown[],
+  receiver: unknown,
+) => Promise<void> | ((result: unknown) => void) | null;
 
 /** By the function that stands in for a method. */
 const wrappers = new WeakMap<
@@ -15,7 +18,7 @@ function awaitable(result: unknown): unknown {
   return result instanceof EventEmitter ? undefined : result;
 }
 
-/** Replaces the method for as long as it has a listener. Returns the function that removes this one. */
+/** Replaces the method for as long as it has a listener. Returns the function that removes this one, which is idempotent. */
 export function beforeCall(owner: object, name: PropertyKey, listener: CallListener): () => void {
   const original = Reflect.get(owner, name) as Method;
   const wasOwn = Object.hasOwn(owner, name);
@@ -24,11 +27,15 @@ export function beforeCall(owner: object, name: PropertyKey, listener: CallListe
     unwrap: () => void (wasOwn ? Reflect.set(owner, name, original) : Reflect.deleteProperty(owner, name)),
   };
   function wrapper(this: unknown, ...args: unknown[]): unknown {
+    const observers: ((result: unknown) => void)[] = [];
     for (const each of listeners) {
-      const wait = each(args, this);
-      if (wait !== null) return wait.then(() => awaitable(original.apply(this, args)));
+      const answer = each(args, this);
+      if (typeof answer === 'function') observers.push(answer);
+      else if (answer !== null) return answer.then(() => awaitable(original.apply(this, args)));
     }
-    return original.apply(this, args);
+    const result = original.apply(this, args);
+    for (const observe of observers) observe(result);
+    return result;
   }
   if (!wrappers.has(original)) {
     wrappers.set(wrapper, { listeners, unwrap });
@@ -38,7 +45,6 @@ export function beforeCall(owner: object, name: PropertyKey, listener: CallListe
   }
   listeners.add(listener);
   return () => {
-    listeners.delete(listener);
-    if (listeners.size === 0) unwrap();
+    if (listeners.delete(listener) && listeners.size === 0) unwrap();
   };
 }

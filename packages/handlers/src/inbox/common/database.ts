@@ -1,5 +1,6 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import type { AbortWatch } from './abort-watch.js';
+import type { Listen } from './listeners.js';
 import type { StoredRecord } from './origins.js';
 import type { InboxTable, Pruning } from './table.js';
 
@@ -58,12 +59,10 @@ export interface InboxConnection<Tx> {
   /** Calls the effect with the open transaction. */
   run(effect: (tx: Tx) => unknown): unknown;
   /**
-   * Prepares the open transaction for the effects of several events. False if they would not be safe.
+   * Prepares the open transaction for the effects of several events. Null if they would not be safe.
    * @param longest milliseconds after which it will be abandoned
    */
-  share(longest: number): Promise<boolean>;
-  /** Completes the work that one of those effects has left to the commit, so that the next one sees it. */
-  finishEffect?(): Promise<void>;
+  share(longest: number): Promise<Shared | null>;
   /** True if an effect is known, without a round trip, to have ended the transaction with nothing committed. */
   readonly hasEnded?: boolean;
   /**
@@ -95,6 +94,24 @@ export interface InboxConnection<Tx> {
   abandon(): Abandonment;
 }
 
+export interface Shared {
+  readonly limit?: StatementLimit | undefined;
+  readonly endEffect?: EffectEnd | undefined;
+}
+
+/** A statement that lasts this long can fail because its transaction is shared, in a way that lets the transaction go on. */
+export interface StatementLimit {
+  readonly milliseconds: number;
+  /** Sends a trivial statement, behind the one that is running. */
+  readonly ping: () => Promise<unknown>;
+}
+
+/**
+ * Completes the work that an effect of a shared transaction has left to the commit, so that the next one sees it.
+ * @param onHookError receives the error of a hook that this effect has added for after the commit
+ */
+export type EffectEnd = (onHookError: (error: unknown) => void) => unknown;
+
 export interface Abandonment {
   /** Resolves when the transaction is rolled back, or its connection is closed. Never rejects. */
   readonly ended: Promise<void>;
@@ -108,7 +125,7 @@ export const DISCONNECTED: Abandonment = { ended: Promise.resolve(), awaitsEffec
 /** A transaction whose events are recorded, as the code that calls their effects sees it. */
 export interface OpenTransaction {
   readonly abort: AbortWatch;
-  readonly connection: Pick<InboxConnection<unknown>, 'share' | 'finishEffect' | 'hasEnded'>;
+  readonly connection: Pick<InboxConnection<unknown>, 'share' | 'hasEnded'>;
   /** Leaves the records as if this event and all later ones had not been in the transaction. */
   readonly unrecordFrom: (event: OutboxEvent) => Promise<void>;
 }
@@ -134,6 +151,7 @@ export interface Database<Tx> {
   readonly needsSpare: boolean;
   /** Finds the table, or the place for it. Changes nothing. */
   table(): Promise<InboxTable>;
+  readonly listen?: Listen | undefined;
 }
 
 /** Milliseconds for a question or a cancellation beside the transactions. Its server may be gone. */

@@ -1,5 +1,13 @@
-import { fail, findingsOf, pass, warn, type Check, type Verdict, type Finding } from '@strandline/core';
-import { POSTGRES_JS_3 } from '../orms/libraries/postgres-js.js';
+import {
+  fail,
+  findingsOf,
+  pass,
+  warn,
+  type Check,
+  type Hazard,
+  type Verdict,
+  type Finding,
+} from '@strandline/core';
 
 /** The privileges that the inbox needs on its table. */
 export const PRIVILEGES = ['select', 'insert', 'delete'] as const;
@@ -21,7 +29,7 @@ export interface InboxFacts {
   /** Set if an ORM's migrations can meet the table: the statements that move it away from them. */
   readonly move: readonly string[] | null;
   readonly state: TableState;
-  readonly usesPostgresJs3?: boolean;
+  readonly hazards?: readonly Hazard[] | undefined;
 }
 
 const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
@@ -72,11 +80,16 @@ const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
     },
   },
   {
-    /** Warns if Drizzle or an adapter uses Postgres.js 3. */
+    /** Warns if the client uses Postgres.js 3, or lacks a member that one of the inbox's protections needs. */
     check: 'inbox-driver',
-    why: 'A statement that the driver sends on another connection commits without the record of its event.',
-    judge: ({ usesPostgresJs3 }: InboxFacts): Verdict | null =>
-      usesPostgresJs3 === true ? warn(POSTGRES_JS_3.problem, POSTGRES_JS_3.remedy) : null,
+    why: 'Through such a client, a fault can commit an effect in part, or without the record of its event.',
+    judge: ({ hazards = [] }: InboxFacts): Verdict | null =>
+      hazards.length === 0
+        ? null
+        : warn(
+            hazards.map(({ problem }) => problem).join(' '),
+            hazards.map(({ remedy }) => remedy).join(' '),
+          ),
   },
 ];
 

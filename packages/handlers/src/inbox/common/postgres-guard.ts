@@ -1,7 +1,9 @@
 import { causesOf, readThrown } from '@strandline/core';
 import { codeOf, postgresErrorKind } from '@strandline/sql';
+import type { StatementLimit } from './database.js';
 import { isFromServer } from './driver-errors.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
+import type { Sql } from './sql.js';
 
 /*
  * A commit from inside the effect, such as that of a nested transaction, would keep the records with the first half of the effect.
@@ -25,14 +27,19 @@ export const HAS_GUARD = "EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE name =
  * choose the application's transaction as the victim. Giving up sooner avoids all three.
  *
  * `statement_timeout` ends a statement that the inbox cannot cancel, as in a pool of one connection. It comes a second after the
- * transaction is abandoned at the earliest, so an effect that catches its error commits nothing.
+ * transaction is abandoned at the earliest.
  *
- * A shorter limit of the client's stays.
+ * A shorter limit of the client's stays. Sharing makes its statements wait longer, so it counts as one of ours.
  */
-export function limitShared(longest: number): string {
-  return `SELECT pg_catalog.set_config(name, most, true) AS setting
-    FROM (VALUES ('lock_timeout', '250ms'), ('statement_timeout', '${String(Math.ceil(longest) + 1_000)}ms')) AS limits (name, most)
-    WHERE pg_catalog.current_setting(name)::interval NOT BETWEEN '1ms' AND most::interval`;
+export async function limitShared(sql: Sql, longest: number): Promise<StatementLimit> {
+  const current = (name: string): string =>
+    `nullif(ceil(1000 * extract(epoch FROM pg_catalog.current_setting(${name})::interval)), 0)`;
+  const [[shortest] = []] =
+    await sql(`SELECT least(min(ms), ${current("'deadlock_timeout'")})::text AS shortest,
+      count(pg_catalog.set_config(name, ms::text, true))::text AS settings
+    FROM (SELECT name, least(most, ${current('name')})::bigint AS ms
+      FROM (VALUES ('lock_timeout', 250), ('statement_timeout', ${String(Math.ceil(longest) + 1_000)})) AS limits (name, most)) AS chosen`);
+  return { milliseconds: Number(shortest), ping: () => sql('SELECT 1 AS answer') };
 }
 
 /**

@@ -3,6 +3,7 @@ import { withDeadline } from '@strandline/core/timing';
 import type { EventEmitter } from 'node:events';
 import { SIDE_TIMEOUT, sideTimedOut, type PooledConnection } from './database.js';
 import { serverChangedError } from './errors.js';
+import { oncePerPool } from './listeners.js';
 
 /** The number of sessions to remember. The end of a session is not announced, and a process has one for each partition. */
 const MAX_SESSIONS = 10_000;
@@ -44,18 +45,20 @@ export class ServerWatch {
   #sequence = 0;
   #unannounced = 0;
 
-  /** @param event the pool's event for a new connection; null for an ORM, which has none */
-  static of(pool: Partial<Pick<EventEmitter, 'on'>>, event: string | null): ServerWatch {
-    const known = watches.get(pool);
-    if (known !== undefined) return known;
-    const watch = new ServerWatch();
-    watches.set(pool, watch);
-    if (event === null) return watch;
-    pool.on?.(event, (connection: object) => {
-      watch.#openedAt.set(connection, watch.#sequence);
-    });
+  static of(client: object): ServerWatch {
+    const watch = watches.get(client) ?? new ServerWatch();
+    watches.set(client, watch);
     return watch;
   }
+
+  /** Notes the new connections of a driver's pool. An ORM has no event for them. */
+  static readonly listen = oncePerPool((pool: Partial<Pick<EventEmitter, 'on' | 'off'>>) => {
+    const watch = ServerWatch.of(pool);
+    const event = 'getConnection' in pool ? 'connection' : 'connect';
+    const note = (connection: object): void => void watch.#openedAt.set(connection, watch.#sequence);
+    pool.on?.(event, note);
+    return () => void pool.off?.(event, note);
+  });
 
   /**
    * Whether a connection leads to a former server. The session may have begun with a switchover, and a former primary that

@@ -1,3 +1,5 @@
+import { has } from './members.js';
+
 /** Runs a statement, and returns the cells of its rows as text. A null is empty. */
 export type Sql = (text: string) => Promise<string[][]>;
 
@@ -13,6 +15,8 @@ type Cell = string | number | bigint | boolean | Uint8Array | null;
 export function cellsOf(result: unknown): string[][] {
   const list: unknown = Array.isArray(result) ? result : (result as { readonly rows?: unknown } | null)?.rows;
   if (!Array.isArray(list)) return [];
+  // For a message with several statements, pg returns the result of each.
+  if (list === result && has(list.at(-1), 'object', 'rows', 'fields')) return cellsOf(list.at(-1));
   // With `rowsAsArray`, a row is an array too, but not one of rows.
   const first: unknown = list[0];
   const isWrapped = list === result && Array.isArray(first) && first.every(isRow);

@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import type { Library } from './libraries/adapter.js';
+import type { Library } from './libraries/orm.js';
 import {
   DISCONNECTED,
   ignore,
@@ -10,14 +10,14 @@ import {
   type Found,
   type InboxConnection,
   type Records,
+  type Shared,
 } from '../common/database.js';
 import { InboxEndedError, rolledBackError } from '../common/errors.js';
 import type { OrmAddress } from './address.js';
 import type { Confirmations } from './confirmations.js';
 import type { OrmDialect, OrmSession } from './dialect.js';
-import { isBehindSavepoint } from './libraries/prisma.js';
+import { recognize } from './libraries/recognize.js';
 import type { OrmTransaction, OrmTransactions } from './transactions.js';
-import { has } from '../pools/recognize.js';
 import type { Sql } from '../common/sql.js';
 import type { InboxTable, Pruning } from '../common/table.js';
 
@@ -106,21 +106,10 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     return this.#effect;
   }
 
-  async share(longest: number): Promise<boolean> {
-    await this.#current.session.share?.(longest);
-    return true;
-  }
-
-  /** MikroORM writes at a flush. The next effect's native update would miss a new row, and its `findOne` would return a stale entity. */
-  async finishEffect(): Promise<void> {
-    const tx = Object(this.#current.tx) as { flush(): Promise<void>; clear(): void };
-    if (
-      this.#parts.library.mayWriteAtCommit !== true ||
-      !has(tx, 'function', 'getUnitOfWork', 'flush', 'clear')
-    )
-      return;
-    await tx.flush();
-    tx.clear();
+  async share(longest: number): Promise<Shared> {
+    const { session, tx } = this.#current;
+    const known = recognize(tx);
+    return { limit: await session.limit?.(longest), endEffect: known?.orm.share?.(known.tx) };
   }
 
   get hasEnded(): boolean {
@@ -235,10 +224,9 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   /** Resolves as `Abandonment.ended`. */
   async #stopEffect(session: OrmSession, how: 'release' | 'disconnect' | 'wait'): Promise<void> {
     const stopInterrupting = this.#interruptSoon(session, how === 'disconnect' ? 'connection' : 'statement');
-    // Once its callback has ended, typeorm-transactional sends the effect's further queries to the pool. TypeORM's pool replaces a
-    // closed connection without waiting for that.
+    const { library } = this.#parts;
     const keepsCallback =
-      this.#parts.library.atTimeout === undefined && 'queryRunner' in Object(this.#current.tx);
+      library.atTimeout === undefined && recognize(this.#current.tx)?.orm.keepsCallback === true;
     if (how === 'disconnect') await (keepsCallback ? session.disconnect() : this.#disconnect());
     else {
       this.#takeBack();
@@ -247,7 +235,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
         .disarm()
         .catch(() => session.disarm())
         .catch((error: unknown) => {
-          if (isBehindSavepoint(error))
+          if (library.isBehindSavepoint?.(error) === true)
             this.#parts.transactions.within((sql) => session.interrupt(sql, 'connection')).catch(ignore);
         });
     }

@@ -1,29 +1,34 @@
 import { warning, type Hazard, type Logger } from '@strandline/core';
-import type { Library } from './libraries/adapter.js';
-import type { Database, InboxConnection, Records } from '../common/database.js';
+import { within } from '@strandline/core/timing';
+import type { Library } from './libraries/orm.js';
+import { ignore, type Database, type InboxConnection, type Records } from '../common/database.js';
 import { configError } from '../common/errors.js';
+import type { Listen } from '../common/listeners.js';
 import type { ValidOptions } from '../common/options.js';
 import type { OrmAddress } from './address.js';
 import { Confirmations } from './confirmations.js';
 import { OrmConnection, type OrmParts } from './connection.js';
 import { placeTable, type OrmDialect } from './dialect.js';
 import { isInMysqlTransaction, ormMysql } from './mysql.js';
-import { isInPostgresTransaction, ORM_POSTGRES, selectCommitted } from './postgres.js';
+import { isInPostgresTransaction, ormPostgres, selectCommitted } from './postgres.js';
 import { OrmTransactions } from './transactions.js';
-import { POSTGRES_JS_3, usesPostgresJs3 } from './libraries/postgres-js.js';
+import { recognize } from './libraries/recognize.js';
 import type { InboxTable } from '../common/table.js';
 
 /** The default of the drivers under the libraries that do not tell their own. */
 const USUAL_POOL = 10;
+/** Milliseconds for which the start waits for the trial of an adapter. */
+const TRIAL_WAIT = 2_000;
 
 /** The database behind an ORM's client. Which kind it is, only the server tells. */
 export class OrmDatabase<Tx> implements Database<Tx> {
   /** The application's requests use the same pool, and so does the inbox beside its transactions. */
   readonly needsSpare = true;
-  /** Of an adapter, this is known only after its first transaction. */
-  usesPostgresJs3 = false;
-  /** Those that have not been logged yet. */
-  readonly #warnings = new Set<Hazard>();
+  readonly listen: Listen | undefined;
+  /** By their problem. Those of an adapter are known only after its first transaction. */
+  readonly #hazards = new Map<string, Hazard>();
+  #logged = 0;
+  #isTried = false;
   readonly #library: Library<Tx>;
   readonly #options: ValidOptions;
   readonly #address: OrmAddress | null;
@@ -35,14 +40,28 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     this.#options = options;
     this.#address = address;
     this.#transactions = new OrmTransactions(library);
+    this.listen = library.listen;
+    this.#note(library.hazard);
     this.#checkDriver(library.outside);
+  }
+
+  get hazards(): readonly Hazard[] {
+    return [...this.#hazards.values()];
+  }
+
+  /** Never rejects: the database may be away, or the client not yet initialized. The first event then repeats the trial. */
+  async start(request: { readonly log: Logger }): Promise<void> {
+    if (this.#library.mayWriteAtCommit === true && !this.#isTried)
+      await within(TRIAL_WAIT, this.#dialect()).catch(ignore);
+    this.warn(request);
   }
 
   /** Called at the pipeline's start, and by each event, because a wrapper around the inbox hides the start from it. */
   readonly warn = ({ log }: { readonly log: Logger }): void => {
-    if (this.#warnings.size === 0) return;
-    for (const hazard of this.#warnings) log.warn(warning('INBOX_CONFIG', hazard), hazard.problem);
-    this.#warnings.clear();
+    if (this.#logged === this.#hazards.size) return;
+    for (const hazard of this.hazards.slice(this.#logged))
+      log.warn(warning('INBOX_CONFIG', hazard), hazard.problem);
+    this.#logged = this.#hazards.size;
   };
 
   async table(): Promise<InboxTable> {
@@ -88,7 +107,6 @@ export class OrmDatabase<Tx> implements Database<Tx> {
       dialect.kind === 'postgres'
         ? new Confirmations((records) => selectCommitted(transactions.query, table.name, records))
         : null;
-    if (dialect.warning !== undefined) this.#warnings.add(dialect.warning);
     return {
       library: this.#library,
       transactions,
@@ -100,10 +118,17 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     };
   }
 
+  #note(hazard: Hazard | null | undefined): void {
+    if (hazard) this.#hazards.set(hazard.problem, hazard);
+  }
+
   #checkDriver(clientOrTx: unknown): void {
-    if (this.usesPostgresJs3 || !usesPostgresJs3(clientOrTx)) return;
-    this.usesPostgresJs3 = true;
-    this.#warnings.add(POSTGRES_JS_3);
+    const known = recognize(clientOrTx);
+    try {
+      this.#note(known?.orm.hazardOf?.(known.tx));
+    } catch {
+      // An adapter's proxy may refuse unknown members.
+    }
   }
 
   /** Also tries the adapter. One whose statements miss its transaction would commit records without their effects. */
@@ -113,11 +138,16 @@ export class OrmDatabase<Tx> implements Database<Tx> {
       const [[version = ''] = []] = await sql('SELECT version() AS version');
       if (version === '') throw configError("The adapter's runSql() did not return the rows of a SELECT.");
       const isPostgres = version.startsWith('PostgreSQL');
-      if (await (isPostgres ? isInPostgresTransaction(sql) : isInMysqlTransaction(sql)))
-        return isPostgres ? ORM_POSTGRES : ormMysql(trial, this.#library, () => this.#transactions.begin());
-      throw configError(
-        "The adapter's runSql() does not run its statement in the transaction that it is given.",
-      );
+      if (!(await (isPostgres ? isInPostgresTransaction(sql) : isInMysqlTransaction(sql))))
+        throw configError(
+          "The adapter's runSql() does not run its statement in the transaction that it is given.",
+        );
+      const dialect = await (isPostgres
+        ? ormPostgres(trial, this.#library)
+        : ormMysql(trial, this.#library, this.#transactions));
+      this.#note(dialect.hazard);
+      this.#isTried = true;
+      return dialect;
     });
   }
 }

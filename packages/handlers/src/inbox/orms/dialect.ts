@@ -1,5 +1,5 @@
 import type { Hazard } from '@strandline/core';
-import type { Found, Records } from '../common/database.js';
+import type { Found, Records, StatementLimit } from '../common/database.js';
 import { twoTablesError } from '../common/errors.js';
 import { inboxGrants } from '../statements/needs.js';
 import type { TableName } from '../common/options.js';
@@ -11,8 +11,7 @@ import { InboxTable, type TableDialect } from '../common/table.js';
 export interface OrmDialect {
   readonly kind: 'postgres' | 'mysql';
   readonly table: TableDialect;
-  /** Logged once, at the first event. */
-  readonly warning?: Hazard;
+  readonly hazard?: Hazard | undefined;
   schemas(sql: Sql, table: TableName): Promise<Schemas>;
   move(from: TableName, to: TableName): string;
   session(transaction: OrmTransaction<unknown>, table: string): OrmSession;
@@ -36,7 +35,7 @@ export interface OrmSession {
   readonly server: string | null;
   record(records: Records, also?: Records): Promise<Found>;
   /** These two are as in `InboxConnection`. */
-  share?(longest: number): Promise<void>;
+  limit?(longest: number): Promise<StatementLimit>;
   unrecord(records: Records): Promise<void>;
   /**
    * Whether the connection is known to have been opened after this time.

@@ -1,7 +1,9 @@
 import { withDeadline } from '@strandline/core/timing';
 import { ignore, SIDE_TIMEOUT, sideTimedOut } from '../common/database.js';
+import type { Sql } from '../common/sql.js';
 import type { FindConnection } from './libraries/mysql2.js';
-import { watchEnding, type Ending } from './endings.js';
+import type { Ending } from './libraries/site.js';
+import { watchEnding } from './endings.js';
 import type { OrmTransaction } from './transactions.js';
 
 /**
@@ -19,6 +21,8 @@ export class HeldEnding {
   readonly #passed = new Promise<void>((resolve) => {
     this.#onPass = resolve;
   });
+  /** As in `EndingWatch`. */
+  readonly sql: Sql;
   readonly #transaction: OrmTransaction<unknown>;
   readonly #unwatch: () => void;
 
@@ -39,7 +43,7 @@ export class HeldEnding {
       this.#onHeld();
       return this.#passed;
     };
-    this.#unwatch = watchEnding(transaction.tx, listener, () => find(transaction.sql));
+    ({ sql: this.sql, stop: this.#unwatch } = watchEnding(transaction, listener, find));
     transaction.ended.then(this.#unwatch, this.#unwatch);
   }
 
@@ -72,12 +76,12 @@ export class HeldEnding {
 export async function canHoldCommit(
   transaction: OrmTransaction<unknown>,
   find: FindConnection,
-  isOpen: () => Promise<boolean>,
+  isOpen: (sql: Sql) => Promise<boolean>,
 ): Promise<boolean> {
   const ending = new HeldEnding(transaction, find, () => null);
   const canHold =
     (await ending.finishWork()) === 'commit' &&
-    (await withDeadline(SIDE_TIMEOUT, isOpen(), sideTimedOut).catch(() => false));
+    (await withDeadline(SIDE_TIMEOUT, isOpen(ending.sql), sideTimedOut).catch(() => false));
   ending.pass();
   return canHold;
 }

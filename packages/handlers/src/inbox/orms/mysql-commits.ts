@@ -3,8 +3,8 @@ import { withDeadline } from '@strandline/core/timing';
 import { errnoOf } from '@strandline/sql';
 import { ignore, SIDE_TIMEOUT, sideTimedOut, type Found, type Records } from '../common/database.js';
 import { InboxEndedError, ormCommitError, rolledBackError, uncommittedError } from '../common/errors.js';
-import { NO_SAVEPOINT } from '../pools/mysql-savepoint.js';
-import type { Ending } from './endings.js';
+import { NO_SAVEPOINT } from '../statements/mysql-send.js';
+import type { Ending } from './libraries/site.js';
 import { HeldEnding } from './held-ending.js';
 import { MysqlSession, type MysqlOrm } from './mysql-session.js';
 import type { OrmTransaction } from './transactions.js';
@@ -32,9 +32,13 @@ export class HeldSession extends MysqlSession {
     );
   }
 
+  protected override send(text: string): Promise<string[][]> {
+    return this.#ending.sql(text);
+  }
+
   /**
    * The server would close the connection too, but the pool could pass it on before the driver has noticed. The second statement
-   * makes it notice. Kysely queues both behind a COMMIT that the effect sends as SQL, hence the deadline.
+   * makes it notice. An adapter may queue both behind the call that is waiting, hence the deadline.
    */
   async #closeBefore(ending: Ending): Promise<void> {
     this.#endedBy ??= ending;

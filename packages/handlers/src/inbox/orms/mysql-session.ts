@@ -11,8 +11,7 @@ import {
   refuseMarked,
   type RecordSession,
 } from '../statements/mysql-records.js';
-import { literal } from '../statements/mysql-send.js';
-import { isReadOnly } from '../pools/mysql-servers.js';
+import { isReadOnly, literal } from '../statements/mysql-send.js';
 import type { FindConnection } from './libraries/mysql2.js';
 import type { OrmSession } from './dialect.js';
 import type { OrmTransaction } from './transactions.js';
@@ -21,8 +20,8 @@ import type { Sql } from '../common/sql.js';
 const READ_ONLY_TRANSACTION = 1792;
 const WRONG_VALUE = 1231;
 
-/** Naming the server reads its status variables, which is slow. So the name is kept in a variable of the connection. */
-const IDENTIFY = `SELECT CAST(@strandline_server AS CHAR) AS server, CONNECTION_ID() AS id, @@autocommit AS autocommit,
+/** Naming the server reads its status variables, which is slow. So the name is kept in a variable of the connection. Without a length, early releases of Prisma take it for a BLOB. */
+const IDENTIFY = `SELECT CAST(@strandline_server AS CHAR(1000)) AS server, CONNECTION_ID() AS id, @@autocommit AS autocommit,
   CAST(UTC_TIMESTAMP(6) AS CHAR) AS began`;
 
 /** The highest connection id that a server had given out by some time. MySQL does not tell when a connection was opened. */
@@ -81,7 +80,11 @@ export class MysqlSession implements OrmSession {
 
   /** After the end, some libraries would still send the statement, on a connection that the application may be using. */
   protected readonly sql: Sql = (text) =>
-    this.transaction.hasEnded() ? Promise.reject(unwrapped(transactionOver())) : this.transaction.sql(text);
+    this.transaction.hasEnded() ? Promise.reject(unwrapped(transactionOver())) : this.send(text);
+
+  protected send(text: string): Promise<string[][]> {
+    return this.transaction.sql(text);
+  }
 
   /** False if all events were recorded before, and after the commit or rollback. */
   protected get isGuarding(): boolean {

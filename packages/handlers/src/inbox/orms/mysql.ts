@@ -1,5 +1,7 @@
+import type { Hazard } from '@strandline/core';
 import { backquoteTable, errnoOf, ownDatabaseOf } from '@strandline/sql';
-import type { Library } from './libraries/adapter.js';
+import { unprotected, type Library } from './libraries/orm.js';
+import { recognizeAll } from './libraries/recognize.js';
 import { literal } from '../statements/mysql-send.js';
 import { MYSQL_TABLE } from '../statements/mysql-table.js';
 import { mysql2Finder } from './libraries/mysql2.js';
@@ -7,18 +9,26 @@ import type { OrmDialect } from './dialect.js';
 import { canHoldCommit } from './held-ending.js';
 import { HeldSession, TwoStepSession } from './mysql-commits.js';
 import { MysqlSession, type MysqlOrm } from './mysql-session.js';
-import type { OrmTransaction } from './transactions.js';
+import type { OrmTransaction, OrmTransactions } from './transactions.js';
 import type { Sql } from '../common/sql.js';
 
 const IN_TRANSACTION = 1568;
 
-const TWO_STEPS = {
-  problem:
-    "The inbox does not recognize this adapter's transaction, so on MySQL it commits in two steps. A failure or crash between them stops the event with INBOX_ENDED.",
-  remedy:
-    "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property. " +
-    'Or, if the adapter writes nothing between the end of work() and its COMMIT, add writesAtCommit: false to it.',
-};
+const TWO_STEPS =
+  'so on MySQL it commits in two steps. A failure or crash between them stops the event with INBOX_ENDED.';
+const OR_DECLARE =
+  'Or, if the adapter writes nothing between the end of work() and its COMMIT, add writesAtCommit: false to it.';
+
+function twoSteps(tx: unknown): Hazard {
+  const [known, another] = recognizeAll(tx);
+  if (known !== undefined && another === undefined)
+    return unprotected(known.orm, `The inbox cannot find the call with which this ORM commits, ${TWO_STEPS}`);
+  return {
+    problem: `The inbox does not recognize this adapter's transaction, ${TWO_STEPS}`,
+    remedy:
+      "To commit in one, pass the ORM's transaction or the driver's connection to work(), or an object that has it as a property.",
+  };
+}
 
 export function isInMysqlTransaction(sql: Sql): Promise<boolean> {
   return sql('SET TRANSACTION READ WRITE').then(
@@ -34,7 +44,7 @@ export function isInMysqlTransaction(sql: Sql): Promise<boolean> {
 export async function ormMysql<Tx>(
   trial: OrmTransaction<Tx>,
   library: Library<Tx>,
-  begin: MysqlOrm['begin'],
+  transactions: OrmTransactions<Tx>,
 ): Promise<OrmDialect> {
   // MariaDB has the standard name from 11.1.
   const hasName = (await trial.sql("SHOW VARIABLES LIKE 'transaction_read_only'")).length > 0;
@@ -43,19 +53,25 @@ export async function ormMysql<Tx>(
     newestIds: new Map(),
     mayEndUnasked: library.mayEndUnasked === true,
     findConnection: mysql2Finder(),
-    begin,
+    begin: () => transactions.begin(),
   };
   let Session = MysqlSession;
+  let hazard: Hazard | undefined;
   if (library.mayWriteAtCommit === true) {
     // A held COMMIT is right whatever the adapter declares.
-    if (await canHoldCommit(trial, orm.findConnection, () => isInMysqlTransaction(trial.sql)))
+    if (await canHoldCommit(trial, orm.findConnection, isInMysqlTransaction)) {
       Session = HeldSession;
-    else if (library.writesAtCommit !== false) Session = TwoStepSession;
+      transactions.observeStarts(trial.tx);
+    } else if (library.writesAtCommit !== false) {
+      Session = TwoStepSession;
+      const { problem, remedy } = twoSteps(trial.tx);
+      hazard = { problem, remedy: library.writesAtCommit === true ? `${remedy} ${OR_DECLARE}` : remedy };
+    }
   }
   return {
     kind: 'mysql',
     table: MYSQL_TABLE,
-    ...(Session === TwoStepSession && { warning: TWO_STEPS }),
+    hazard,
 
     async schemas(sql, { schema, name }) {
       const [[database = '', login = ''] = []] = await sql(

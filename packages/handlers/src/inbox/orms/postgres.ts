@@ -6,11 +6,12 @@ import {
   quoteName,
   quoteTable,
 } from '@strandline/sql';
-import { ignore, without, type Found, type Records } from '../common/database.js';
+import { ignore, without, type Found, type Records, type StatementLimit } from '../common/database.js';
 import { unwrapped } from '../common/driver-errors.js';
 import { ormCommitError } from '../common/errors.js';
 import type { OrmDialect, OrmSession } from './dialect.js';
-import type { BoundSql } from './transactions.js';
+import type { Library } from './libraries/orm.js';
+import type { BoundSql, OrmTransaction } from './transactions.js';
 import {
   CLOSE_GUARD,
   commitFailure,
@@ -40,7 +41,21 @@ export function isInPostgresTransaction(sql: Sql): Promise<boolean> {
   );
 }
 
-export const ORM_POSTGRES: OrmDialect = {
+/** @param trial a transaction of the library, with the savepoint of `isInPostgresTransaction` */
+export async function ormPostgres<Tx>(
+  trial: OrmTransaction<Tx>,
+  { runJoined }: Library<Tx>,
+): Promise<OrmDialect> {
+  const probe = runJoined && trial.sqlVia(runJoined)("SELECT 'first' AS a; SELECT 'last' AS a");
+  const rows = await probe?.catch(() => trial.sql('ROLLBACK TO SAVEPOINT strandline_inbox'));
+  const join = rows?.at(-1)?.[0] === 'last' ? runJoined : undefined;
+  return {
+    ...POSTGRES,
+    session: ({ sql, sqlVia }, table) => new PostgresSession(sql, join && sqlVia(join), table),
+  };
+}
+
+const POSTGRES: Omit<OrmDialect, 'session'> = {
   kind: 'postgres',
   table: POSTGRES_TABLE,
 
@@ -65,8 +80,6 @@ export const ORM_POSTGRES: OrmDialect = {
   },
 
   move: (from, { schema }) => `ALTER TABLE ${quoteTable(from)} SET SCHEMA ${quoteName(schema ?? '')}`,
-
-  session: ({ sql }, table) => new PostgresSession(sql, table),
 };
 
 /** The digests of `records` that are committed. */
@@ -85,17 +98,19 @@ export async function selectCommitted(
   return rows.flat();
 }
 
-/** Three statements beside the effect's own: the guard, the records with the server's name, and the guard again. */
+/** Three statements beside the effect's own: the guard, the records with the server's name, and the guard again. The first two may be joined. */
 class PostgresSession implements OrmSession {
   server: string | null = null;
   readonly #sql: BoundSql;
+  readonly #joined: BoundSql | undefined;
   readonly #table: string;
   /** The backend and the start of its transaction. Behind a pooler, the backend alone may be another client's by now. */
   #transaction = '';
   #isRecorded = false;
 
-  constructor(sql: BoundSql, table: string) {
+  constructor(sql: BoundSql, joined: BoundSql | undefined, table: string) {
     this.#sql = sql;
+    this.#joined = joined;
     this.#table = table;
   }
 
@@ -103,7 +118,6 @@ class PostgresSession implements OrmSession {
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)
       SELECT $1::text, decode(digest, 'hex'), statement_timestamp() FROM unnest(string_to_array($2::text, ',')) AS digest
       ON CONFLICT (inbox, event) DO NOTHING RETURNING encode(event, 'hex') AS digest`;
-    await this.#sql(OPEN_GUARD);
     const insertedAlso =
       also &&
       (await this.#sql(
@@ -112,7 +126,7 @@ class PostgresSession implements OrmSession {
         also.digests.join(),
       ));
     const existingAlso = without(also?.digests ?? [], insertedAlso?.flat() ?? []);
-    const [[server = null, transaction = '', inserted = ''] = []] = await this.#sql(
+    const [[server = null, transaction = '', inserted = ''] = []] = await this.#withGuard(
       `WITH inserted AS (${insert})
       SELECT ${POSTGRES_INSTANCE} AS server, concat_ws(' ', pg_backend_pid(), extract(epoch FROM now())) AS began,
         string_agg(digest, ',') AS digests FROM inserted`,
@@ -130,8 +144,14 @@ class PostgresSession implements OrmSession {
     };
   }
 
-  async share(longest: number): Promise<void> {
-    await this.#sql(limitShared(longest));
+  async #withGuard(text: string, ...values: readonly string[]): Promise<string[][]> {
+    if (this.#joined !== undefined) return this.#joined(`${OPEN_GUARD}; ${text}`, ...values);
+    await this.#sql(OPEN_GUARD);
+    return this.#sql(text, ...values);
+  }
+
+  limit(longest: number): Promise<StatementLimit> {
+    return limitShared(this.#sql, longest);
   }
 
   unrecord(records: Records): Promise<void> {

@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { postgresLiteral } from '@strandline/sql';
-import type { Library } from './libraries/adapter.js';
+import type { Library } from './libraries/orm.js';
+import { recognizeAll } from './libraries/recognize.js';
 import { ignore } from '../common/database.js';
 import { unwrapped } from '../common/driver-errors.js';
 import { configError } from '../common/errors.js';
@@ -17,6 +18,10 @@ export type BoundSql = (text: string, ...values: readonly string[]) => Promise<s
 export interface OrmTransaction<Tx> {
   readonly tx: Tx;
   readonly sql: BoundSql;
+  /** Like `sql`, with another function in place of the library's `runSql`. */
+  readonly sqlVia: (runSql: (tx: never, sql: string) => PromiseLike<unknown>) => BoundSql;
+  /** When the library will roll back by itself, on the monotonic clock. Known only after `observeStarts`. */
+  readonly expiresAt: number | undefined;
   /** The async context of the callback, where some libraries keep the current transaction. */
   readonly scope: AsyncResource;
   /** Resolves when the ORM has ended the transaction and released its connection. Only a commit can reject. */
@@ -33,6 +38,7 @@ export class OrmTransactions<Tx> {
   #open = 0;
   /** The most transactions that were open together. */
   peak = 0;
+  #observeStart: (() => (begun?: unknown) => number | undefined) | undefined;
 
   constructor(library: Library<Tx>) {
     this.#library = library;
@@ -44,11 +50,23 @@ export class OrmTransactions<Tx> {
     return [...this.#beginning].filter(({ since }) => since < before).length;
   }
 
+  /** From now on, a transaction knows its `expiresAt` if the library of this one has a timeout. */
+  observeStarts(earlier: unknown): void {
+    const found = recognizeAll(earlier).find(({ orm, tx }) => orm.observeStart && orm.siteOf?.(tx));
+    if (found === undefined) return;
+    this.#observeStart = () => {
+      const expiryOf = found.orm.observeStart?.(found.tx);
+      return (begun) =>
+        [...recognizeAll(begun).map(({ tx }) => tx), undefined].map((tx) => expiryOf?.(tx)).find(Boolean);
+    };
+  }
+
   /** Rejects with the driver's error. */
   begin(): Promise<OrmTransaction<Tx>> {
     const request = { since: performance.now() };
     this.#beginning.add(request);
     let hasEnded = false;
+    const stopObserving = this.#observeStart?.();
     return new Promise((resolve, reject) => {
       const work = (tx: Tx): Promise<void> =>
         new Promise((commit, rollBack) => {
@@ -61,12 +79,21 @@ export class OrmTransactions<Tx> {
             else rollBack(ROLL_BACK);
             await (how === 'commit' ? ended : ended.catch(ignore));
           };
-          const scope = new AsyncResource('StrandlineInbox');
-          resolve({ tx, sql: this.#sqlOn(tx), scope, end, ended, hasEnded: () => hasEnded });
+          resolve({
+            tx,
+            sql: this.#sqlOn(tx),
+            sqlVia: (runSql) => this.#sqlOn(tx, { runSql: (own, sql) => runSql(own as never, sql) }),
+            expiresAt: stopObserving?.(tx),
+            scope: new AsyncResource('StrandlineInbox'),
+            end,
+            ended,
+            hasEnded: () => hasEnded,
+          });
         });
       const ended = Promise.resolve().then(() => this.#library.transaction(work));
       const finish = (error: unknown): void => {
         hasEnded = true;
+        stopObserving?.();
         if (this.#beginning.delete(request)) reject(unwrapped(error));
         else this.#open -= 1;
       };
@@ -108,8 +135,7 @@ export class OrmTransactions<Tx> {
     }
   }
 
-  #sqlOn(tx: Tx): BoundSql {
-    const library = this.#library;
+  #sqlOn(tx: Tx, library: Pick<Library<Tx>, 'runSql' | 'runBound'> = this.#library): BoundSql {
     return async (text, ...values) => {
       const runBound = values.length === 0 ? undefined : library.runBound;
       const statement = runBound === undefined ? inlined(text, values) : text;

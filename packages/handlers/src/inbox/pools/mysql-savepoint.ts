@@ -1,9 +1,8 @@
 import { errnoOf } from '@strandline/sql';
 import type { PoolConnection, ResultSetHeader } from 'mysql2/promise';
 import { transactionOver } from '../common/database.js';
+import { NO_SAVEPOINT } from '../statements/mysql-send.js';
 
-/** RELEASE names a savepoint that no longer exists. */
-export const NO_SAVEPOINT = 1305;
 /** Flags of the protocol. */
 const SERVER_STATUS_IN_TRANS = 1;
 const CLIENT_MULTI_STATEMENTS = 0x1_0000;

@@ -6,7 +6,6 @@ import type { PoolConnection } from 'mysql2/promise';
 import { ignore, SIDE_TIMEOUT, sideTimedOut } from '../common/database.js';
 import { errorField } from '../common/driver-errors.js';
 import { sqlOn } from '../statements/mysql-send.js';
-import type { Sql } from '../common/sql.js';
 
 const SELECT_SERVER = `SELECT ${MYSQL_INSTANCE}`;
 
@@ -24,14 +23,6 @@ export class MysqlServers {
     if (server === undefined) this.#known.set(tx.connection, (server = await selectServer(tx)));
     return server;
   }
-}
-
-/** Whether this connection refuses writes. */
-export async function isReadOnly(sql: Sql): Promise<boolean> {
-  const rows = await sql(
-    "SHOW VARIABLES WHERE variable_name IN ('read_only', 'innodb_read_only', 'transaction_read_only', 'tx_read_only')",
-  );
-  return rows.some(([, value]) => value !== 'OFF');
 }
 
 /** The server that a new connection with the settings of this one reaches. */

@@ -11,6 +11,7 @@ import {
   type InboxConnection,
   type PooledConnection,
   type Records,
+  type Shared,
 } from '../common/database.js';
 import { commitError, InboxEndedError, rolledBackError } from '../common/errors.js';
 import { deleteMark, insertMark } from '../statements/mysql-marks.js';
@@ -23,8 +24,8 @@ import {
   type RecordSession,
 } from '../statements/mysql-records.js';
 import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
-import { driverOf, send, sqlOn } from '../statements/mysql-send.js';
-import { breakOff, isReadOnly, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
+import { driverOf, isReadOnly, send, sqlOn } from '../statements/mysql-send.js';
+import { breakOff, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
 import { lacks, MYSQL_TABLE } from '../statements/mysql-table.js';
 import type { ValidOptions } from '../common/options.js';
 import { InboxTable, type Pruning } from '../common/table.js';
@@ -144,14 +145,12 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
   }
 
   /** Without a mark, an effect that commits would leave the records of events that have not run. */
-  share(): Promise<boolean> {
+  share(): Promise<Shared | null> {
     this.#savepoint.isShared = true;
-    return Promise.resolve(this.#mayMark);
-  }
-
-  finishEffect(): Promise<void> {
-    const { refusal } = this.#savepoint;
-    return refusal === null ? Promise.resolve() : Promise.reject(refusal);
+    const endEffect = (): void => {
+      if (this.#savepoint.refusal !== null) throw this.#savepoint.refusal;
+    };
+    return Promise.resolve(this.#mayMark ? { endEffect } : null);
   }
 
   async unrecord(records: Records): Promise<void> {

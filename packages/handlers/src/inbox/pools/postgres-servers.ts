@@ -40,9 +40,9 @@ export async function serverAtAddress(pool: Pool, tx: PoolClient): Promise<strin
   }
 }
 
-/** Whether the client is running a statement. */
+/** Whether the client may be running a statement. */
 export function isBusy(tx: PoolClient): boolean {
-  return (tx as object as Internals).readyForQuery === false;
+  return (tx as object as Internals).readyForQuery !== true;
 }
 
 /**

@@ -9,7 +9,9 @@ import {
   type InboxConnection,
   type PooledConnection,
   type Records,
+  type Shared,
 } from '../common/database.js';
+import { oncePerPool, type Listen } from '../common/listeners.js';
 import type { ValidOptions } from '../common/options.js';
 import {
   CLOSE_GUARD,
@@ -26,6 +28,7 @@ import { InboxTable, type Pruning } from '../common/table.js';
 
 export class PostgresDatabase implements Database<PoolClient> {
   readonly needsSpare = false;
+  readonly listen: Listen | undefined;
   readonly #pool: Pool;
   readonly #table: InboxTable;
   readonly #create: boolean;
@@ -34,7 +37,7 @@ export class PostgresDatabase implements Database<PoolClient> {
   constructor(pool: Pool, { table, create, detectFailover }: ValidOptions) {
     this.#pool = pool;
     // A wrapper around a pool may have no events.
-    if (pool instanceof EventEmitter && !pool.listeners('error').includes(ignore)) hearErrors(pool);
+    if (pool instanceof EventEmitter) this.listen = () => hearErrors(pool);
     this.#table = new InboxTable(POSTGRES_TABLE, sqlOn(pool), table);
     this.#create = create;
     this.#records = new PostgresRecords(this.#table.name, detectFailover);
@@ -127,15 +130,13 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     return effect(this.tx);
   }
 
-  async share(longest: number): Promise<boolean> {
+  async share(longest: number): Promise<Shared> {
     this.#isShared = true;
-    await this.tx.query(limitShared(longest));
-    return true;
-  }
-
-  /** Waits for the status that follows the effect's last statement. */
-  async finishEffect(): Promise<void> {
-    if (isBusy(this.tx)) await this.tx.query('SELECT');
+    return {
+      limit: await limitShared(sqlOn(this.tx), longest),
+      // Waits for the status that follows the effect's last statement.
+      endEffect: () => isBusy(this.tx) && this.tx.query('SELECT'),
+    };
   }
 
   get hasEnded(): boolean {
@@ -224,10 +225,11 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
  * A failover ends every connection, and an error event that nobody hears ends the process. The pool emits that of an idle connection.
  * A new one can get its error in the same packet as its login, before the caller of `connect` has resumed.
  */
-function hearErrors(pool: Pool): void {
-  pool.on('error', ignore);
-  pool.on('connect', (client) => {
+const hearErrors = oncePerPool((pool: Pool) => {
+  const onConnect = (client: PoolClient): void => {
     client.on('error', ignore);
     setImmediate(() => client.off('error', ignore));
-  });
-}
+  };
+  pool.on('error', ignore).on('connect', onConnect);
+  return () => void pool.off('error', ignore).off('connect', onConnect);
+});

@@ -1,17 +1,7 @@
 import type { Pool as MysqlPool } from 'mysql2/promise';
 import type { Pool as PostgresPool } from 'pg';
 import { configError } from '../common/errors.js';
-
-export function has(
-  value: object,
-  type: 'function' | 'number' | 'object',
-  ...fields: readonly string[]
-): boolean {
-  return fields.every((field) => {
-    const found = (value as Record<string, unknown>)[field];
-    return typeof found === type && found !== null;
-  });
-}
+import { has } from '../common/members.js';
 
 /** Checks members instead of the class, because the application may use another copy of the driver. */
 export function isPostgresPool(pool: object): pool is PostgresPool {

@@ -12,7 +12,7 @@ import { isConflict } from '../common/driver-errors.js';
 import { InboxEndedError } from '../common/errors.js';
 import type { Inbox } from '../common/inbox.js';
 import { Pace } from './pace.js';
-import { SharedTransaction, type SingleEffect } from './transaction.js';
+import { CaughtLimit, SharedTransaction, type SingleEffect } from './transaction.js';
 
 const NOT_SHARED = warning(
   'INBOX_CONFIG',
@@ -144,7 +144,7 @@ export class SharingInbox<Tx> {
       call.putBack(events);
       return [];
     }
-    const hasConflict = isConflict(error);
+    const hasConflict = error instanceof CaughtLimit ? error.isConflict : isConflict(error);
     if (hasConflict) this.#conflict(ctx);
     else this.pace.failed(events.length);
     if (error instanceof InboxEndedError) {
@@ -153,7 +153,10 @@ export class SharingInbox<Tx> {
     }
     if (current === null) throw error;
     const again = hasConflict || ctx.signal.aborted ? 0 : events.indexOf(current);
-    call.suspect(current, error);
+    if (error instanceof CaughtLimit) {
+      ctx.log.info({ id: current.id }, `${error.message} Rolled back, and running its event alone.`);
+      call.isolate(current);
+    } else call.suspect(current, error);
     call.putBack(events.slice(again));
     return events.slice(0, again);
   }

@@ -1,10 +1,28 @@
-import { pasteable, type HandlerContext, type OutboxEvent, type SharedCall } from '@strandline/core';
-import type { OpenTransaction } from '../common/database.js';
+import {
+  pasteable,
+  warning,
+  withoutCredentials,
+  withoutEventText,
+  type HandlerContext,
+  type OutboxEvent,
+  type SharedCall,
+} from '@strandline/core';
+import { messageOf } from '@strandline/sql';
+import type { OpenTransaction, Shared } from '../common/database.js';
 import { InboxEndedError, MISSING_GRANTS } from '../common/errors.js';
 import { isRefusedCommit } from '../common/postgres-guard.js';
 import { timeLimits, type Pace } from './pace.js';
+import { StatementWatch } from './statement-watch.js';
 
 export type SingleEffect<Tx> = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
+
+/** Rolls back a transaction in which an effect may have caught a timeout that the sharing has caused. */
+export class CaughtLimit extends Error {
+  /** @param isConflict a statement has evidently failed, and was not merely slow */
+  constructor(readonly isConflict: boolean) {
+    super('A statement in a shared transaction has lasted as long as its lock_timeout.');
+  }
+}
 
 /** Runs effects one after another in an open transaction, within its time limits, and remembers how far they came. */
 export class SharedTransaction<Tx> {
@@ -30,7 +48,8 @@ export class SharedTransaction<Tx> {
 
   readonly apply = async (tx: Tx, events: readonly OutboxEvent[], open: OpenTransaction): Promise<void> => {
     const { lastStart, longest } = timeLimits(this.#call.handlerTimeout);
-    if (!(await open.connection.share(longest))) {
+    const shared = await open.connection.share(longest);
+    if (shared === null) {
       this.#pace.stopSharing();
       throw new Error(
         `shareTransactions is off until a restart, because the user lacks DELETE on the inbox table. ${pasteable(MISSING_GRANTS, undefined).remedy}`,
@@ -45,7 +64,7 @@ export class SharedTransaction<Tx> {
           this.firstLeft = event;
           break;
         }
-        await this.#run(tx, event, open);
+        await this.#run(tx, event, open, shared);
       }
     } finally {
       clearTimeout(timer);
@@ -54,17 +73,27 @@ export class SharedTransaction<Tx> {
     if (this.firstLeft !== null) await open.unrecordFrom(this.firstLeft);
   };
 
-  async #run(tx: Tx, event: OutboxEvent, { abort, connection }: OpenTransaction): Promise<void> {
+  async #run(
+    tx: Tx,
+    event: OutboxEvent,
+    { abort, connection }: OpenTransaction,
+    { limit, endEffect }: Shared,
+  ): Promise<void> {
     this.begun.push(event);
     this.current = event;
+    const watch = limit && new StatementWatch(limit, tx, abort);
     try {
       await this.#call.run(event, async (own, ctx) => {
         await this.#effect(tx, own, ctx);
         abort.throwIfAborted();
-        await connection.finishEffect?.();
+        await endEffect?.((error) => {
+          warnOfHook(withoutEventText(error, [event]), ctx);
+        });
       });
       if (connection.hasEnded === true) throw new InboxEndedError();
+      if (watch !== undefined && (await watch.mayHaveMetLimit())) throw new CaughtLimit(watch.hasMetError);
     } catch (error) {
+      watch?.stop();
       this.isEndedByCurrent = connection.hasEnded === true || isRefusedCommit(error);
       throw error;
     }
@@ -79,4 +108,17 @@ export class SharedTransaction<Tx> {
     this.#pace.ran(this.begun.length, longest);
     this.#call.abandon(this.current, new Error(`A shared transaction may take ${String(longest)} ms.`));
   };
+}
+
+function warnOfHook(error: unknown, { log }: HandlerContext): void {
+  log.warn(
+    {
+      reason: withoutCredentials(messageOf(error)),
+      ...warning(
+        'INBOX_COMMIT',
+        'Correct the hook. It does not run again, so do its work for this event by hand.',
+      ),
+    },
+    "A hook that the effect has added for after the commit has failed. The event's later hooks are skipped.",
+  );
 }

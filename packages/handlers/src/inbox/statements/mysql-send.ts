@@ -2,6 +2,9 @@ import type { Connection, TypeCast } from 'mysql2';
 import type { PoolConnection } from 'mysql2/promise';
 import { cellsOf, type Sql } from '../common/sql.js';
 
+/** RELEASE names a savepoint that no longer exists. */
+export const NO_SAVEPOINT = 1305;
+
 /** Only a function overrides the pool's own. */
 const typeCast: TypeCast = (_field, next) => next();
 
@@ -35,4 +38,12 @@ export function driverOf(tx: { readonly connection: object }): Connection {
 /** A string literal that means the same in every SQL mode, and that no library takes for a placeholder. */
 export function literal(text: string): string {
   return /^[\w .:-]*$/.test(text) ? `'${text}'` : `_utf8mb4 x'${Buffer.from(text).toString('hex')}'`;
+}
+
+/** Whether this connection refuses writes. */
+export async function isReadOnly(sql: Sql): Promise<boolean> {
+  const rows = await sql(
+    "SHOW VARIABLES WHERE variable_name IN ('read_only', 'innodb_read_only', 'transaction_read_only', 'tx_read_only')",
+  );
+  return rows.some(([, value]) => value !== 'OFF');
 }

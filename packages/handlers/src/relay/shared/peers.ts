@@ -1,7 +1,6 @@
-import { existsSync } from 'node:fs';
 import nodeModule from 'node:module';
-import path from 'node:path';
 import type { Finding } from '@strandline/core';
+import { installedVersion, resolved } from '../../installed.js';
 import { BrokerError, reasonOf } from './errors.js';
 import { warn } from './findings.js';
 
@@ -42,31 +41,9 @@ export function loadPeer(relay: RelayName, name: string): unknown {
 export function judgePeers(relay: RelayName, packages: string = CLIENT_PACKAGES[relay]): Finding[] {
   return packages.split(' ').flatMap((spec) => {
     const [name = '', tested = ''] = spec.split(/(?<=.)@/);
-    const version = versionOf(name);
+    const version = installedVersion(name);
     if (version === null || version.startsWith(`${tested}.`)) return [];
     const found = `${name} is version ${version}, and ${relay} is tested with ${tested}.x`;
     return warn('client', found, `Run npm install ${packages}, or test an outage with your version.`);
   });
-}
-
-/** A package's `exports` may hide its manifest, so this looks upwards from its entry point. */
-function versionOf(name: string): string | null {
-  for (let at = resolved(name); at !== null && at !== path.dirname(at); at = path.dirname(at)) {
-    const file = path.join(path.dirname(at), 'package.json');
-    if (!existsSync(file)) continue;
-    const manifest = nodeModule.createRequire(file)(file) as { name?: string; version?: string };
-    if (manifest.name === name) return manifest.version ?? null;
-  }
-  return null;
-}
-
-function resolved(name: string): string | null {
-  for (const from of [import.meta.url, path.resolve('package.json')]) {
-    try {
-      return nodeModule.createRequire(from).resolve(name);
-    } catch {
-      // It is not installed there.
-    }
-  }
-  return null;
 }

@@ -1,7 +1,24 @@
 import { createRequire } from 'node:module';
 import { beforeCall } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
+import { offers } from '../../common/members.js';
 import type { Sql } from '../../common/sql.js';
+import { UNKNOWN, watchSocket } from '../../common/use-watch.js';
+import type { Orm } from './orm.js';
+import { BY_NAME, BY_QUERY, endingOf, type Ending, type Site } from './site.js';
+
+/** An adapter's connection of mysql2/promise. That of the driver mariadb has the same methods. */
+export const MYSQL2: Orm = {
+  package: 'mysql2',
+  tested: ['3.24.6', '3.24.6'],
+  privateMembers: {
+    'lib/connection.js': "Its class shows which connection an adapter's closure has.",
+    stream: "The connection's socket shows whether an effect has sent anything.",
+  },
+  isTransaction: (tx) => offers(tx, 'beginTransaction', 'changeUser'),
+  siteOf: (owner) => ({ owner, methods: { ...BY_NAME, ...BY_QUERY, execute: endingOf } }),
+  watchUse: (tx) => (offers(tx, 'release') ? watchSocket(tx) : UNKNOWN),
+};
 
 /*
  * An adapter may keep its mysql2 connection in a closure, as in `work({ query: (sql) => connection.query(sql) })`. The inbox needs
@@ -11,13 +28,13 @@ import type { Sql } from '../../common/sql.js';
  * nothing is found, and the inbox warns that it commits in two steps.
  */
 
-/** Private: the file of the class `Connection`, which both entry points of the package load. */
+/** The file of the class `Connection`, which both entry points of the package load. */
 const CONNECTION_FILE = /[\\/]mysql2[\\/]lib[\\/]connection\.js$/;
 const METHODS = ['query', 'execute'];
 const NOTHING = 'DO 0';
 
-/** Returns the connection of a transaction, or undefined. It costs a round trip. */
-export type FindConnection = (sql: Sql) => object | undefined;
+/** Finds the connection of a transaction. It costs a round trip. */
+export type FindConnection = (sql: Sql) => Site | null;
 
 export function mysql2Finder(): FindConnection {
   let prototypes: readonly object[] | undefined;
@@ -36,8 +53,15 @@ export function mysql2Finder(): FindConnection {
       for (const remove of removals) remove();
     }
     // Of two connections, either could be the transaction's.
-    return found.size === 1 ? ([...found][0] as object) : undefined;
+    return found.size === 1 ? driverSite([...found][0] as object) : null;
   };
+}
+
+/** A query without a callback returns an emitter, and cannot be made to wait. */
+function driverSite(owner: object): Site {
+  const query = (...args: unknown[]): Ending | null =>
+    typeof args.at(-1) === 'function' ? endingOf(args[0]) : null;
+  return { owner, methods: { ...BY_NAME, ...BY_QUERY, query, execute: query } };
 }
 
 /** Of every copy of mysql2, because the application may have its own. All paths share the cache, and a bundle may lack `import.meta`. */

@@ -1,23 +1,20 @@
-import { has } from '../../pools/recognize.js';
+import { offers } from '../../common/members.js';
+import type { Orm } from './orm.js';
 
-export const POSTGRES_JS_3 = {
+const VERSION_3 = {
   problem:
     "The inbox's client uses Postgres.js 3, which can apply an effect twice, or end the process, if it loses the connection of a transaction",
   remedy: 'Upgrade the package postgres to version 4, or use the driver pg.',
 };
 
-/**
- * The library does not tell its version, but only the queries of version 3 have a `canceller`. A query is not sent until it is awaited.
- * @param given a client or transaction, of Postgres.js or of Drizzle
- */
-export function usesPostgresJs3(given: unknown): boolean {
-  try {
-    const sql =
-      (given as { readonly session?: { readonly client?: unknown } } | null)?.session?.client ?? given;
-    if (typeof sql !== 'function' || !has(sql, 'function', 'typed', 'unsafe')) return false;
-    return 'canceller' in (sql as unknown as { unsafe(text: string): object }).unsafe('');
-  } catch {
-    // An adapter's proxy may refuse unknown members.
-    return false;
-  }
-}
+/** It has no `watchUse`, because its transaction is a tag function, whose calls cannot be observed. */
+export const POSTGRES_JS: Orm<{ unsafe(text: string): object }> = {
+  package: 'postgres',
+  tested: ['4.0.0', '4.4.0'],
+  privateMembers: {
+    canceller: 'The library does not tell its version, but only the queries of version 3 have this.',
+  },
+  isTransaction: (tx) => typeof tx === 'function' && offers(tx, 'typed', 'unsafe'),
+  // A query is not sent until it is awaited.
+  hazardOf: (sql) => ('canceller' in sql.unsafe('') ? VERSION_3 : null),
+};

@@ -1,17 +1,21 @@
 import { prismaExecutor } from '@strandline/outbox';
-import { codeOf, messageOf } from '@strandline/sql';
-import type { Library } from './adapter.js';
+import { messageOf } from '@strandline/sql';
+import { beforeCall, type Method } from '../../common/before-call.js';
+import { ignore } from '../../common/database.js';
 import { notShared } from '../../common/errors.js';
+import { fieldsOf, offers, type Fields } from '../../common/members.js';
+import { UNKNOWN, watchCalls } from '../../common/use-watch.js';
+import type { Library, Orm } from './orm.js';
+import type { Ending } from './site.js';
 
 /** Milliseconds: the longest delay of a timer. `handlerTimeout` limits the transaction instead. */
 const NO_LIMIT = 2_147_483_647;
 /** Accelerate's error P6005. The limit depends on the project's settings. */
 const ACCELERATE_LIMIT = /limited to a max timeout of (\d+) ?ms/;
+const SCOPE = Symbol.for('prisma.client.transaction.scope_context');
 
-/** Up to version 7. */
-export type Prisma = Parameters<typeof prismaExecutor>[0] & {
+type Prisma = Parameters<typeof prismaExecutor>[0] & {
   readonly $connect?: unknown;
-  /** Private. Nothing public tells that a client of version 7 uses Accelerate. */
   readonly _engineConfig?: { readonly accelerateUrl?: string };
   $transaction(
     work: (tx: Prisma) => Promise<void>,
@@ -19,8 +23,72 @@ export type Prisma = Parameters<typeof prismaExecutor>[0] & {
   ): Promise<unknown>;
 };
 
+/** Up to version 7. All transactions of a client share its engine, so each call to that is matched by the transaction's id. */
+export const PRISMA: Orm = {
+  package: '@prisma/client',
+  tested: ['6.17.1', '7.10.1'],
+  privateMembers: {
+    _engineConfig: 'Nothing public tells that a client uses Accelerate. Without it, that is assumed.',
+    _engine: "Its calls show an adapter's COMMIT and timeout, and whether an effect has sent anything.",
+    'prisma.client.transaction.scope_context': "This symbol has the transaction's id and its nesting.",
+    'prisma.client.transaction.id': 'This symbol has the id in releases without nesting.',
+    _clientVersion: 'The timer of releases before 7.10 can end the process. Without it, that is assumed.',
+  },
+  open: (client) => (offers(client, '$queryRawUnsafe') ? open(client as object as Prisma) : null),
+  isTransaction: (tx) => offers(tx, '$queryRawUnsafe'),
+
+  siteOf(tx) {
+    const [engine, id] = [fieldsOf(tx['_engine']), idOf(tx)];
+    // A nested transaction has its parent's id.
+    const stack = tx[SCOPE] === undefined ? [id] : fieldsOf(fieldsOf(tx[SCOPE])['scopeState'])['stack'];
+    if (id === undefined || !Array.isArray(stack) || !offers(engine, 'transaction')) return null;
+    let isExpiring = false;
+    const transaction = (action: unknown, _headers: unknown, info: unknown): Ending | null => {
+      const isOwn = fieldsOf(info)['id'] === id && stack.length === 1 && !isExpiring;
+      return isOwn && (action === 'commit' || action === 'rollback') ? action : null;
+    };
+    // The ROLLBACK fails on a connection that was closed. In Prisma 6's timer that is an unhandled rejection, which ends the process.
+    // 7.10 catches it, and keeps its timer because its error names the timeout.
+    const expire = (): void => {
+      if (/^(?:7\.\d\d|[89]\.|\d\d)/.test(String(tx['_clientVersion']))) return;
+      isExpiring = true;
+      Promise.resolve((engine['transaction'] as Method).call(engine, 'rollback', {}, { id })).catch(ignore);
+    };
+    return { owner: engine, methods: { transaction }, expire };
+  },
+
+  // Only the call that starts a transaction shows its timeout.
+  observeStart(earlier) {
+    const expiries = new Map<unknown, number>();
+    const remove = beforeCall(fieldsOf(earlier['_engine']), 'transaction', ([action, , options]) => {
+      const { timeout } = fieldsOf(options);
+      if (action !== 'start' || typeof timeout !== 'number') return null;
+      const note = (info: unknown): unknown =>
+        expiries.set(fieldsOf(info)['id'], performance.now() + timeout);
+      return (result) => void Promise.resolve(result).then(note, ignore);
+    });
+    return (begun) => {
+      remove();
+      return begun && expiries.get(idOf(begun));
+    };
+  },
+
+  watchUse(tx) {
+    const id = idOf(tx);
+    if (id === undefined) return UNKNOWN;
+    return watchCalls(tx['_engine'], ['request', 'requestBatch'], ([, options]) => {
+      const { interactiveTransaction, transaction } = fieldsOf(options);
+      return fieldsOf(interactiveTransaction ?? fieldsOf(transaction)['options'])['id'] === id;
+    });
+  },
+};
+
+function idOf(tx: Fields): unknown {
+  return fieldsOf(tx[SCOPE])['txId'] ?? tx[Symbol.for('prisma.client.transaction.id')];
+}
+
 /** Accelerate has a limit of its own on a transaction. It either refuses a longer timeout or shortens it silently. */
-export function prisma(client: Prisma): Library<Prisma> {
+function open(client: Prisma): Library<Prisma> {
   if (client.$connect === undefined) throw notShared("Prisma's client");
   const { _engineConfig: config } = client;
   let limit = NO_LIMIT;
@@ -37,12 +105,12 @@ export function prisma(client: Prisma): Library<Prisma> {
   };
   return {
     transaction,
-    runSql: (tx, sql) => runOnPrisma(tx, sql, []),
-    runBound: runOnPrisma,
+    runSql: (tx, sql) => run(tx, sql, []),
+    runBound: run,
     outside: client,
     atTimeout: 'release',
     get mayEndUnasked(): boolean {
-      return limit < NO_LIMIT || config?.accelerateUrl !== undefined;
+      return limit < NO_LIMIT || config === undefined || config.accelerateUrl !== undefined;
     },
   };
 }
@@ -51,35 +119,9 @@ export function prisma(client: Prisma): Library<Prisma> {
  * Prisma runs the statements of one tick as a batch. If one fails, such as the last of a failed effect, it skips those behind it
  * and resolves them with undefined.
  */
-async function runOnPrisma(tx: Prisma, sql: string, values: readonly string[]): Promise<unknown> {
-  const run = (): Promise<unknown> => prismaExecutor(tx, 'postgres').run(sql, values);
-  let result = await run();
-  while (result === undefined) result = await run();
+async function run(tx: Prisma, sql: string, values: readonly string[]): Promise<unknown> {
+  const send = (): Promise<unknown> => prismaExecutor(tx, 'postgres').run(sql, values);
+  let result = await send();
+  while (result === undefined) result = await send();
   return result;
-}
-
-export interface Prisma8 {
-  readonly connect?: unknown;
-  readonly raw: { sql(parts: TemplateStringsArray): { affectedCount(): { build(): unknown } } };
-  query(plan: never): PromiseLike<unknown>;
-  transaction(work: (tx: Prisma8) => Promise<void>, options: { readonly timeout: null }): Promise<unknown>;
-}
-
-export function prisma8(client: Prisma8): Library<Prisma8> {
-  // Neither a transaction nor a serverless connection has this method.
-  if (client.connect === undefined) throw notShared("Prisma's client");
-  return {
-    transaction: (work) => client.transaction(work, { timeout: null }),
-    runSql: (tx, sql) => prismaExecutor(tx, 'postgres').run(sql, []),
-    outside: client,
-    atTimeout: 'release',
-  };
-}
-
-/**
- * Whether Prisma 8 has refused a statement of the inbox, because the effect is in a nested transaction. It then closes the socket
- * instead of rolling back, which the server does not notice while a statement waits for a lock.
- */
-export function isBehindSavepoint(error: unknown): boolean {
-  return error instanceof Error && codeOf(error.cause) === 'RUNTIME.TRANSACTION_SUSPENDED';
 }

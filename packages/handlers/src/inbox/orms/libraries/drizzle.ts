@@ -1,0 +1,108 @@
+import { EventEmitter } from 'node:events';
+import type { Pool, PoolClient } from 'pg';
+import { ignore } from '../../common/database.js';
+import { notShared } from '../../common/errors.js';
+import { oncePerPool } from '../../common/listeners.js';
+import { fieldsOf, offers } from '../../common/members.js';
+import { watchCalls, watchSocket } from '../../common/use-watch.js';
+import { isPostgresPool } from '../../pools/recognize.js';
+import { MYSQL2 } from './mysql2.js';
+import { unprotected, type Begin, type Library, type Orm } from './orm.js';
+import { POSTGRES_JS } from './postgres-js.js';
+
+interface Drizzle {
+  /** The driver's pool or connection. A mysql2/promise pool has its settings in the callback pool inside it. */
+  readonly $client?: DriverPool & { readonly pool?: DriverPool };
+  readonly session?: { readonly client?: unknown };
+  readonly transaction: Begin<Drizzle>;
+  execute(sql: string): PromiseLike<unknown>;
+}
+
+interface DriverPool {
+  readonly options?: { readonly max?: number };
+  readonly config?: { readonly connectionLimit?: number };
+}
+
+export const DRIZZLE: Orm<Drizzle> = {
+  package: 'drizzle-orm',
+  tested: ['0.34.0', '0.45.4'],
+  privateMembers: {
+    session:
+      "It has the driver's connection, which shows an adapter's COMMIT and whether an effect has sent anything.",
+  },
+  open: (client) =>
+    offers(client, 'transaction', 'execute', 'selectDistinct') ? open(client as object as Drizzle) : null,
+  isTransaction: (tx) => offers(tx, 'selectDistinct'),
+  siteOf({ session }) {
+    const connection = fieldsOf(session?.client);
+    return MYSQL2.isTransaction(connection) ? (MYSQL2.siteOf?.(connection) ?? null) : null;
+  },
+  watchUse: ({ session: { client } = {} }) =>
+    typeof client === 'function' ? watchCalls(client, ['unsafe', 'savepoint']) : watchSocket(client),
+  hazardOf({ $client, session }) {
+    const sql = fieldsOf($client ?? session?.client);
+    return POSTGRES_JS.isTransaction(sql) ? (POSTGRES_JS.hazardOf?.(sql as never) ?? null) : null;
+  },
+};
+
+const NO_POOL =
+  'This Drizzle database has no $client, so the inbox cannot check that it is on a pool, nor handle a lost connection. On a single connection, effects can be lost or repeated.';
+
+/** Its executor would need Drizzle's `sql` tag, for parameters. */
+function open(db: Drizzle): Library<Drizzle> {
+  const { $client: pool = {} } = db;
+  const limit = pool.options?.max ?? (pool.pool ?? pool).config?.connectionLimit;
+  const isConnection = offers(pool, 'connect', 'query') && !isPostgresPool(pool);
+  if (isConnection || offers(db, 'rollback')) throw notShared('a Drizzle database on a pool');
+  const listen =
+    isPostgresPool(pool) && pool instanceof EventEmitter
+      ? (): (() => void) => dropLostClients(pool)
+      : undefined;
+  const runSql = (tx: Drizzle, sql: string): PromiseLike<unknown> => tx.execute(sql);
+  return {
+    // A transaction that was abandoned can lose its connection after the pipeline's stop.
+    transaction: (work) => db.transaction(work).finally(listen?.()),
+    runSql,
+    runJoined: listen && runSql,
+    outside: db,
+    connections: limit === 0 ? undefined : limit,
+    atTimeout: listen !== undefined || offers(pool, 'getConnection') ? 'disconnect' : undefined,
+    // It does not cover a nested transaction, or a query that was built earlier.
+    fence: (tx, check) =>
+      new Proxy(tx, {
+        get(target, name): unknown {
+          check();
+          return Reflect.get(target, name);
+        },
+      }),
+    listen,
+    hazard: db.$client === undefined ? unprotected(DRIZZLE, NO_POOL) : undefined,
+  };
+}
+
+/**
+ * Drizzle does not listen for the error event of a lost connection, which would end the process. If the loss fails its BEGIN,
+ * it also never releases the client, and a few restarts of the server would use up the pool.
+ */
+const dropLostClients = oncePerPool((pool: Pool) => {
+  const watched = new Set<PoolClient>();
+  const watch = (client: PoolClient): void => {
+    if (!watched.has(client)) watched.add(client.on('error', dropClient));
+  };
+  const forget = (client: PoolClient): void => void watched.delete(client);
+  pool.on('error', ignore).on('acquire', watch).on('remove', forget);
+  return () => {
+    pool.off('error', ignore).off('acquire', watch).off('remove', forget);
+    for (const client of watched) client.off('error', dropClient);
+  };
+});
+
+function dropClient(this: PoolClient): void {
+  try {
+    this.release(true);
+    // Its user may still release it, and a second release throws.
+    this.release = ignore;
+  } catch {
+    // It was idle, and the pool has removed it.
+  }
+}

@@ -1,0 +1,44 @@
+import { fieldsOf, offers } from '../../common/members.js';
+import { UNKNOWN } from '../../common/use-watch.js';
+import { KNEX } from './knex.js';
+import { KYSELY } from './kysely.js';
+import type { Orm } from './orm.js';
+
+interface EntityManager {
+  getTransactionContext(): unknown;
+  getUnitOfWork(): Record<'getPersistStack' | 'getRemoveStack' | 'getIdentityMap', () => Iterable<unknown>>;
+  flush(): Promise<void>;
+  clear(): void;
+}
+
+/** It runs on Knex, and from version 7 on Kysely, whose private member it then needs. */
+function beneath(em: EntityManager): readonly [Orm<never> | undefined, never] {
+  const tx = fieldsOf(em.getTransactionContext());
+  return [[KNEX, KYSELY].find((orm) => orm.isTransaction(tx)), tx as never];
+}
+
+export const MIKRO: Orm<EntityManager> = {
+  package: '@mikro-orm/core',
+  tested: ['6.0.5', '7.2.16'],
+  privateMembers: {},
+  isTransaction: (tx) => offers(tx, 'transactional', 'flush', 'clear'),
+  siteOf(em) {
+    const [orm, tx] = beneath(em);
+    return orm?.siteOf?.(tx) ?? null;
+  },
+  // The flush comes after the effect, and may write any entity that the unit of work knows by then.
+  watchUse(em) {
+    const unit = em.getUnitOfWork();
+    const hasEntities = (): boolean =>
+      [...unit.getPersistStack(), ...unit.getRemoveStack(), ...unit.getIdentityMap()].length > 0;
+    if (hasEntities()) return UNKNOWN;
+    const [orm, tx] = beneath(em);
+    const hasSent = orm?.watchUse?.(tx) ?? UNKNOWN;
+    return () => hasSent() || hasEntities();
+  },
+  // It writes at a flush. The next effect's native update would miss a new row, and its `findOne` would return a stale entity.
+  share: (em) => async () => {
+    await em.flush();
+    em.clear();
+  },
+};

@@ -1,0 +1,90 @@
+import type { Hazard } from '@strandline/core';
+import type { InboxAdapter } from '../../common/adapter.js';
+import type { EffectEnd } from '../../common/database.js';
+import type { Listen } from '../../common/listeners.js';
+import type { Fields } from '../../common/members.js';
+import type { UseWatch } from '../../common/use-watch.js';
+import { installedVersion } from '../../../installed.js';
+import type { Site } from './site.js';
+
+/**
+ * All that the inbox knows of one library. We depend on none of them, so clients and transactions are recognized by public methods.
+ * An adapter does not name its library, which is why most members take only the transaction.
+ */
+export interface Orm<Tx = Fields> {
+  readonly package: string;
+  /** The oldest and the newest version that the tests run, as in docs/reference/limits.md. */
+  readonly tested: readonly [string, string];
+  /** Each undocumented member that the module uses, with the reason. A test removes each of them. */
+  readonly privateMembers: Readonly<Record<string, string>>;
+  /**
+   * Returns a `Library`, or null if this is not the library's client. Absent if the library needs an adapter.
+   * @throws InboxError `INBOX_CONFIG`
+   */
+  open?(client: Fields): object | null;
+  isTransaction(tx: Fields): boolean;
+  /** The calls that end this transaction; null if a member is missing. Only MySQL needs them. */
+  siteOf?(tx: Tx): Site | Promise<Site> | null;
+  /**
+   * Observes the next start of a transaction, for a library that has a timeout of its own.
+   * @param earlier any transaction of the same client
+   * @returns the function that ends this, and tells when the new transaction will expire, on the monotonic clock
+   */
+  observeStart?(earlier: Tx): (begun?: Tx) => number | undefined;
+  watchUse?(tx: Tx): UseWatch;
+  /** Prepares a shared transaction. The returned function follows each effect, and keeps its leftovers from the next one. */
+  share?(tx: Tx): EffectEnd;
+  /** Whether the callback of an adapter must last as long as an effect whose connection was ended. */
+  readonly keepsCallback?: true;
+  /** What endangers the effects of this transaction or client. */
+  hazardOf?(tx: Tx): Hazard | null;
+}
+
+/** An adapter, with what the inbox knows beyond that of a client that it recognizes. */
+export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
+  /** The size of its pool. */
+  readonly connections?: number | undefined;
+  /** In place of a transaction, this makes `runSql` use any connection of the pool. */
+  readonly outside?: Tx;
+  /** Runs a statement with `$1` parameters. Set if the library may prepare each distinct text and keep it. */
+  readonly runBound?: (tx: Tx, sql: string, values: readonly string[]) => PromiseLike<unknown>;
+  /** Set if the library may pass several statements to pg as one message, and return the last one's rows. That is tried first. */
+  readonly runJoined?: ((tx: Tx, sql: string) => PromiseLike<unknown>) | undefined;
+  /** Whether `tx.commit()` and `tx.rollback()` return the connection to the pool at once. */
+  readonly endsOnCall?: true;
+  /** Whether it can write between the end of `work` and its COMMIT, as a flush or a subscriber does. */
+  readonly mayWriteAtCommit?: true;
+  /** Whether it can end the transaction while `work` is pending, as at a timeout of its own. */
+  readonly mayEndUnasked?: boolean;
+  /**
+   * How the pool gets its connection back from an effect that has timed out, so that no further statement of it commits.
+   *
+   * - `release`: by the ORM's rollback, after which `tx` or its fence refuses statements.
+   * - `disconnect`: by ending it on the server, because the library would still send them.
+   * - Neither: only when the effect has ended. Postgres.js 3, for one, would send them on a new connection.
+   */
+  readonly atTimeout?: 'release' | 'disconnect' | undefined;
+  /** Returns a view of `tx` that calls `check` before each statement, if `tx` itself stays usable after its end. */
+  readonly fence?: (tx: Tx, check: () => void) => Tx;
+  /** Whether a statement of the inbox was refused because the effect is in a nested transaction. */
+  readonly isBehindSavepoint?: (error: unknown) => boolean;
+  readonly listen?: Listen | undefined;
+  /** Set if a protection is off for this client. */
+  readonly hazard?: Hazard | undefined;
+}
+
+/** The type of a client's method that runs a callback in a transaction. */
+export type Begin<Tx> = (work: (tx: Tx) => Promise<void>) => Promise<unknown>;
+
+/** An executor needs its dialect only to place parameters, and the inbox's statements have none. */
+export const ANY_DIALECT = 'postgres';
+
+/** @param problem what a missing member has switched off */
+export function unprotected(orm: Pick<Orm, 'package' | 'tested'>, problem: string): Hazard {
+  const [oldest, newest] = orm.tested;
+  const installed = installedVersion(orm.package) ?? 'unknown';
+  return {
+    problem: `${problem} The installed version of ${orm.package} is ${installed}, and the inbox is tested with ${oldest} to ${newest}.`,
+    remedy: `Install a tested version of ${orm.package}, or upgrade Strandline. If you wrap the library's objects, pass the originals.`,
+  };
+}

@@ -1,0 +1,96 @@
+import { sequelizeExecutor } from '@strandline/outbox';
+import { ignore, type EffectEnd } from '../../common/database.js';
+import { offers } from '../../common/members.js';
+import { watchSocket } from '../../common/use-watch.js';
+import { ANY_DIALECT, type Begin, type Library, type Orm } from './orm.js';
+import { BY_NAME } from './site.js';
+
+type Hook = (this: Transaction, tx: Transaction) => unknown;
+
+interface Transaction {
+  readonly connection?: unknown;
+  rollback(): Promise<unknown>;
+  afterCommit(hook: Hook): void;
+}
+
+type Sequelize = Parameters<typeof sequelizeExecutor>[0] & {
+  readonly config: { readonly pool?: { readonly max?: number } };
+  readonly transaction: Begin<Transaction>;
+};
+
+export const SEQUELIZE: Orm<Transaction> = {
+  package: 'sequelize',
+  tested: ['6.5.0', '6.37.8'],
+  privateMembers: { connection: "The transaction's socket shows whether an effect has sent anything." },
+  open: (client) =>
+    offers(client, 'transaction', 'getQueryInterface') ? open(client as object as Sequelize) : null,
+  isTransaction: (tx) => offers(tx, 'commit', 'afterCommit'),
+  siteOf: (owner) => ({ owner, methods: BY_NAME }),
+  watchUse: ({ connection }) => watchSocket(connection),
+  share: separateHooks,
+};
+
+function open(client: Sequelize): Library<object | null> {
+  // Some statements of the inbox are meant to fail, and some must run in a failed transaction, where a prepended SET cannot.
+  const direct = {
+    query: (sql: string, options: object): Promise<unknown> =>
+      client.query(sql, { ...options, retry: { max: 1 }, supportsSearchPath: false } as never),
+  };
+  const runSql = (tx: object | null, sql: string): Promise<unknown> =>
+    sequelizeExecutor(direct, tx, ANY_DIALECT).run(sql, []);
+  return {
+    transaction: (work) => begin(client, work),
+    runSql,
+    runJoined: runSql,
+    outside: null,
+    connections: client.config.pool?.max ?? 5,
+    endsOnCall: true,
+    atTimeout: 'release',
+  };
+}
+
+/**
+ * With `useCLS`, a rollback removes the transaction from the async context in which it runs. Further statements of the effect would
+ * then commit by themselves. So it runs in the context from before the transaction, and they find a finished one, and fail.
+ */
+function begin(client: Sequelize, work: (tx: object) => Promise<void>): Promise<unknown> {
+  let start: (rollback: () => Promise<unknown>) => void = ignore;
+  const rolledBack = new Promise<() => Promise<unknown>>((resolve) => {
+    start = resolve;
+  }).then((rollback) => rollback());
+  return client.transaction((tx) => {
+    const rollback = tx.rollback.bind(tx);
+    tx.rollback = () => {
+      start(rollback);
+      return rolledBack;
+    };
+    return work(tx);
+  });
+}
+
+/** Sequelize skips all hooks behind one that throws. This confines that to the hooks of one effect. */
+function separateHooks(tx: Transaction): EffectEnd {
+  const register = tx.afterCommit.bind(tx);
+  /** The effect that is running. One that has ended has `onHookError`. */
+  let effect: { onHookError?: (error: unknown) => void; hasFailed?: true } = {};
+  tx.afterCommit = (hook) => {
+    const own = effect;
+    const confined = async (): Promise<void> => {
+      if (own.hasFailed) return;
+      // A hook can add another.
+      effect = own;
+      try {
+        await hook.call(tx, tx);
+      } catch (error) {
+        own.hasFailed = true;
+        if (own.onHookError === undefined) throw error;
+        own.onHookError(error);
+      }
+    };
+    register(typeof hook === 'function' ? confined : hook);
+  };
+  return (onHookError) => {
+    effect.onHookError = onHookError;
+    effect = {};
+  };
+}

@@ -1,0 +1,61 @@
+import type { AbortWatch } from '../common/abort-watch.js';
+import type { StatementLimit } from '../common/database.js';
+import { unwatched } from '../common/use-watch.js';
+
+/**
+ * Tells whether an effect may have met the `lock_timeout` of its shared transaction. The effect can catch that error in a
+ * savepoint, and a function on the server in an EXCEPTION block, where no client sees it. The event would then commit without a
+ * write that never fails when it runs alone.
+ *
+ * Only a statement that lasts for the whole limit can meet it, and most effects end sooner. During a longer effect, pings show that
+ * the connection is free. With a limit of 250 ms, an effect that waits 400 ms for a service passes: four pings are answered
+ * meanwhile. One whose UPDATE waits for 250 ms does not, because the ping behind it waits too. Nor does a slow statement, which
+ * cannot be told from that.
+ */
+export class StatementWatch {
+  /** A ping has failed, as it does right behind a statement that has failed. */
+  hasMetError = false;
+  readonly #limit: StatementLimit;
+  readonly #timer: NodeJS.Timeout;
+  /** Every statement that began before this time has been judged. */
+  #since = performance.now();
+  #mayHaveMetLimit = false;
+  #ping: Promise<void> | null = null;
+
+  constructor(limit: StatementLimit, tx: unknown, abort: AbortWatch) {
+    this.#limit = limit;
+    this.#timer = setInterval(() => {
+      // The connection may be another transaction's by now.
+      if (abort.isAborted) this.stop();
+      else this.#ping ??= this.#send(tx);
+    }, limit.milliseconds / 3);
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  /** To be called when the effect has ended. */
+  async mayHaveMetLimit(): Promise<boolean> {
+    this.stop();
+    if (this.#ping !== null) await this.#ping;
+    this.#judge();
+    return this.#mayHaveMetLimit;
+  }
+
+  async #send(tx: unknown): Promise<void> {
+    const sentAt = performance.now();
+    try {
+      await unwatched(tx, this.#limit.ping);
+      this.#judge();
+      this.#since = sentAt;
+    } catch {
+      this.hasMetError = true;
+    }
+    this.#ping = null;
+  }
+
+  #judge(): void {
+    this.#mayHaveMetLimit ||= performance.now() - this.#since >= this.#limit.milliseconds;
+  }
+}
