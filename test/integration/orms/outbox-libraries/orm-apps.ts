@@ -67,6 +67,8 @@ export interface AppOptions {
   /** Source text: further properties for the ORM's options, and for those of its driver. */
   readonly options?: string;
   readonly driver?: string;
+  /** For Prisma on MySQL. */
+  readonly useTextProtocol?: boolean;
   /** The name of the guide's example that is its handler. Default: the ORM's. */
   readonly example?: string;
 }
@@ -96,7 +98,7 @@ export class AppFolder implements Disposable {
     folder.write('package.json', '{ "type": "module" }');
     folder.write(
       'db.ts',
-      ORM_SOURCES[orm]({ url, kind: kindOf(url), connections, listeners, options, driver }),
+      ORM_SOURCES[orm]({ ...given, url, kind: kindOf(url), connections, listeners, options, driver }),
     );
     folder.write('handle.ts', snippet(given.example ?? orm));
     return folder;

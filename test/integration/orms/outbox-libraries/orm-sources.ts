@@ -9,6 +9,7 @@ interface Settings {
   /** As in `AppOptions`. */
   readonly options: string;
   readonly driver: string;
+  readonly useTextProtocol?: boolean | undefined;
 }
 
 const sized = (field: string, connections: number | undefined): string =>
@@ -32,7 +33,7 @@ function prisma(settings: Settings): string {
     kind === 'postgres'
       ? 'new PrismaPg(pool, { disposeExternalPool: true })'
       : `new PrismaMariaDb({ host: '${hostname}', port: ${port}, user: '${username}', password: '${password}',
-          database: '${pathname.slice(1)}', allowPublicKeyRetrieval: true, ${sized('connectionLimit', connections)} ${settings.driver} })`;
+          database: '${pathname.slice(1)}', allowPublicKeyRetrieval: true, ${sized('connectionLimit', connections)} ${settings.driver} }${settings.useTextProtocol === true ? ', { useTextProtocol: true }' : ''})`;
   return `${TX}
 import { createRequire } from 'node:module';
 import { PrismaMariaDb } from '@prisma/adapter-mariadb';
