@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { TestLog, waitUntil } from '@strandline/test-kit';
+import pg from 'pg';
 import {
   DeferError,
   PermanentError,
@@ -11,7 +12,7 @@ import {
   type OutboxEvent,
 } from 'strandline';
 import { runPipeline, type RunResult, type TestEventOptions } from 'strandline/testing';
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { gate, type Handle, type InboxDatabase } from './inbox-database.js';
 
 export type Run = (sql: string) => Promise<unknown>;
@@ -212,6 +213,34 @@ export function sharingSuite(client: () => SharingClient): void {
       expect(log.has('as long as its lock_timeout')).toBe(true);
     },
   );
+
+  test("does not make the application a deadlock's victim if an effect repeats a locked update", async ({
+    skip,
+  }) => {
+    if (!db.isPostgres) skip('MySQL chooses the victim at once.');
+    await db.run(`INSERT INTO counters VALUES ('a1', 0), ('a2', 0)`);
+    const add = (row: string): string => `UPDATE counters SET n = n + 1 WHERE k = '${row}'`;
+    const application = new pg.Client(db.url);
+    await application.connect();
+    onTestFinished(() => application.end());
+    await application.query(`BEGIN; ${add('a2')}`);
+    let outcome: Promise<unknown> | undefined;
+    await deliver(eventsOf('a', 2), async (run, { id }) => {
+      await run('SAVEPOINT own');
+      while (
+        await run(add(id)).then(
+          () => false,
+          () => true,
+        )
+      )
+        await run('ROLLBACK TO SAVEPOINT own');
+      outcome ??= application.query(`${add('a1')}; COMMIT`).then(
+        () => 'committed',
+        (error: unknown) => error,
+      );
+    });
+    expect([await outcome, await db.counter('a1'), await db.counter('a2')]).toEqual(['committed', 2, 2]);
+  });
 
   test('with groups, shares a transaction only among consecutive events of one key and group', async () => {
     const tenants = ['x', 'x', 'y', 'y', 'x', 'x'];

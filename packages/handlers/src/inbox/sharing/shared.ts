@@ -135,6 +135,8 @@ export class SharingInbox<Tx> {
     ctx: HandlerContext,
     call: SharedCall,
   ): readonly OutboxEvent[] {
+    const hasConflict = error instanceof CaughtLimit ? error.isConflict : isConflict(error);
+    if (hasConflict) this.#conflict(ctx);
     if (isAbandoned) return [];
     if (deferralOf(error) !== null && isInboxWait(error)) {
       const waiting = events.filter((event) => this.#inbox.isInAbandoned(event));
@@ -144,9 +146,7 @@ export class SharingInbox<Tx> {
       call.putBack(events);
       return [];
     }
-    const hasConflict = error instanceof CaughtLimit ? error.isConflict : isConflict(error);
-    if (hasConflict) this.#conflict(ctx);
-    else this.pace.failed(events.length);
+    if (!hasConflict) this.pace.failed(events.length);
     if (error instanceof InboxEndedError) {
       this.#doubt(isEndedByCurrent ? begun.slice(-1) : begun, error, ctx);
       if (!isEndedByCurrent) throw error;

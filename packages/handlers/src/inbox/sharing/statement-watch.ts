@@ -13,7 +13,7 @@ import { unwatched } from '../common/use-watch.js';
  * cannot be told from that.
  */
 export class StatementWatch {
-  /** A ping has failed, as it does right behind a statement that has failed. */
+  /** A late ping has failed, as it does right behind a statement that has failed. */
   hasMetError = false;
   readonly #limit: StatementLimit;
   readonly #timer: NodeJS.Timeout;
@@ -22,12 +22,18 @@ export class StatementWatch {
   #mayHaveMetLimit = false;
   #ping: Promise<void> | null = null;
 
-  constructor(limit: StatementLimit, tx: unknown, abort: AbortWatch) {
+  /**
+   * @param onGoingOn is called if the effect goes on after it has evidently met the limit. It may be repeating its statement, and
+   * the application's transaction would then become the victim of the deadlock.
+   */
+  constructor(limit: StatementLimit, tx: unknown, abort: AbortWatch, onGoingOn: () => void) {
     this.#limit = limit;
+    let ticksSinceMet = 0;
     this.#timer = setInterval(() => {
       // The connection may be another transaction's by now.
       if (abort.isAborted) this.stop();
-      else this.#ping ??= this.#send(tx);
+      else if (!this.hasMetError) this.#ping ??= this.#send(tx);
+      else if ((ticksSinceMet += 1) > 1) onGoingOn();
     }, limit.milliseconds / 3);
   }
 
@@ -45,13 +51,13 @@ export class StatementWatch {
 
   async #send(tx: unknown): Promise<void> {
     const sentAt = performance.now();
-    try {
-      await unwatched(tx, this.#limit.ping);
-      this.#judge();
-      this.#since = sentAt;
-    } catch {
-      this.hasMetError = true;
-    }
+    const isAnswered = await unwatched(tx, this.#limit.ping).then(
+      () => true,
+      () => false,
+    );
+    this.#judge();
+    if (isAnswered) this.#since = sentAt;
+    this.hasMetError ||= !isAnswered && this.#mayHaveMetLimit;
     this.#ping = null;
   }
 

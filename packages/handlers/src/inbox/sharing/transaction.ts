@@ -39,6 +39,7 @@ export class SharedTransaction<Tx> {
   readonly #effect: SingleEffect<Tx>;
   readonly #call: SharedCall;
   readonly #pace: Pace;
+  #startedAt = 0;
 
   constructor(effect: SingleEffect<Tx>, call: SharedCall, pace: Pace) {
     this.#effect = effect;
@@ -56,8 +57,10 @@ export class SharedTransaction<Tx> {
       );
     }
     open.abort.throwIfAborted();
-    const startedAt = performance.now();
-    const timer = setTimeout(this.#abandon, longest, longest);
+    const startedAt = (this.#startedAt = performance.now());
+    const timer = setTimeout(() => {
+      this.#abandon(new Error(`A shared transaction may take ${String(longest)} ms.`));
+    }, longest);
     try {
       for (const event of events) {
         if (this.begun.length > 0 && performance.now() - startedAt > lastStart) {
@@ -81,7 +84,11 @@ export class SharedTransaction<Tx> {
   ): Promise<void> {
     this.begun.push(event);
     this.current = event;
-    const watch = limit && new StatementWatch(limit, tx, abort);
+    const watch =
+      limit &&
+      new StatementWatch(limit, tx, abort, () => {
+        this.#abandon(new CaughtLimit(true));
+      });
     try {
       await this.#call.run(event, async (own, ctx) => {
         await this.#effect(tx, own, ctx);
@@ -102,12 +109,12 @@ export class SharedTransaction<Tx> {
   }
 
   /** Aborting the call rolls the transaction back. */
-  readonly #abandon = (longest: number): void => {
-    if (this.current === null) return;
+  #abandon(reason: Error): void {
+    if (this.current === null || this.isAbandoned) return;
     this.isAbandoned = true;
-    this.#pace.ran(this.begun.length, longest);
-    this.#call.abandon(this.current, new Error(`A shared transaction may take ${String(longest)} ms.`));
-  };
+    this.#pace.ran(this.begun.length, performance.now() - this.#startedAt);
+    this.#call.abandon(this.current, reason);
+  }
 }
 
 function warnOfHook(error: unknown, { log }: HandlerContext): void {
