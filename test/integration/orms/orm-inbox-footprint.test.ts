@@ -80,7 +80,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
     return pipeline;
   }
 
-  const listenersOf = (pool: EventEmitter): string =>
+  const listenersOf = (pool: Pick<EventEmitter, 'eventNames' | 'listenerCount'>): string =>
     pool
       .eventNames()
       .map((name) => `${String(name)} ${String(pool.listenerCount(name))}`)
@@ -134,7 +134,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
       ['transaction', 'request', 'requestBatch'].map((name) => Reflect.get(client, '_engine')[name]);
     const before = methods();
     const adapter: InboxAdapter<Tx> = {
-      transaction: async (work) => client['$transaction']?.(work, { timeout: 600_000, maxWait: 600_000 }),
+      transaction: async (work) =>
+        await client['$transaction']?.(work, { timeout: 600_000, maxWait: 600_000 }),
       runSql: app.run,
     };
     for (const given of [app.client, adapter]) {

@@ -16,7 +16,7 @@ import { InboxEndedError, rolledBackError } from '../common/errors.js';
 import type { OrmAddress } from './address.js';
 import type { Confirmations } from './confirmations.js';
 import type { OrmDialect, OrmSession } from './dialect.js';
-import { recognize } from './libraries/recognize.js';
+import { recognize, recognizeAll } from './libraries/recognize.js';
 import type { OrmTransaction, OrmTransactions } from './transactions.js';
 import type { Sql } from '../common/sql.js';
 import type { InboxTable, Pruning } from '../common/table.js';
@@ -108,7 +108,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
 
   async share(longest: number): Promise<Shared> {
     const { session, tx } = this.#current;
-    const known = recognize(tx);
+    const known = recognizeAll(tx).find(({ orm }) => orm.share !== undefined);
     return { limit: await session.limit?.(longest), endEffect: known?.orm.share?.(known.tx) };
   }
 

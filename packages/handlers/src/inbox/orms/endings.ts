@@ -57,9 +57,9 @@ export function watchEnding(
           if (ending === null) return null;
           if (runSql !== undefined) current = sqlVia((_, text) => runSql(text));
           const wait = listener(ending);
-          const restore = (): void => void (current = sql);
-          if (wait === null) restore();
-          return wait && wait.then(restore);
+          if (wait !== null) return wait.then(() => void (current = sql));
+          current = sql;
+          return null;
         }),
       );
     }

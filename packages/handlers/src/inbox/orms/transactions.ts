@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { postgresLiteral } from '@strandline/sql';
 import type { Library } from './libraries/orm.js';
-import { recognizeAll } from './libraries/recognize.js';
+import { recognizeAll, type Recognized } from './libraries/recognize.js';
 import { ignore } from '../common/database.js';
 import { unwrapped } from '../common/driver-errors.js';
 import { configError } from '../common/errors.js';
@@ -38,7 +38,8 @@ export class OrmTransactions<Tx> {
   #open = 0;
   /** The most transactions that were open together. */
   peak = 0;
-  #observeStart: (() => (begun?: unknown) => number | undefined) | undefined;
+  /** After `observeStarts`: the latest transaction, which leads to the client that will begin the next one. */
+  #latest: Recognized | undefined;
 
   constructor(library: Library<Tx>) {
     this.#library = library;
@@ -52,13 +53,7 @@ export class OrmTransactions<Tx> {
 
   /** From now on, a transaction knows its `expiresAt` if the library of this one has a timeout. */
   observeStarts(earlier: unknown): void {
-    const found = recognizeAll(earlier).find(({ orm, tx }) => orm.observeStart && orm.siteOf?.(tx));
-    if (found === undefined) return;
-    this.#observeStart = () => {
-      const expiryOf = found.orm.observeStart?.(found.tx);
-      return (begun) =>
-        [...recognizeAll(begun).map(({ tx }) => tx), undefined].map((tx) => expiryOf?.(tx)).find(Boolean);
-    };
+    this.#latest = timedIn(earlier);
   }
 
   /** Rejects with the driver's error. */
@@ -66,7 +61,7 @@ export class OrmTransactions<Tx> {
     const request = { since: performance.now() };
     this.#beginning.add(request);
     let hasEnded = false;
-    const stopObserving = this.#observeStart?.();
+    const stopObserving = this.#latest?.orm.observeStart?.(this.#latest.tx);
     return new Promise((resolve, reject) => {
       const work = (tx: Tx): Promise<void> =>
         new Promise((commit, rollBack) => {
@@ -79,11 +74,13 @@ export class OrmTransactions<Tx> {
             else rollBack(ROLL_BACK);
             await (how === 'commit' ? ended : ended.catch(ignore));
           };
+          const timed = this.#latest && timedIn(tx);
+          this.#latest = timed ?? this.#latest;
           resolve({
             tx,
             sql: this.#sqlOn(tx),
             sqlVia: (runSql) => this.#sqlOn(tx, { runSql: (own, sql) => runSql(own as never, sql) }),
-            expiresAt: stopObserving?.(tx),
+            expiresAt: stopObserving?.(timed?.tx),
             scope: new AsyncResource('StrandlineInbox'),
             end,
             ended,
@@ -146,6 +143,12 @@ export class OrmTransactions<Tx> {
       }
     };
   }
+}
+
+function timedIn(given: unknown): Recognized | undefined {
+  return recognizeAll(given).find(
+    ({ orm, tx }) => orm.observeStart !== undefined && orm.siteOf?.(tx) !== null,
+  );
 }
 
 function inlined(text: string, values: readonly string[]): string {

@@ -7,6 +7,7 @@ import type { Orm } from './orm.js';
 interface EntityManager {
   getTransactionContext(): unknown;
   getUnitOfWork(): Record<'getPersistStack' | 'getRemoveStack' | 'getIdentityMap', () => Iterable<unknown>>;
+  isInTransaction(): boolean;
   flush(): Promise<void>;
   clear(): void;
 }
@@ -38,6 +39,8 @@ export const MIKRO: Orm<EntityManager> = {
   },
   // It writes at a flush. The next effect's native update would miss a new row, and its `findOne` would return a stale entity.
   share: (em) => async () => {
+    // An adapter's object may have a manager that is not the transaction's.
+    if (!em.isInTransaction()) return;
     await em.flush();
     em.clear();
   },
