@@ -20,7 +20,7 @@ import {
 } from '@strandline/servers';
 import path from 'node:path';
 import type { TestProject } from 'vitest/node';
-import { ormPackages } from './orm-packages.js';
+import { ormPackages, ormReleases } from './orm-packages.js';
 
 /** Whether the run's filter by name keeps a test of this name. */
 type Keeps = (name: string) => boolean;
@@ -58,6 +58,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/^relay-nats/, () => [prepareNats()]],
   [/console|browser/, () => [chromium()]],
   [/^(orm|outbox)-/, () => [ormPackages.install()]],
+  [/^orm-releases/, () => Object.values(ormReleases).map((packages) => packages.install())],
   [/alerts/, () => [promtool()]],
 ];
 

@@ -48,7 +48,7 @@ export {
 } from './mysql-outbox.js';
 export { MysqlTestOutbox } from './mysql-test-outbox.js';
 export { NpmPackages, type NpmPackagesOptions } from './npm-packages.js';
-export { ormPackages } from './orm-packages.js';
+export { ormPackages, ormReleases } from './orm-packages.js';
 export { offsetsWith } from './offsets-with.js';
 export { rowsInTurn, rowsOf, type OutboxRow } from './outbox-row.js';
 export type { OutboxSession } from './outbox-session.js';

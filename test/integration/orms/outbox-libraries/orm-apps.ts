@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Executor } from '@strandline/outbox';
-import { ormPackages, type DatabaseKind } from '@strandline/test-kit';
+import { ormPackages, type DatabaseKind, type NpmPackages } from '@strandline/test-kit';
 import {
   batchInbox,
   inbox,
@@ -71,6 +71,10 @@ export interface AppOptions {
   readonly useTextProtocol?: boolean;
   /** The name of the guide's example that is its handler. Default: the ORM's. */
   readonly example?: string;
+  /** The installed libraries. Default: `ormPackages`. */
+  readonly packages?: NpmPackages;
+  /** Rewrites `db.ts` for a release that is set up differently. */
+  readonly edit?: ((source: string) => string) | undefined;
 }
 
 /** The code of the guides' block that begins with `// <name>.ts`, or of the one with the pool's listeners. */
@@ -89,17 +93,23 @@ export function snippet(name: string | null): string {
 /** A project beside the installed ORMs: `db.ts`, and the guide's example as `handle.ts`. */
 export class AppFolder implements Disposable {
   static async create(orm: Orm, url: string, given: AppOptions = {}): Promise<AppFolder> {
-    const { connections, isDeaf, options = '', driver = '' } = given;
-    await ormPackages.install();
-    const parent = path.join(await ormPackages.directory(), 'apps');
+    const { connections, isDeaf, options = '', driver = '', packages = ormPackages } = given;
+    await packages.install();
+    const parent = path.join(await packages.directory(), 'apps');
     mkdirSync(parent, { recursive: true });
     const folder = new AppFolder(mkdtempSync(path.join(parent, `${orm}-`)));
     const listeners = isDeaf === true ? '' : snippet(null);
     folder.write('package.json', '{ "type": "module" }');
-    folder.write(
-      'db.ts',
-      ORM_SOURCES[orm]({ ...given, url, kind: kindOf(url), connections, listeners, options, driver }),
-    );
+    const source = ORM_SOURCES[orm]({
+      ...given,
+      url,
+      kind: kindOf(url),
+      connections,
+      listeners,
+      options,
+      driver,
+    });
+    folder.write('db.ts', given.edit?.(source) ?? source);
     folder.write('handle.ts', snippet(given.example ?? orm));
     return folder;
   }
