@@ -16,7 +16,8 @@ test('the short path does not grow beyond 7,100 words', () => {
 });
 
 test('only the upgrade page speaks of earlier releases', () => {
-  const earlier = /(?<![\d.])0\.[1-3]\.0(?!\.?\d)|\b(?:earlier|older) releases?\b/i;
+  // The lookbehind for `typeorm` spares that library's 0.3.0 in the table of ORMs.
+  const earlier = /(?<![\d.]|`typeorm` *\| )0\.[1-3]\.0(?!\.?\d)|\b(?:earlier|older) releases?\b/i;
   const pages = allPages().filter(({ file, text }) => file.startsWith('docs/') && earlier.test(text));
   expect(pages.map(({ file }) => file)).toEqual(['docs/reference/upgrading.md']);
 });
