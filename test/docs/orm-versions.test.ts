@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { ORMS } from '../../packages/handlers/src/inbox/orms/libraries/recognize.js';
 import { readPage, root } from './pages.js';
 
 /** Installed beside the ORMs, and not listed: drivers, and packages that share the version of a listed one. */
@@ -31,4 +32,14 @@ test.each([
   ['newest', 'Newest tested'],
 ])('limits.md lists the %s releases of the ORMs that the long suite installs', (set, heading) => {
   expect(listedUnder(heading).toSorted()).toEqual(installedIn(set).toSorted());
+});
+
+test("the inbox's warnings name those releases", () => {
+  const installed = [installedIn('oldest'), installedIn('newest')];
+  const untested = ORMS.filter((orm) => !UNLISTED.test(orm.package)).flatMap((orm) =>
+    orm.tested
+      .map((version) => `${orm.package}@${version}`)
+      .filter((name, end) => !installed[end]?.includes(name)),
+  );
+  expect(untested).toEqual([]);
 });

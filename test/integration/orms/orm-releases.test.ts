@@ -127,9 +127,10 @@ describe.each(CASES)('%s: an inbox on %s', (kind, _name, { end, orm, edit }) => 
   test('an effect that sends COMMIT never settles with half of its rows', async () => {
     const handle = twoSteps((tx) => app.run(tx, 'COMMIT'));
     const first = await failureOf(handle(event, context()));
-    // Postgres refuses that commit. MySQL cannot, so every later attempt fails.
-    const error = db.isPostgres ? first : await failureOf(handle(event, retry));
-    expect([error, await rows()]).toMatchObject([{ code: 'INBOX_ENDED' }, db.isPostgres ? [] : [1]]);
+    // Postgres refuses that commit, and beneath MikroORM 7 the inbox sees it coming. Otherwise every later attempt fails.
+    const isRefused = db.isPostgres || (orm === 'mikro' && end === 'newest');
+    const error = isRefused ? first : await failureOf(handle(event, retry));
+    expect([error, await rows()]).toMatchObject([{ code: 'INBOX_ENDED' }, isRefused ? [] : [1]]);
   });
 
   test('an effect that swallows a deadlock commits nothing', async () => {
@@ -204,9 +205,9 @@ describe.each(CASES)('%s: an inbox on %s', (kind, _name, { end, orm, edit }) => 
       );
     expect(await warningsAfter((tx) => app.pay(tx, 'k', 1))).toEqual([]);
     expect(await warningsAfter((tx) => app.run(tx, 'SELECT 1'))).toEqual([]);
-    // The inbox cannot look into a transaction of Postgres.js.
+    // The inbox cannot look into a transaction of Postgres.js or Prisma 8.
     expect(await warningsAfter(() => app.runAlone('SELECT 1'))).toEqual(
-      orm === 'adapter' ? [] : [expect.stringContaining('sent nothing')],
+      orm === 'adapter' || orm === 'prisma8' ? [] : [expect.stringContaining('sent nothing')],
     );
   });
 

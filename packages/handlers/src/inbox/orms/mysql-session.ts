@@ -20,8 +20,8 @@ import type { Sql } from '../common/sql.js';
 const READ_ONLY_TRANSACTION = 1792;
 const WRONG_VALUE = 1231;
 
-/** Naming the server reads its status variables, which is slow. So the name is kept in a variable of the connection. Without a length, early releases of Prisma take it for a BLOB. */
-const IDENTIFY = `SELECT CAST(@strandline_server AS CHAR(1000)) AS server, CONNECTION_ID() AS id, @@autocommit AS autocommit,
+/** Naming the server reads its status variables, which is slow. So the name is kept in a variable of the connection. */
+const IDENTIFY = `SELECT CAST(@strandline_server AS CHAR) AS server, CONNECTION_ID() AS id, @@autocommit AS autocommit,
   CAST(UTC_TIMESTAMP(6) AS CHAR) AS began`;
 
 /** The highest connection id that a server had given out by some time. MySQL does not tell when a connection was opened. */

@@ -10,7 +10,7 @@ import { BY_NAME, BY_QUERY, endingOf, type Ending, type Site } from './site.js';
 /** An adapter's connection of mysql2/promise. That of the driver mariadb has the same methods. */
 export const MYSQL2: Orm = {
   package: 'mysql2',
-  tested: ['3.24.6', '3.24.6'],
+  tested: ['3.24.6', '3.27.0'],
   privateMembers: {
     'lib/connection.js': "Its class shows which connection an adapter's closure has.",
     stream: "The connection's socket shows whether an effect has sent anything.",

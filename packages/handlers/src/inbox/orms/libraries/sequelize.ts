@@ -20,7 +20,7 @@ type Sequelize = Parameters<typeof sequelizeExecutor>[0] & {
 
 export const SEQUELIZE: Orm<Transaction> = {
   package: 'sequelize',
-  tested: ['6.5.0', '6.37.8'],
+  tested: ['6.5.1', '6.37.8'],
   privateMembers: { connection: "The transaction's socket shows whether an effect has sent anything." },
   open: (client) =>
     offers(client, 'transaction', 'getQueryInterface') ? open(client as object as Sequelize) : null,
