@@ -163,6 +163,7 @@ export {
 } from './support/errors.js';
 export { digestOf, HandledEvents, type EventName } from './support/handled-events.js';
 export { outboxServerOf } from './support/outbox-server.js';
+export { markAsBacklog } from './support/backlog-stream.js';
 export { overlay } from './support/overlay.js';
 export { withOwnEvents } from './support/own-events.js';
 export { pages, summariesOf } from './support/pages.js';

@@ -11,6 +11,7 @@ import {
 } from '@strandline/core';
 import { DEFAULT_MAX_BYTES } from '../config/batch.js';
 import type { PipelineConfig } from '../config/config.js';
+import { isBacklog } from '../support/backlog-stream.js';
 import { canonicalKey } from '../support/short-key.js';
 import type { PipelineLabels } from '../telemetry/channels.js';
 import { Counters } from '../telemetry/counters.js';
@@ -126,7 +127,7 @@ export class SessionContext {
         storedConcurrency === null
           ? undefined
           : { concurrency: storedConcurrency, shared: shared && { permits: shared.releases, waiter } },
-      ...batchLimits(config, sharing),
+      ...batchLimits(config, sharing, stream),
       groups: config.groups,
       retry: config.retry,
       abbreviate: canonicalKey,
@@ -155,6 +156,7 @@ export class SessionContext {
 function batchLimits(
   { batch, groups, handlerTimeout, threads }: PipelineConfig,
   sharing: Sharing | null,
+  stream: SourceStream,
 ): Pick<ExecutorOptions, 'batch' | 'batchNow' | 'acrossKeys'> {
   if (sharing === null)
     return {
@@ -163,7 +165,7 @@ function batchLimits(
     };
   return {
     batch: MAX_SHARED,
-    batchNow: () => sharing.size(handlerTimeout),
+    batchNow: isBacklog(stream) ? () => MAX_SHARED : () => sharing.size(handlerTimeout),
     // A batch of one key ends where its group changes, so that no transaction has two tenants.
     acrossKeys: groups === undefined ? { maxBytes: DEFAULT_MAX_BYTES } : undefined,
   };

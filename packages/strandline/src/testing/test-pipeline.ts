@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { inspect } from 'node:util';
 import { databaseOf } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
@@ -10,6 +11,7 @@ import {
   type PipelineOptions,
 } from '@strandline/pipeline';
 import { memoryOffsets } from '@strandline/stores/local';
+import { Backlog } from './backlog.js';
 import { SILENT_LOG } from './context.js';
 import { withoutStore } from './store-options.js';
 import { throwawaySource } from './test-database.js';
@@ -17,6 +19,11 @@ import { throwawaySource } from './test-database.js';
 export interface TestPipelineOptions {
   /** The URL of the test database. Default: that of the pipeline's source. The handler's own clients are not redirected. */
   readonly url?: string | undefined;
+  /**
+   * Handles nothing until `settled()`, which then delivers all committed events at once, as after an outage. An inbox with
+   * `shareTransactions` runs them in shared transactions. Events that the handler writes form the next backlog. Default false.
+   */
+  readonly backlog?: boolean | undefined;
 }
 
 /** A copy of a pipeline that runs against a test database. */
@@ -39,11 +46,11 @@ const ATTEMPTS = 3;
  * Starts a copy of the pipeline that handles the events committed from now on. The copy has a throwaway name and slot, keeps its
  * offset in memory, has no SQL store and never prunes. The given pipeline is not started.
  *
- * Throws `PIPELINE_IDENTITY` if the real pipeline has run in that database.
+ * Throws `PIPELINE_IDENTITY` if the real pipeline has run in that database, and `PIPELINE_CONFIG` for invalid arguments.
  */
 export async function testPipeline(
   pipeline: Pipeline,
-  { url }: TestPipelineOptions = {},
+  { url, backlog: isBacklog = false }: TestPipelineOptions = {},
 ): Promise<TestPipeline> {
   const options = internalsOf(pipeline)?.options;
   const database = databaseOf(options?.source);
@@ -53,13 +60,20 @@ export async function testPipeline(
       'testPipeline takes one result of definePipeline({ … }), whose source is postgres() or mysql().',
       'If the config exports a list, pass one of its pipelines. For another source, use runPipeline.',
     );
+  if (typeof isBacklog !== 'boolean')
+    throw new PipelineError(
+      'PIPELINE_CONFIG',
+      `The option backlog of testPipeline must be a boolean (got ${inspect(isBacklog)}).`,
+      'Pass backlog: true, or leave the option out.',
+    );
   const name = `test-${randomBytes(8).toString('hex')}`;
   const throwaway = await throwawaySource(options, database, name, url);
+  const backlog = isBacklog ? new Backlog(throwaway.source) : null;
   const copy = definePipeline({
     log: SILENT_LOG,
     ...(withoutStore(options) as PipelineOptions),
     name,
-    source: throwaway.source,
+    source: (backlog ?? throwaway).source,
     offsets: memoryOffsets(),
     breaker: false,
     onFailure: 'halt',
@@ -92,29 +106,52 @@ export async function testPipeline(
     await stop().catch(() => undefined);
     throw error;
   });
-  return { settled: () => untilSettled(copy, errors), stop, [Symbol.asyncDispose]: stop };
+  const settled = (): Promise<void> => untilSettled(copy, errors, backlog);
+  // A second call in the middle of a backlog would release only some of the events that the handler is writing.
+  return { settled: backlog === null ? settled : oneAtATime(settled), stop, [Symbol.asyncDispose]: stop };
+}
+
+function oneAtATime(run: () => Promise<void>): () => Promise<void> {
+  let latest = Promise.resolve();
+  return () => {
+    // The caller gets a promise of its own, so that the next call does not hide a rejection that nobody awaits.
+    latest = latest.then(run, run);
+    return latest.then();
+  };
 }
 
 /** A handler can write further events, so this ends only after a round in which none was handled. */
-async function untilSettled(copy: Pipeline, errors: ReadonlyMap<string, unknown>): Promise<void> {
+async function untilSettled(
+  copy: Pipeline,
+  errors: ReadonlyMap<string, unknown>,
+  backlog: Backlog | null,
+): Promise<void> {
   const request = { pipeline: copy.name, signal: new AbortController().signal, log: SILENT_LOG };
   for (let before = -1; before !== copy.status().settled;) {
     before = copy.status().settled;
+    // A stopped copy has no log to inspect. With a blocked key, a backlog would be handled after this call has rejected.
+    await refuseIfStuck(copy, errors);
     const log = await copy.source.inspect(request);
+    backlog?.release(log.head);
     for (;;) {
-      const { state, halted, watermark } = copy.status();
-      if (state === 'failed') await copy.finished;
-      if (state === 'stopped')
-        throw new PipelineError(
-          'PIPELINE_STATE',
-          'The test pipeline was stopped.',
-          'Await settled() before stop().',
-        );
-      if (halted > 0) throw await errorOfHaltedKey(copy, errors);
+      await refuseIfStuck(copy, errors);
+      const { watermark } = copy.status();
       if (watermark !== null && log.compare(watermark, log.head) >= 0) break;
       await pause(POLL_INTERVAL);
     }
   }
+}
+
+async function refuseIfStuck(copy: Pipeline, errors: ReadonlyMap<string, unknown>): Promise<void> {
+  const { state, halted } = copy.status();
+  if (state === 'failed') await copy.finished;
+  if (state === 'stopped')
+    throw new PipelineError(
+      'PIPELINE_STATE',
+      'The test pipeline was stopped.',
+      'Await settled() before stop().',
+    );
+  if (halted > 0) throw await errorOfHaltedKey(copy, errors);
 }
 
 async function errorOfHaltedKey(copy: Pipeline, errors: ReadonlyMap<string, unknown>): Promise<unknown> {
