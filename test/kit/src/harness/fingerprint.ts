@@ -7,7 +7,8 @@ import { TIMES_FILE } from './times.js';
 /** The settings that choose servers. The journal has the seed, and the other exceptions cannot make a passed file fail. */
 const SERVERS = /^STRANDLINE_TEST_(?!(SEED|RUNS|REQUIRE)$)/;
 /** The sizes that CONTRIBUTING.md lists. */
-const SIZES = /^(PARKING_KILLS|TAKE_OVERS|REPLAYED|COLUMN_ROWS|MIGRATIONS|COMBINATIONS|JUDGE_RUNS)$/;
+const SIZES =
+  /^(PARKING_KILLS|TAKE_OVERS|REPLAYED|COLUMN_ROWS|MIGRATIONS|COMBINATIONS|JUDGE_RUNS|WORKLOADS)$/;
 
 /**
  * A hash of what the results of tests depend on: the content of every file that git does not ignore, committed or not,

@@ -1,0 +1,71 @@
+import { ormPackages, sourceKinds, testSeed } from '@strandline/test-kit';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { readPage } from '../../docs/pages.js';
+import { clientsOn, hasHooks, type ClientName } from './differential/clients.js';
+import { Stage, type Outcome } from './differential/stage.js';
+import { generate, plannedFailures, PROFILES, type ProfileName } from './differential/workloads.js';
+
+/** Seeds of each kind of workload; `WORKLOADS=20` is the long run. */
+const WORKLOADS = Number(process.env['WORKLOADS'] ?? 1);
+const GUIDE = 'docs/guides/shared-transactions.md';
+
+interface AllowedDifference {
+  /** Of the guide's section that lists it. */
+  readonly heading: string;
+  readonly field: keyof Outcome;
+  allows(alone: Outcome, shared: Outcome, client: ClientName, profile: ProfileName): boolean;
+}
+
+const ALLOWED: readonly AllowedDifference[] = [
+  {
+    // The effects of a transaction that is rolled back run again.
+    heading: 'Failures',
+    field: 'runs',
+    allows: (alone, shared) => Object.entries(alone.runs).every(([id, n]) => (shared.runs[id] ?? 0) >= n),
+  },
+];
+
+test.each(ALLOWED)(
+  'the guide has the section $heading, which lists a difference in $field',
+  ({ heading }) => {
+    const headings = readPage(GUIDE).tokens.flatMap((token) => (token.type === 'heading' ? token.text : []));
+    expect(headings).toContain(heading);
+  },
+);
+
+describe.each(sourceKinds.flatMap((kind) => clientsOn(kind).map((client) => [kind, client] as const)))(
+  '%s: sharing through %s changes no result',
+  (kind, client) => {
+    let stages: readonly [alone: Stage, shared: Stage];
+
+    beforeAll(async () => {
+      await ormPackages.install();
+      stages = [await Stage.create(kind, client, false), await Stage.create(kind, client, true)];
+      return async () => {
+        for (const stage of stages) await stage[Symbol.asyncDispose]();
+      };
+    }, 900_000);
+
+    const cases = (Object.keys(PROFILES) as ProfileName[])
+      // MySQL has no lock timeout of ours, so the wait for a held row raises no error to catch.
+      .filter((profile) => kind === 'postgres' || !profile.startsWith('a held row in'))
+      .flatMap((profile) => Array.from({ length: WORKLOADS }, (_, n) => [profile, n] as const));
+
+    test.each(cases)('of %s, workload %i', async (profile, n) => {
+      const workload = generate(profile, testSeed + n);
+      const [alone, shared] = await Promise.all([stages[0].run(workload), stages[1].run(workload)]);
+      expect(
+        { failed: alone.outcome.failed, surprises: alone.surprises, hasShared: alone.hasShared },
+        `without sharing, the workload runs as planned ${JSON.stringify(alone.errors)}`,
+      ).toEqual({ failed: plannedFailures(workload), surprises: [], hasShared: false });
+      if (profile === 'hooks that throw') expect(alone.outcome.hooks.length > 0).toBe(hasHooks(client));
+      expect(shared.hasShared, 'events have shared a transaction').toBe(true);
+
+      const excused = ALLOWED.filter((one) => one.allows(alone.outcome, shared.outcome, client, profile));
+      const compared = { ...shared.outcome };
+      for (const { field } of excused) Object.assign(compared, { [field]: alone.outcome[field] });
+      const { surprises, errors } = shared;
+      expect(compared, JSON.stringify({ surprises, errors })).toEqual(alone.outcome);
+    });
+  },
+);
