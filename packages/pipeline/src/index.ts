@@ -176,3 +176,5 @@ export {
 export { recordSetup, type RecordedSetup } from '@strandline/recovery';
 export { isGuarded } from '@strandline/delivery';
 export { isRefusedLogin } from './operations/start-refusal.js';
+// For testPipeline. They are not public.
+export { markAsBacklog, overlay } from '@strandline/delivery';

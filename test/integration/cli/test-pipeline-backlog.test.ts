@@ -36,7 +36,7 @@ describe.each(databaseKinds)('testPipeline with a backlog on %s', (kind) => {
     given: TestPipelineOptions = { backlog: true },
   ): Promise<TestPipeline> {
     const source = (db.isPostgres ? postgres : mysql)({ url: db.url, outbox: OUTBOX });
-    const all = { name: 'orders', source, offsets: memoryOffsets(), ...options };
+    const all: object = { name: 'orders', source, offsets: memoryOffsets(), ...options };
     const running = await testPipeline(definePipeline(all as PipelineOptions), given);
     onTestFinished(() => running.stop());
     return running;

@@ -1,5 +1,5 @@
 import type { OutboxEvent, Position, ReadOptions, Source, SourceBatch, SourceStream } from '@strandline/core';
-import { markAsBacklog, overlay } from '@strandline/delivery';
+import { markAsBacklog, overlay } from '@strandline/pipeline';
 
 /**
  * Holds back a source's events, and passes them on as one batch. The pipeline admits a whole batch before it calls a handler, so
