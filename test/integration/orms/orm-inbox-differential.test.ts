@@ -23,6 +23,16 @@ const ALLOWED: readonly AllowedDifference[] = [
     field: 'runs',
     allows: (alone, shared) => Object.entries(alone.runs).every(([id, n]) => (shared.runs[id] ?? 0) >= n),
   },
+  {
+    // MikroORM calls the subscribers of the whole transaction in one loop, which ends at the first that throws.
+    heading: 'Hooks',
+    field: 'hooks',
+    allows: (alone, { hooks }, client, profile) =>
+      client === 'mikro' &&
+      profile === 'hooks that throw' &&
+      new Set(hooks).size === hooks.length &&
+      hooks.every((name) => alone.hooks.includes(name)),
+  },
 ];
 
 test.each(ALLOWED)(

@@ -62,11 +62,12 @@ dataSource.subscribers.push({
   },
 });
 export const onCommit = (tx, hook) => (tx.queryRunner.data.hooks ??= []).push(hook);`,
-  // Middleware belongs to the client, and learns of each statement whether it has committed.
+  // Middleware belongs to the client, and learns of each statement whether it has committed. The outcome is `unknown` for the whole
+  // transaction once a statement has failed outside Prisma's own nested transactions, so under sharing for the other events too.
   prisma8: `
 const hooks = [];
 function activityFinalized(activity, { outcome }) {
-  if (outcome === 'committed') hooks[/AS hook_(\\d+)/.exec(activity.plan?.ast.parts?.[0] ?? '')?.[1]]?.();
+  if (outcome !== 'rolled-back') hooks[/AS hook_(\\d+)/.exec(activity.plan?.ast.parts?.[0] ?? '')?.[1]]?.();
 }
 export const onCommit = (tx, hook) => run(tx, 'SELECT 1 AS hook_' + (hooks.push(hook) - 1));`,
   // The guide's recipe, under a name of its own because two run at once. The library calls hooks from a timer, where an error
