@@ -1,7 +1,7 @@
 import { ormPackages, sourceKinds, testSeed } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { readPage } from '../../docs/pages.js';
-import { clientsOn, hasHooks, type ClientName } from './differential/clients.js';
+import { clientsOn, hasHooks } from './differential/clients.js';
 import { Stage, type Outcome } from './differential/stage.js';
 import { generate, plannedFailures, PROFILES, type ProfileName } from './differential/workloads.js';
 
@@ -13,7 +13,7 @@ interface AllowedDifference {
   /** Of the guide's section that lists it. */
   readonly heading: string;
   readonly field: keyof Outcome;
-  allows(alone: Outcome, shared: Outcome, client: ClientName, profile: ProfileName): boolean;
+  allows(alone: Outcome, shared: Outcome): boolean;
 }
 
 const ALLOWED: readonly AllowedDifference[] = [
@@ -22,16 +22,6 @@ const ALLOWED: readonly AllowedDifference[] = [
     heading: 'Failures',
     field: 'runs',
     allows: (alone, shared) => Object.entries(alone.runs).every(([id, n]) => (shared.runs[id] ?? 0) >= n),
-  },
-  {
-    // MikroORM calls the subscribers of the whole transaction in one loop, which ends at the first that throws.
-    heading: 'Hooks',
-    field: 'hooks',
-    allows: (alone, { hooks }, client, profile) =>
-      client === 'mikro' &&
-      profile === 'hooks that throw' &&
-      new Set(hooks).size === hooks.length &&
-      hooks.every((name) => alone.hooks.includes(name)),
   },
 ];
 
@@ -71,7 +61,7 @@ describe.each(sourceKinds.flatMap((kind) => clientsOn(kind).map((client) => [kin
       if (profile === 'hooks that throw') expect(alone.outcome.hooks.length > 0).toBe(hasHooks(client));
       expect(shared.hasShared, 'events have shared a transaction').toBe(true);
 
-      const excused = ALLOWED.filter((one) => one.allows(alone.outcome, shared.outcome, client, profile));
+      const excused = ALLOWED.filter((one) => one.allows(alone.outcome, shared.outcome));
       const compared = { ...shared.outcome };
       for (const { field } of excused) Object.assign(compared, { [field]: alone.outcome[field] });
       const { surprises, errors } = shared;

@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 
 export type Method = (...args: unknown[]) => unknown;
-/** Returns the promise for which the call must wait, or null. It may also return a function, which receives the call's result. */
+/** Returns the promise for which the call must wait, or null. It may also return a function, which receives the call's result. It may change `args`. */
 type CallListener = (
-  args: readonly unknown[],
+  args: unknown[],
   receiver: unknown,
 ) => Promise<void> | ((result: unknown) => void) | null;
 

@@ -1,5 +1,6 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import type { AbortWatch } from './abort-watch.js';
+import type { Method } from './before-call.js';
 import type { Listen } from './listeners.js';
 import type { StoredRecord } from './origins.js';
 import type { InboxTable, Pruning } from './table.js';
@@ -96,7 +97,7 @@ export interface InboxConnection<Tx> {
 
 export interface Shared {
   readonly limit?: StatementLimit | undefined;
-  readonly endEffect?: EffectEnd | undefined;
+  readonly around?: AroundEffect | undefined;
 }
 
 /** A statement that lasts this long can fail because its transaction is shared, in a way that lets the transaction go on. */
@@ -107,10 +108,10 @@ export interface StatementLimit {
 }
 
 /**
- * Completes the work that an effect of a shared transaction has left to the commit, so that the next one sees it.
- * @param onHookError receives the error of a hook that this effect has added for after the commit
+ * Runs one effect of a shared transaction, and completes what it has left to the commit, so that the next one sees that.
+ * @param confine wraps a hook that this effect adds for after the commit, so that its error spares the hooks of other events
  */
-export type EffectEnd = (onHookError: (error: unknown) => void) => unknown;
+export type AroundEffect = (effect: () => Promise<void>, confine: (hook: Method) => Method) => Promise<void>;
 
 export interface Abandonment {
   /** Resolves when the transaction is rolled back, or its connection is closed. Never rejects. */

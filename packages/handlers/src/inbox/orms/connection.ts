@@ -109,7 +109,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   async share(longest: number): Promise<Shared> {
     const { session, tx } = this.#current;
     const known = recognizeAll(tx).find(({ orm }) => orm.share !== undefined);
-    return { limit: await session.limit?.(longest), endEffect: known?.orm.share?.(known.tx) };
+    return { limit: await session.limit?.(longest), around: known?.orm.share?.(known.tx) };
   }
 
   get hasEnded(): boolean {

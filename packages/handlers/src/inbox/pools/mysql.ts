@@ -147,10 +147,11 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
   /** Without a mark, an effect that commits would leave the records of events that have not run. */
   share(): Promise<Shared | null> {
     this.#savepoint.isShared = true;
-    const endEffect = (): void => {
+    const around = async (effect: () => Promise<void>): Promise<void> => {
+      await effect();
       if (this.#savepoint.refusal !== null) throw this.#savepoint.refusal;
     };
-    return Promise.resolve(this.#mayMark ? { endEffect } : null);
+    return Promise.resolve(this.#mayMark ? { around } : null);
   }
 
   async unrecord(records: Records): Promise<void> {

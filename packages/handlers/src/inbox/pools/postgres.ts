@@ -134,8 +134,11 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     this.#isShared = true;
     return {
       limit: await limitShared(sqlOn(this.tx), longest),
-      // Waits for the status that follows the effect's last statement.
-      endEffect: () => isBusy(this.tx) && this.tx.query('SELECT'),
+      around: async (effect) => {
+        await effect();
+        // Waits for the status that follows the effect's last statement.
+        if (isBusy(this.tx)) await this.tx.query('SELECT');
+      },
     };
   }
 

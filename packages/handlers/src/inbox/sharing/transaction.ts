@@ -1,16 +1,8 @@
-import {
-  pasteable,
-  warning,
-  withoutCredentials,
-  withoutEventText,
-  type HandlerContext,
-  type OutboxEvent,
-  type SharedCall,
-} from '@strandline/core';
-import { messageOf } from '@strandline/sql';
+import { pasteable, type HandlerContext, type OutboxEvent, type SharedCall } from '@strandline/core';
 import type { OpenTransaction, Shared } from '../common/database.js';
 import { InboxEndedError, MISSING_GRANTS } from '../common/errors.js';
 import { isRefusedCommit } from '../common/postgres-guard.js';
+import { confining } from './hooks.js';
 import { timeLimits, type Pace } from './pace.js';
 import { StatementWatch } from './statement-watch.js';
 
@@ -80,7 +72,7 @@ export class SharedTransaction<Tx> {
     tx: Tx,
     event: OutboxEvent,
     { abort, connection }: OpenTransaction,
-    { limit, endEffect }: Shared,
+    { limit, around }: Shared,
   ): Promise<void> {
     this.begun.push(event);
     this.current = event;
@@ -90,12 +82,12 @@ export class SharedTransaction<Tx> {
         this.#abandon(new CaughtLimit(true));
       });
     try {
-      await this.#call.run(event, async (own, ctx) => {
-        await this.#effect(tx, own, ctx);
-        abort.throwIfAborted();
-        await endEffect?.((error) => {
-          warnOfHook(withoutEventText(error, [event]), ctx);
-        });
+      await this.#call.run(event, (own, ctx) => {
+        const effect = async (): Promise<void> => {
+          await this.#effect(tx, own, ctx);
+          abort.throwIfAborted();
+        };
+        return around === undefined ? effect() : around(effect, confining(event, ctx));
       });
       if (connection.hasEnded === true) throw new InboxEndedError();
       if (watch !== undefined && (await watch.mayHaveMetLimit())) throw new CaughtLimit(watch.hasMetError);
@@ -115,17 +107,4 @@ export class SharedTransaction<Tx> {
     this.#pace.ran(this.begun.length, performance.now() - this.#startedAt);
     this.#call.abandon(this.current, reason);
   }
-}
-
-function warnOfHook(error: unknown, { log }: HandlerContext): void {
-  log.warn(
-    {
-      reason: withoutCredentials(messageOf(error)),
-      ...warning(
-        'INBOX_COMMIT',
-        'Correct the hook. It does not run again, so do its work for this event by hand.',
-      ),
-    },
-    "A hook that the effect has added for after the commit has failed. The event's later hooks are skipped.",
-  );
 }

@@ -1,4 +1,5 @@
-import { fieldsOf, offers } from '../../common/members.js';
+import { beforeCall, type Method } from '../../common/before-call.js';
+import { fieldsOf, offers, type Fields } from '../../common/members.js';
 import { UNKNOWN } from '../../common/use-watch.js';
 import { KNEX } from './knex.js';
 import { KYSELY } from './kysely.js';
@@ -7,6 +8,7 @@ import type { Orm } from './orm.js';
 interface EntityManager {
   getTransactionContext(): unknown;
   getUnitOfWork(): Record<'getPersistStack' | 'getRemoveStack' | 'getIdentityMap', () => Iterable<unknown>>;
+  getEventManager(): { getSubscribers?(): Iterable<unknown> };
   isInTransaction(): boolean;
   flush(): Promise<void>;
   clear(): void;
@@ -37,11 +39,39 @@ export const MIKRO: Orm<EntityManager> = {
     const hasSent = orm?.watchUse?.(tx) ?? UNKNOWN;
     return () => hasSent() || hasEntities();
   },
-  // It writes at a flush. The next effect's native update would miss a new row, and its `findOne` would return a stale entity.
-  share: (em) => async () => {
-    // An adapter's object may have a manager that is not the transaction's.
-    if (!em.isInTransaction()) return;
-    await em.flush();
-    em.clear();
+  share(em) {
+    const events = em.getEventManager();
+    // It ignores a subscriber that it has already.
+    const views = new Map<unknown, unknown>([...(events.getSubscribers?.() ?? [])].map((own) => [own, own]));
+    return async (effect, confine) => {
+      // It skips all subscribers behind one that throws.
+      const restore = beforeCall(events, 'registerSubscriber', (args) => {
+        if (!views.has(args[0])) views.set(args[0], confined(fieldsOf(args[0]), confine));
+        args[0] = views.get(args[0]);
+        return null;
+      });
+      await effect().finally(restore);
+      // An adapter's object may have a manager that is not the transaction's.
+      if (!em.isInTransaction()) return;
+      // The next effect's native update would miss a new row, and its `findOne` would return a stale entity.
+      await em.flush();
+      em.clear();
+    };
   },
 };
+
+function confined(subscriber: Fields, confine: (hook: Method) => Method): Fields {
+  if (!offers(subscriber, 'afterTransactionCommit')) return subscriber;
+  // The target is empty, because a proxy must return the members of a frozen one unchanged.
+  return new Proxy<Fields>(
+    {},
+    {
+      has: (_, name) => name in subscriber,
+      get(_, name): unknown {
+        if (typeof subscriber[name] !== 'function') return subscriber[name];
+        const method = (subscriber[name] as Method).bind(subscriber);
+        return name === 'afterTransactionCommit' ? confine(method) : method;
+      },
+    },
+  );
+}

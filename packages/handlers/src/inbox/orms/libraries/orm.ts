@@ -1,6 +1,6 @@
 import type { Hazard } from '@strandline/core';
 import type { InboxAdapter } from '../../common/adapter.js';
-import type { EffectEnd } from '../../common/database.js';
+import type { AroundEffect } from '../../common/database.js';
 import type { Listen } from '../../common/listeners.js';
 import type { Fields } from '../../common/members.js';
 import type { UseWatch } from '../../common/use-watch.js';
@@ -32,8 +32,8 @@ export interface Orm<Tx = Fields> {
    */
   observeStart?(earlier: Tx): (begun?: Tx) => number | undefined;
   watchUse?(tx: Tx): UseWatch;
-  /** Prepares a shared transaction. The returned function follows each effect, and keeps its leftovers from the next one. */
-  share?(tx: Tx): EffectEnd;
+  /** For a library in whose transaction one effect can disturb the next. */
+  share?(tx: Tx): AroundEffect;
   /** Whether the callback of an adapter must last as long as an effect whose connection was ended. */
   readonly keepsCallback?: true;
   /** What endangers the effects of this transaction or client. */

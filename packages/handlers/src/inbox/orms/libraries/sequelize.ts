@@ -1,16 +1,14 @@
 import { sequelizeExecutor } from '@strandline/outbox';
-import { ignore, type EffectEnd } from '../../common/database.js';
+import { beforeCall, type Method } from '../../common/before-call.js';
+import { ignore } from '../../common/database.js';
 import { offers } from '../../common/members.js';
 import { watchSocket } from '../../common/use-watch.js';
 import { ANY_DIALECT, type Begin, type Library, type Orm } from './orm.js';
 import { BY_NAME } from './site.js';
 
-type Hook = (this: Transaction, tx: Transaction) => unknown;
-
 interface Transaction {
   readonly connection?: unknown;
   rollback(): Promise<unknown>;
-  afterCommit(hook: Hook): void;
 }
 
 type Sequelize = Parameters<typeof sequelizeExecutor>[0] & {
@@ -27,7 +25,14 @@ export const SEQUELIZE: Orm<Transaction> = {
   isTransaction: (tx) => offers(tx, 'commit', 'afterCommit'),
   siteOf: (owner) => ({ owner, methods: BY_NAME }),
   watchUse: ({ connection }) => watchSocket(connection),
-  share: separateHooks,
+  // It skips all hooks behind one that throws.
+  share: (tx) => async (effect, confine) => {
+    const restore = beforeCall(tx, 'afterCommit', (args) => {
+      if (typeof args[0] === 'function') args[0] = confine(args[0] as Method);
+      return null;
+    });
+    await effect().finally(restore);
+  },
 };
 
 function open(client: Sequelize): Library<object | null> {
@@ -66,31 +71,4 @@ function begin(client: Sequelize, work: (tx: object) => Promise<void>): Promise<
     };
     return work(tx);
   });
-}
-
-/** Sequelize skips all hooks behind one that throws. This confines that to the hooks of one effect. */
-function separateHooks(tx: Transaction): EffectEnd {
-  const register = tx.afterCommit.bind(tx);
-  /** The effect that is running. One that has ended has `onHookError`. */
-  let effect: { onHookError?: (error: unknown) => void; hasFailed?: true } = {};
-  tx.afterCommit = (hook) => {
-    const own = effect;
-    const confined = async (): Promise<void> => {
-      if (own.hasFailed) return;
-      // A hook can add another.
-      effect = own;
-      try {
-        await hook.call(tx, tx);
-      } catch (error) {
-        own.hasFailed = true;
-        if (own.onHookError === undefined) throw error;
-        own.onHookError(error);
-      }
-    };
-    register(typeof hook === 'function' ? confined : hook);
-  };
-  return (onHookError) => {
-    effect.onHookError = onHookError;
-    effect = {};
-  };
 }
