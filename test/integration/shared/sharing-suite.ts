@@ -83,7 +83,9 @@ export function sharingSuite(client: () => SharingClient): void {
     const events = eventsOf('abc', 50);
     const storage = new AsyncLocalStorage<string>();
     const [contexts, found] = [new Set<unknown>(), new Set<unknown>()];
+    let calls = 0;
     const { handled } = await deliver(events, async (run, event, ctx) => {
+      calls += 1;
       found.add(storage.getStore());
       storage.enterWith(event.id);
       await write(run, event);
@@ -92,7 +94,9 @@ export function sharingSuite(client: () => SharingClient): void {
       expect([ctx.attempt, 'fail' in ctx, storage.getStore()]).toEqual([1, false, event.id]);
     });
     storage.disable();
-    expect([handled.length, contexts.size, ...found]).toEqual([150, 300, undefined]);
+    expect([handled.length, contexts.size, ...found]).toEqual([150, 2 * calls, undefined]);
+    // An ORM's first statement can take 250 ms on a busy machine.
+    expect(calls > 150).toBe(log.has('as long as its lock_timeout'));
     expect(await transactions()).toBeGreaterThan(1);
     expect(await transactions()).toBeLessThan(30);
     // As after a crash that lost the offset.

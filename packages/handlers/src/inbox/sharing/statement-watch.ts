@@ -31,19 +31,15 @@ export class StatementWatch {
     let ticksSinceMet = 0;
     this.#timer = setInterval(() => {
       // The connection may be another transaction's by now.
-      if (abort.isAborted) this.stop();
+      if (abort.isAborted) clearInterval(this.#timer);
       else if (!this.hasMetError) this.#ping ??= this.#send(tx);
       else if ((ticksSinceMet += 1) > 1) onGoingOn();
     }, limit.milliseconds / 3);
   }
 
-  stop(): void {
-    clearInterval(this.#timer);
-  }
-
-  /** To be called when the effect has ended. */
+  /** To be called when the effect has ended. Waits for the last ping. */
   async mayHaveMetLimit(): Promise<boolean> {
-    this.stop();
+    clearInterval(this.#timer);
     if (this.#ping !== null) await this.#ping;
     this.#judge();
     return this.#mayHaveMetLimit;

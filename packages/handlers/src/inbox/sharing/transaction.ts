@@ -92,7 +92,8 @@ export class SharedTransaction<Tx> {
       if (connection.hasEnded === true) throw new InboxEndedError();
       if (watch !== undefined && (await watch.mayHaveMetLimit())) throw new CaughtLimit(watch.hasMetError);
     } catch (error) {
-      watch?.stop();
+      // pg warns if the rollback has to queue behind a ping.
+      await watch?.mayHaveMetLimit();
       this.isEndedByCurrent = connection.hasEnded === true || isRefusedCommit(error);
       throw error;
     }
