@@ -1,3 +1,4 @@
+import { within } from '@strandline/core/timing';
 import type { AbortWatch } from '../common/abort-watch.js';
 import type { StatementLimit } from '../common/database.js';
 import { unwatched } from '../common/use-watch.js';
@@ -16,6 +17,7 @@ export class StatementWatch {
   /** A late ping has failed, as it does right behind a statement that has failed. */
   hasMetError = false;
   readonly #limit: StatementLimit;
+  readonly #abort: AbortWatch;
   readonly #timer: NodeJS.Timeout;
   /** Every statement that began before this time has been judged. */
   #since = performance.now();
@@ -28,6 +30,7 @@ export class StatementWatch {
    */
   constructor(limit: StatementLimit, tx: unknown, abort: AbortWatch, onGoingOn: () => void) {
     this.#limit = limit;
+    this.#abort = abort;
     let ticksSinceMet = 0;
     this.#timer = setInterval(() => {
       // The connection may be another transaction's by now.
@@ -40,7 +43,8 @@ export class StatementWatch {
   /** To be called when the effect has ended. Waits for the last ping. */
   async mayHaveMetLimit(): Promise<boolean> {
     clearInterval(this.#timer);
-    if (this.#ping !== null) await this.#ping;
+    // On a connection that has gone silent, only the abort comes.
+    while (this.#ping !== null && !this.#abort.isAborted) await within(this.#limit.milliseconds, this.#ping);
     this.#judge();
     return this.#mayHaveMetLimit;
   }
