@@ -96,7 +96,7 @@ export class SessionContext {
   readonly labels: PipelineLabels;
   /** The contexts of calls that wait for the SQL store, before or after their handler. `handlerTimeout` does not run for them. */
   readonly untimed = new WeakSet<object>();
-  /** The contexts of calls that a drain has aborted early. Their failure says nothing about their events. */
+  /** The contexts of calls that a drain has aborted early, or a loss of ownership. Their failure says nothing about their events. */
   readonly cutShort = new WeakSet<object>();
   /** Admission waits for capacity, so no batch can grow until a call ends. */
   isLogPaused = false;

@@ -187,8 +187,13 @@ export class Shutdown {
   }
 
   #abort(reason: unknown): void {
+    const { inFlight } = this.#components.dispatcher;
     this.#stopTaking();
-    this.#components.dispatcher.inFlight.abort(reason);
+    // After a restart of the SQL store, this process may still park the event, or skip it, for an error that is not the event's.
+    if (reason instanceof OwnershipLostError)
+      for (const { context } of inFlight.calls())
+        if (!context.signal.aborted) this.#context.cutShort.add(context);
+    inFlight.abort(reason);
     this.#components.deadLetters?.crashes.abort();
   }
 

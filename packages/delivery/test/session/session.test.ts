@@ -615,6 +615,24 @@ describe('ownership', () => {
     expect(setup.stream.reads).toBe(reads);
   });
 
+  it('that is lost spends no attempt of a call that fails at the abort', async () => {
+    const setup = new Setup(
+      (_, { signal }) =>
+        new Promise((_resolve, reject) => {
+          signal.addEventListener('abort', () => {
+            reject(signal.reason as Error);
+          });
+        }),
+      { retry: { attempts: 1 } },
+    );
+    setup.stream.give(events('a'));
+    await until('it was started', () => setup.seen.length === 1);
+    setup.stream.lose(new OwnershipLostError('The lock is gone.'));
+    await setup.finished;
+    expect(setup.ended).toBeInstanceOf(OwnershipLostError);
+    expect(setup.session.counters).toMatchObject({ exhausted: 0, retries: 0 });
+  });
+
   it('that was lost before the session started starts no handler', async () => {
     const setup = new Setup(
       () => undefined,
