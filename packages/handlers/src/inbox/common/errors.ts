@@ -174,7 +174,7 @@ export function rolledBackError(cause?: unknown): InboxError {
   return new InboxError(
     'INBOX_ROLLED_BACK',
     'The server rolled back the inbox transaction, but the effect caught the error and continued.',
-    'Nothing was committed, and the event will be retried. Rethrow SQL errors, or use a savepoint around statements that may fail.',
+    'Nothing was committed, and the event will be retried. Rethrow SQL errors, or use a savepoint around statements that may fail. On MySQL, a deadlock ends the transaction despite a savepoint.',
     { cause },
   );
 }
