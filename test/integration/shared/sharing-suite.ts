@@ -98,7 +98,8 @@ export function sharingSuite(client: () => SharingClient): void {
     // An ORM's first statement can take 250 ms on a busy machine.
     expect(calls > 150).toBe(log.has('as long as its lock_timeout'));
     expect(await transactions()).toBeGreaterThan(1);
-    expect(await transactions()).toBeLessThan(30);
+    // The inbox chooses their size by the speed of the machine.
+    expect(await transactions()).toBeLessThan(events.length / 2);
     // As after a crash that lost the offset.
     expect((await deliver(eventsOf('abc', 51), plain)).handled).toHaveLength(153);
     expect(await appliedIn(db)).toBe(inOrder(eventsOf('abc', 51)));
