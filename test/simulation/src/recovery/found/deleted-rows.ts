@@ -137,7 +137,7 @@ export const deletedRows: readonly Found[] = [
   {
     name: 'a row was deleted after a repair had read it',
     scenario: scenario(
-      5009105,
+      5009107,
       {
         log: 'slot',
         onGap: 'repair',
