@@ -26,7 +26,7 @@ export class SharedTransaction<Tx> {
   firstLeft: OutboxEvent | null = null;
   /** The effect of `current` is known to have ended the transaction, so no other has run outside it. */
   isEndedByCurrent = false;
-  /** The transaction took too long, and its events have been put back. */
+  /** The transaction was given up while an effect was running, and its events have been put back. */
   isAbandoned = false;
   readonly #effect: SingleEffect<Tx>;
   readonly #call: SharedCall;

@@ -41,10 +41,10 @@ export const MIKRO: Orm<EntityManager> = {
   },
   share(em) {
     const events = em.getEventManager();
-    // It ignores a subscriber that it has already.
+    // MikroORM ignores a subscriber that it has already, so each subscriber must keep one view.
     const views = new Map<unknown, unknown>([...(events.getSubscribers?.() ?? [])].map((own) => [own, own]));
     return async (effect, confine) => {
-      // It skips all subscribers behind one that throws.
+      // MikroORM skips all subscribers behind one that throws.
       const restore = beforeCall(events, 'registerSubscriber', (args) => {
         if (!views.has(args[0])) views.set(args[0], confined(fieldsOf(args[0]), confine));
         args[0] = views.get(args[0]);

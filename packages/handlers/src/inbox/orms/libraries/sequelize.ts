@@ -25,7 +25,7 @@ export const SEQUELIZE: Orm<Transaction> = {
   isTransaction: (tx) => offers(tx, 'commit', 'afterCommit'),
   siteOf: (owner) => ({ owner, methods: BY_NAME }),
   watchUse: ({ connection }) => watchSocket(connection),
-  // It skips all hooks behind one that throws.
+  // Sequelize skips all hooks behind one that throws.
   share: (tx) => async (effect, confine) => {
     const restore = beforeCall(tx, 'afterCommit', (args) => {
       if (typeof args[0] === 'function') args[0] = confine(args[0] as Method);
