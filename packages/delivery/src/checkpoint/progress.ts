@@ -160,7 +160,8 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
   throw new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +
-      'it is another database, was emptied, or was restored from an old backup. Dead letters may be missing.',
+      'a schema tool may have dropped its tables (docs/guides/schema-tools.md), or it is another database, was emptied, or was restored from an old backup. ' +
+      "Dead letters may be missing, and with them the parked events of their keys, the history and an inbox's records.",
     lostStoreRemedy(config, saved),
   );
 }

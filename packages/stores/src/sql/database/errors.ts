@@ -85,3 +85,7 @@ export function notPrimary(name: string, problem: string, cause?: unknown): Lett
     cause === undefined ? {} : { cause },
   );
 }
+
+/** Follows the statement that a table is missing. The store does not know whether the pipeline has an offset. */
+export const PERHAPS_DROPPED =
+  "If the pipeline has run, a schema tool may have dropped the store's tables (docs/guides/schema-tools.md), and with them its dead letters, parked events and history.";

@@ -1,6 +1,6 @@
 import { advise, strandline } from '@strandline/core';
 import { isRefusedLogin, mayPass, TIME_LIMIT_REMEDY, type SqlErrorKind } from '@strandline/sql';
-import { blocked, LettersError, notPrimary, setUpOr, unavailable } from './errors.js';
+import { blocked, LettersError, notPrimary, PERHAPS_DROPPED, setUpOr, unavailable } from './errors.js';
 
 /** Whether the store waits for the database. A time limit or an unknown error is no reason to reject a dead letter either. */
 export function isUnavailable(kind: SqlErrorKind): boolean {
@@ -44,7 +44,7 @@ export function explain(
     case 'table-missing':
       return new LettersError(
         'LETTERS_SCHEMA',
-        `The dead-letter table at ${name} does not exist (${reason}).`,
+        `The dead-letter table at ${name} does not exist (${reason}). ${PERHAPS_DROPPED}`,
         setUpOr(
           store,
           `The pipeline creates it at start if its user has DDL rights. To create it manually, run:\n${script(ddl)}`,

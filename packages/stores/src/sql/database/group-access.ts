@@ -10,7 +10,7 @@ import {
 } from '@strandline/core';
 import { tryCreating } from './attempts.js';
 import type { Result, SqlSession, Value } from './dialect.js';
-import { LettersError, problemOf, setUpOr } from './errors.js';
+import { LettersError, PERHAPS_DROPPED, problemOf, setUpOr } from './errors.js';
 import { migrate, pendingMigrations } from './migrate.js';
 import { tableName, type Namespace, type TableGroup } from './table-group.js';
 import type { Transactions } from './transactions.js';
@@ -98,9 +98,10 @@ export class GroupAccess {
     const cause = error instanceof LettersError && error.code === 'LETTERS_SCHEMA' ? error.cause : null;
     if (!(cause instanceof Error)) throw error;
     const tables = this.group.tables.map(({ name }) => this.table(name)).join(', ');
+    const isMissing = ['table-missing', 'database-missing'].includes(this.namespace.dialect.errorKind(cause));
     throw new LettersError(
       'LETTERS_SCHEMA',
-      `Cannot use the ${this.group.name} tables at ${this.namespace.name} (${cause.message}).`,
+      `Cannot use the ${this.group.name} tables at ${this.namespace.name} (${cause.message}).${isMissing ? ` ${PERHAPS_DROPPED}` : ''}`,
       setUpOr(
         this.namespace,
         advise`If they are missing, run the SQL that ${strandline('migrate')} prints. Otherwise grant select, insert, update and delete on ${tables}.`,

@@ -63,7 +63,7 @@ export async function migrate(
       'LETTERS_SCHEMA',
       `Cannot create or upgrade the ${group.name} tables at ${namespace.name} (${cause.message}).`,
       // Only their owner can alter existing tables, and no grant changes that.
-      advise`No dead letters were lost. ${from === null ? setUpOr(namespace, byHand) : byHand}`,
+      from === null ? setUpOr(namespace, byHand) : advise`No dead letters were lost. ${byHand}`,
       { cause },
     );
   }
@@ -111,7 +111,7 @@ async function refuseLostTables(
   if (lost.length === 0) return;
   throw new LettersError(
     'LETTERS_SCHEMA',
-    `The ${group.name} tables at ${namespace.name} have been in use, but this user cannot find ${lost.join(' or ')}.`,
+    `The ${group.name} tables at ${namespace.name} have been in use, but this user cannot find ${lost.join(' or ')}. A schema tool may have dropped what is missing, and with it the parked events (docs/guides/schema-tools.md).`,
     `Move or restore what is missing, or grant access to it. To continue without the parked events, empty the other of ${namespace.prefix}dead_letters and ${namespace.prefix}parked_keys, and run this SQL:\n${sql}`,
   );
 }
