@@ -2,14 +2,16 @@ import { pasteable, strandline } from '@strandline/core';
 /* What `init` does for the application in whose folder it runs. */
 import path from 'node:path';
 import {
+  isStandardOutbox,
   optional,
   statement,
   type Choice,
   type ConnectionTarget,
   type Database,
+  type OutboxAccess,
   type Step,
 } from '@strandline/source-kit/setup';
-import { backquoteTable, quoteName, quoteTable } from '@strandline/sql';
+import { quoteName } from '@strandline/sql';
 import { isFile } from '../config/find-config.js';
 import { loginOf, relationTo } from './connection-url.js';
 import { valueIn } from './env-text.js';
@@ -23,6 +25,28 @@ export function urlInDotenv(): string | null {
 }
 
 /**
+ * The user in the application's DATABASE_URL for this database; null if it is unknown. An exported URL of the administrator says
+ * nothing about the application, but one in `.env` does.
+ */
+function applicationUser(connection: ConnectionTarget, role: string): string | null {
+  const userOf = (url: string): string | null =>
+    relationTo(connection, url) === 'same' && loginOf(url).user !== role ? loginOf(url).user : null;
+  const exported = userOf(process.env['DATABASE_URL'] ?? '');
+  return exported === null || exported === connection.user ? userOf(urlInDotenv() ?? '') : exported;
+}
+
+/** What the application needs on the standard outbox. To be called before the table is created. */
+export function outboxAccess(
+  database: Database,
+  connection: ConnectionTarget,
+  choice: Choice,
+): Promise<OutboxAccess> {
+  return isStandardOutbox(choice)
+    ? database.outboxAccess(choice, applicationUser(connection, choice.role))
+    : Promise.resolve({ steps: [], notes: [] });
+}
+
+/**
  * The handler is still to be written, and most likely gets an inbox on the application's client. If that logs in as neither the
  * administrator nor the role, these steps spare a second visit of the administrator.
  *
@@ -31,27 +55,18 @@ export function urlInDotenv(): string | null {
 export async function inboxSteps(
   database: Database,
   connection: ConnectionTarget,
-  { role, create, table }: Choice,
+  { role }: Choice,
   schema: string,
 ): Promise<Step[]> {
-  const user = [process.env['DATABASE_URL'] ?? '', urlInDotenv() ?? '']
-    .filter((url) => relationTo(connection, url) === 'same')
-    .map((url) => loginOf(url).user)
-    .find((name) => name !== role && name !== connection.user);
-  const account = user === undefined ? null : await database.accountOf(user);
+  const user = applicationUser(connection, role);
+  const account = user === null || user === connection.user ? null : await database.accountOf(user);
   if (account === null) return [];
   const { inboxStatements } = await import('@strandline/handlers/inbox');
   // A pool of the role finds this table on its search path.
   const users = connection.protocol === 'postgres' ? `${account}, ${quoteName(role)}` : account;
   const why = `Lets an inbox on the application's client, which logs in as ${String(user)}, record events.`;
   const inbox = inboxStatements(connection.protocol, { schema, name: 'strandline_inbox' }, users);
-  const outbox = (connection.protocol === 'postgres' ? quoteTable : backquoteTable)(table);
-  return [
-    ...(create
-      ? [statement(`grant insert on ${outbox} to ${account};`, 'Lets the application write events.')]
-      : []),
-    ...inbox.map((text) => statement(`${text};`, why)),
-  ].map(optional);
+  return inbox.map((text) => optional(statement(`${text};`, why)));
 }
 
 /** Next.js bundles the server's dependencies, and cannot follow those that Strandline loads on demand. */

@@ -29,6 +29,11 @@ export interface Configured extends PipelineInternals, PipelineFacts {
 /** The table and the columns of the preset `strandline`. */
 const PRESET = 'strandline_outbox id,key,type,payload,headers';
 
+/** Whether a set-up creates the pipeline's outbox if it is missing. */
+export function hasPreset({ settings: { tables, columns, hasSeveral } }: PipelineFacts): boolean {
+  return !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
+}
+
 /** Null for a pipeline without an outbox table, and for one of an older release. */
 export function configuredOf(pipeline: Pipeline): Configured | null {
   const internals = internalsOf(pipeline);
@@ -67,7 +72,7 @@ export function factsOf(pipeline: Pipeline): PipelineFacts | null {
 export function choiceOf(configured: PipelineFacts, survey: Survey, role: string, isScript = false): Choice {
   const { settings, prune } = configured;
   const { tables, columns, hasSeveral, slot, publication } = settings;
-  const create = !isScript && !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
+  const create = !isScript && hasPreset(configured);
   const matches = tables.flatMap((text) => {
     const found = survey.matches.filter(tableMatcher(text, survey.schema));
     const { table } = new TablePattern(text, survey.schema);

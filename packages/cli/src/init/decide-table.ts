@@ -1,4 +1,5 @@
 import {
+  OUTBOX_TABLE,
   SetupError,
   tableMatcher,
   type Mapping,
@@ -25,7 +26,7 @@ export const OUTBOX_MAPPING: Mapping = Object.freeze({
 });
 
 function outboxTableIn(schema: string): TableName {
-  return { schema, name: 'strandline_outbox' };
+  return { schema, name: OUTBOX_TABLE };
 }
 
 /** An existing table, or the name of one to create. */

@@ -34,9 +34,11 @@ import {
   type ReportedStep,
 } from './report.js';
 import { expectedTopology } from './relay.js';
+import { applicationAdvice } from './schema-tools/advice.js';
 import { tableText } from './table-text.js';
 import { terminalAsker, type Asker } from './asker.js';
 import {
+  applicationText,
   checksText,
   filesText,
   firstStartText,
@@ -145,7 +147,8 @@ export async function init(
     };
   }
   await show(report);
-  await print(checksText(report, colors) + firstStartText(starts, colors) + nextText(report, colors));
+  await print(checksText(report, colors) + firstStartText(starts, colors));
+  await print(applicationText(report, colors) + nextText(report, colors));
   refuseFailures(report);
 }
 
@@ -242,6 +245,7 @@ function reportOf({
   existing,
   warnings,
   kept,
+  accessNotes,
 }: Planned): InitReport {
   const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
@@ -285,6 +289,7 @@ function reportOf({
     onGap: { action: onGap.action, explanation: onGap.explanation },
     config: { file: out.name, result: 'dry run', text },
     steps: steps.map(undone),
+    application: applicationAdvice({ survey, decision, store, steps, accessNotes }),
     envFile: null,
     variables: [],
     checks: null,

@@ -1,5 +1,6 @@
 import {
   obstacleStep,
+  withAccess,
   type Choice,
   type ConnectionTarget,
   type Database,
@@ -9,7 +10,7 @@ import {
   type TableFacts,
 } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
-import { inboxSteps } from './application.js';
+import { inboxSteps, outboxAccess } from './application.js';
 import type { Asker } from './asker.js';
 import { choiceOf, withoutRepeats, type PipelineFacts } from './configured.js';
 import { decide, pipelineNameOf, type Decision } from './decide.js';
@@ -29,6 +30,8 @@ export interface InitPlan {
   /** Signs that the kept config is another environment's. */
   readonly warnings: readonly string[];
   readonly steps: readonly Step[];
+  /** Sentences with the statements that the application may need on the outbox, and that are left to the user. */
+  readonly accessNotes: readonly string[];
 }
 
 /**
@@ -83,13 +86,15 @@ export async function planInit(
   const hasRole = !steps.some(({ text, by }) => by !== null && /^(-- )?create (the )?role /i.test(text));
   if (makesStore && hasRole && store.schema !== null && webhook === null && relay === null)
     steps.push(...(await inboxSteps(database, connection, choice, store.schema)));
+  const access = await outboxAccess(database, connection, choice);
   return {
     survey,
     decision,
     store,
     kept,
     warnings,
-    steps: choices.length > 1 ? withoutRepeats(steps) : steps,
+    accessNotes: access.notes,
+    steps: withAccess(choices.length > 1 ? withoutRepeats(steps) : steps, access),
   };
 }
 

@@ -7,6 +7,7 @@ import { isKeySure } from './guess/guess.js';
 import { keyLabel } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
 import type { Preview } from './preview.js';
+import type { SchemaAdvice } from './schema-tools/advice.js';
 import { tableText } from './table-text.js';
 import type { Written } from './write-files.js';
 
@@ -51,6 +52,8 @@ export interface InitReport {
   readonly onGap: Pick<GapChoice, 'action' | 'explanation'>;
   readonly config: { readonly file: string; readonly result: Written | 'dry run'; readonly text: string };
   readonly steps: readonly ReportedStep[];
+  /** What to add to the application's project and database, so that it can write to the outbox and its schema tool keeps our tables. */
+  readonly application: readonly SchemaAdvice[];
   readonly envFile: { readonly file: string; readonly result: Written } | null;
   /** The variables that the user still has to set, with placeholders for secrets. */
   readonly variables: readonly Variable[];

@@ -206,6 +206,17 @@ export function firstStartText(sentences: readonly string[], colors: Ansis): str
   return sentences.map((sentence) => `\n${colors.bold('First start')}  ${printable(sentence)}\n`).join('');
 }
 
+/** The code is not indented, so that it can be pasted into a Python file. */
+export function applicationText({ application }: InitReport, colors: Ansis): string {
+  return application
+    .map(({ tool, why, text }, at) => {
+      const title = tool === application[at - 1]?.tool ? '' : `\n${colors.bold(tool ?? 'Your application')}`;
+      const code = text === null ? '' : `\n${printableLines(text).join('\n')}\n`;
+      return `${title}\n  ${printable(why)}\n${code}`;
+    })
+    .join('');
+}
+
 export function nextText(report: InitReport, colors: Ansis): string {
   const commands = report.next.map((line) => `  ${printable(line)}\n`).join('');
   return `\n${stateText(report)}\n\n${colors.bold('Next')}\n${commands}`;

@@ -13,15 +13,18 @@ import {
   SetupError,
   statement,
   tablesOf,
+  withAccess,
   type Choice,
   type ConnectionTarget,
   type Database,
+  type OutboxAccess,
   type Script,
   type Step,
   type Survey,
 } from '@strandline/source-kit/setup';
 import { backquoteTable, quoteTable } from '@strandline/sql';
-import { choiceOf, configuredOf, withoutRepeats, type Configured } from '../init/configured.js';
+import { outboxAccess } from '../init/application.js';
+import { choiceOf, configuredOf, hasPreset, withoutRepeats, type Configured } from '../init/configured.js';
 import { parseTarget } from '../init/connection-url.js';
 import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { openDatabase } from '../init/open-database.js';
@@ -54,6 +57,7 @@ export class Setup {
   readonly #notes: string[];
   /** By text, because the plans of two pipelines can have the same manual step. */
   readonly #steps = new Map<string, SetupReport['steps'][number]>();
+  readonly #outboxes = new Set<string>();
   #isComplete = true;
 
   /**
@@ -111,11 +115,13 @@ export class Setup {
     const { admin, place } = this.#target;
     const wasReset = new Set<Configured>();
     for (const [one, choice] of this.#choices(false)) {
+      const access = await this.#access(choice);
       // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
-      await this.#grant(one, choice).catch((error: unknown) => {
+      await this.#grant(one, choice, access).catch((error: unknown) => {
         if (!(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
-        return this.#grant(one, choice);
+        return this.#grant(one, choice, access);
       });
+      this.#notes.push(...access.notes);
       const refusal = knowsLogin ? await checkLogin(one, admin, place) : null;
       if (refusal !== null && this.report.complete) throw refusedLogin(choice, refusal);
       const inboxes = await this.#inboxes(one);
@@ -136,7 +142,7 @@ export class Setup {
   async script(): Promise<Script> {
     const [anywhere, here]: [Step[], Step[]] = [[], []];
     for (const [one, choice] of this.#choices(true)) {
-      const script = await this.#target.server.script(choice);
+      const script = await this.#target.server.script({ ...choice, create: hasPreset(one) });
       const inboxes = (await this.#inboxes(one))?.filter(({ place }) => place === this.#target.place) ?? [];
       anywhere.push(...script.anywhere);
       here.push(...script.here, ...inboxSteps(inboxes));
@@ -202,13 +208,21 @@ export class Setup {
     return this.#pipelines.map((one) => [one, choiceOf(one, survey, roleOf(one.settings.user), isScript)]);
   }
 
-  async #grant({ settings, options }: Configured, choice: Choice): Promise<void> {
+  /** Only the first pipeline of an outbox gets steps and notes. */
+  async #access(choice: Choice): Promise<OutboxAccess> {
+    const table = tableText(choice.table);
+    if (this.#outboxes.has(table)) return { steps: [], notes: [] };
+    this.#outboxes.add(table);
+    return outboxAccess(this.#target.server, this.#target.admin, choice);
+  }
+
+  async #grant({ settings, options }: Configured, choice: Choice, access: OutboxAccess): Promise<void> {
     const { server, survey } = this.#target;
     const tables = new Set(tablesOf(choice).map(tableText));
     const obstacles = survey.tables.flatMap((table) =>
       tables.has(tableText(table)) ? (table.obstacle ?? []) : [],
     );
-    const steps = [...obstacles.map(obstacleStep), ...(await server.missing(choice))];
+    const steps = [...obstacles.map(obstacleStep), ...withAccess(await server.missing(choice), access)];
     if (steps.some(hasPassword) && settings.password === null)
       throw new SetupError(
         'SETUP_URL',

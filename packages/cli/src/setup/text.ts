@@ -1,4 +1,4 @@
-import type { Script, Step } from '@strandline/source-kit/setup';
+import { createsOutbox, type Script, type Step } from '@strandline/source-kit/setup';
 import type { Ansis } from 'ansis';
 import { stepsText } from '../init/text.js';
 import { printable } from '../output/text.js';
@@ -15,6 +15,11 @@ export function scriptText({ anywhere, here }: Script, notes: readonly string[])
     steps.map(({ text, why }, at) => `${why === steps[at - 1]?.why ? '' : comment(why)}${text}\n`).join('');
   return [
     comment('Part 1: the same in every environment. The role must exist, and be allowed to replicate.'),
+    anywhere.some(createsOutbox)
+      ? comment(
+          'Run it as the user of your migrations, which must be able to alter the outbox. If the application logs in as another, grant that one select and insert on it.',
+        )
+      : '',
     lines(anywhere),
     '\n',
     comment(

@@ -22,6 +22,7 @@ import {
   type ColumnFacts,
   type ConnectionTarget,
   type Database,
+  type OutboxAccess,
   type SampleRow,
   type Script,
   type Step,
@@ -36,8 +37,9 @@ import { readLogin } from '../catalog/server.js';
 import { queryRows } from '../connection/connection.js';
 import { findOtherPipeline } from '../continuity/whose-offset.js';
 import { accountAmong, readNeeds, readServer } from './needs.js';
+import { readOutboxAccess } from './outbox-access.js';
 import { readPlacement } from './placement.js';
-import { plan } from './plan.js';
+import { DEAD_LETTER_TABLES, plan } from './plan.js';
 import { script } from './script.js';
 import { withReadSession, withWriteSession } from './session.js';
 import { surveyServer } from './survey.js';
@@ -73,8 +75,9 @@ export class MysqlDatabase implements Database {
   storePlace(choice: Choice): Promise<StorePlace> {
     return withReadSession(this.#connection, async (session) => {
       const server = await readServer(session, this.#connection.target);
-      const { own, note } = await readPlacement(session, server, choice);
-      return { schema: own?.name ?? null, notes: note === undefined ? [] : [note] };
+      const { own, starts, note } = await readPlacement(session, server, choice);
+      const exposedTables = own === null ? [...DEAD_LETTER_TABLES, starts.name] : [];
+      return { schema: own?.name ?? null, exposedTables, notes: note === undefined ? [] : [note] };
     });
   }
 
@@ -97,6 +100,12 @@ export class MysqlDatabase implements Database {
       const needs = await readNeeds(session, server, choice);
       return plan(server, needs, choice, await readPlacement(session, server, choice));
     });
+  }
+
+  outboxAccess(choice: Choice, application: string | null): Promise<OutboxAccess> {
+    return withReadSession(this.#connection, async (session) =>
+      readOutboxAccess(session, await readServer(session, this.#connection.target), choice, application),
+    );
   }
 
   script(choice: Choice): Promise<Script> {

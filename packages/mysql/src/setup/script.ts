@@ -1,4 +1,4 @@
-import { tablesOf, type Choice, type Script } from '@strandline/source-kit/setup';
+import { outboxTableSteps, tablesOf, type Choice, type Script } from '@strandline/source-kit/setup';
 import { backquoteName, backquoteTable } from '@strandline/sql';
 import type { Needs, SetupServer } from './needs.js';
 import type { Placement } from './placement.js';
@@ -8,10 +8,10 @@ import { objectSteps } from './plan.js';
 export function script(server: SetupServer, needs: Needs, choice: Choice, placement: Placement): Script {
   const own = placement.own && { ...placement.own, exists: false };
   const local = tablesOf(choice).filter(({ schema }) => schema === server.database);
-  const steps = objectSteps(server, { ...needs, hasAccount: true, grants: null }, choice, {
-    ...placement,
-    own,
-  }).map((step) => ({
+  const steps = [
+    ...(choice.create ? outboxTableSteps(server.flavour, choice.table) : []),
+    ...objectSteps(server, { ...needs, hasAccount: true, grants: null }, choice, { ...placement, own }),
+  ].map((step) => ({
     ...step,
     text: local.reduce(
       (text, table) => text.replace(backquoteTable(table), () => backquoteName(table.name)),

@@ -14,6 +14,7 @@ import {
   type ColumnFacts,
   type ConnectionTarget,
   type Database,
+  type OutboxAccess,
   type SampleRow,
   type Script,
   type Step,
@@ -37,9 +38,10 @@ import { isBehindPooler } from '../connection/pooler.js';
 import { chooseSlot } from '../continuity/environment.js';
 import { formerSlotSteps, refuseTakenName } from './name-conflict.js';
 import { readNeeds } from './needs.js';
+import { readOutboxAccess } from './outbox-access.js';
 import { plan } from './plan.js';
 import { scramVerifier } from './scram.js';
-import { script } from './script.js';
+import { creationSteps, script } from './script.js';
 import { checkServer, readSetupServer } from './server.js';
 import { withReadSession, withWriteSession } from './session.js';
 import { surveyTables } from './survey.js';
@@ -114,11 +116,16 @@ export class PostgresDatabase implements Database {
     });
   }
 
+  outboxAccess(choice: Choice, application: string | null): Promise<OutboxAccess> {
+    return withReadSession(this.#connection, (client) => readOutboxAccess(client, choice, application));
+  }
+
   script(choice: Choice): Promise<Script> {
     return withReadSession(this.#connection, async (client) => {
       const server = await readSetupServer(client, this.#connection.target, choice.role);
       // No role has this name, so the policies count that apply to a new one.
-      return script(server, await readNeeds(client, { ...choice, role: '' }), choice);
+      const needs = await readNeeds(client, { ...choice, role: '' });
+      return script(server, needs, choice, await creationSteps(client, choice));
     });
   }
 

@@ -1,5 +1,7 @@
-import type { Choice, Script, Step } from '@strandline/source-kit/setup';
+import { outboxTableSteps, type Choice, type Script, type Step } from '@strandline/source-kit/setup';
 import { quoteName, quoteTable } from '@strandline/sql';
+import type pg from 'pg';
+import { selectRow } from '../catalog/query.js';
 import { publicationOf, type Needs } from './needs.js';
 import { plan } from './plan.js';
 import type { SetupServer } from './server.js';
@@ -8,10 +10,26 @@ const OWNER = { name: '', login: '', isSession: true, isGrantable: true, mayCrea
 const ROOM = { used: 0, max: Infinity };
 
 /**
- * `Database.script`: the plan for a database that has only its tables and the role. A migration runs in many databases, and again
+ * The statements for the standard outbox. If this database has the table without our index, as it does a partitioned one, the index is left
+ * out, because building it would block the application's writes.
+ */
+export async function creationSteps(sql: pg.Client, { create, table }: Choice): Promise<Step[]> {
+  if (!create) return [];
+  const { lacksIndex } = await selectRow<{ lacksIndex: boolean }>(
+    sql,
+    `select array_agg(c.relname::text) = array[$2::text] is true as "lacksIndex" from pg_class c join pg_namespace n on n.oid = c.relnamespace
+     where n.nspname = $1 and c.relname in ($2, $2 || '_created_at')`,
+    [table.schema, table.name],
+  );
+  const steps = outboxTableSteps('postgres', table);
+  return lacksIndex ? steps.slice(0, 1) : steps;
+}
+
+/**
+ * `Database.script`: the plan for a database that has only the application's tables and the role. A migration runs in many databases, and again
  * after a tool has dropped the application's schema, which leaves our schema and an empty publication. So each statement can be repeated.
  */
-export function script(server: SetupServer, needs: Needs, choice: Choice): Script {
+export function script(server: SetupServer, needs: Needs, choice: Choice, creation: readonly Step[]): Script {
   const steps = plan(
     { ...server, walLevel: 'logical', slots: ROOM, senders: ROOM, mayCreateInDatabase: true },
     {
@@ -35,7 +53,7 @@ export function script(server: SetupServer, needs: Needs, choice: Choice): Scrip
       // It is built concurrently, which a migration's transaction does not allow.
       unindexed: [],
     },
-    choice,
+    { ...choice, create: false },
   );
   const additions = needs.tables.map(
     (table) => `alter publication ${quoteName(publicationOf(choice))} add table ${quoteTable(table)};`,
@@ -51,7 +69,7 @@ export function script(server: SetupServer, needs: Needs, choice: Choice): Scrip
   };
   const isNamed = ({ text }: Step): boolean => text.startsWith('grant connect on database ');
   return {
-    anywhere: steps.filter((step) => !isNamed(step)).flatMap(repeatable),
+    anywhere: [...creation, ...steps.filter((step) => !isNamed(step)).flatMap(repeatable)],
     here: steps.filter(isNamed),
   };
 }

@@ -3,6 +3,7 @@ import { TablePattern } from '../options/table-pattern.js';
 import type { Choice } from './choice.js';
 import { SetupError } from './errors.js';
 import type { Survey, TableFacts, TableName } from './facts.js';
+import type { OutboxAccess } from './standard-outbox.js';
 import type { Step } from './steps.js';
 
 /** A database and the user that `init` connects as. */
@@ -24,6 +25,8 @@ export const STATEMENT_TIMEOUT = 60_000;
 export interface StorePlace {
   /** The option `schema` of `deadLetters`; null for the connection's own. */
   readonly schema: string | null;
+  /** The store's tables, if they are among the application's. */
+  readonly exposedTables?: readonly string[];
   /** What the user should know about that. */
   readonly notes: readonly string[];
 }
@@ -53,6 +56,12 @@ export interface Database {
    * @param saved the identity that a pipeline of this name has saved
    */
   missing(choice: Choice, saved?: SourceIdentity | null): Promise<readonly Step[]>;
+  /**
+   * For the standard outbox, before the steps of `missing` have run. Read-only.
+   *
+   * @param application the user in the application's URL; null if it is unknown
+   */
+  outboxAccess(choice: Choice, application: string | null): Promise<OutboxAccess>;
   script(choice: Choice): Promise<Script>;
   /** The role as a GRANT names it; null if it does not exist. */
   accountOf(role: string): Promise<string | null>;

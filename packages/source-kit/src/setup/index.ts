@@ -43,10 +43,18 @@ export {
   optional,
   hasPassword,
   obstacleStep,
-  outboxTableSteps,
   PRUNE_WHY,
   runSteps,
   slowIndex,
 } from './steps.js';
+export {
+  type OutboxAccess,
+  createsOutbox,
+  isStandardOutbox,
+  OUTBOX_TABLE,
+  outboxTableSteps,
+  UNKNOWN_USER,
+  withAccess,
+} from './standard-outbox.js';
 export { OUTBOX_NAME_SCORE, nameScore, likeliest, plain } from './table-names.js';
 export { ID_COLUMN_ADVICE, PARTIAL_ID_REMEDY, partialIdProblem, UNIQUE_ID_CAVEAT } from './composite-id.js';

@@ -1,7 +1,6 @@
 import { bytesText, withoutCredentials } from '@strandline/core';
-import { outboxDdl } from '@strandline/outbox';
 import { SetupError } from './errors.js';
-import type { ServerKind, TableFacts, TableName } from './facts.js';
+import type { TableFacts } from './facts.js';
 
 /** The placeholder for the new role's password in a statement, so that printed text never contains the password. */
 export const PASSWORD = '<password>';
@@ -45,18 +44,6 @@ export function hasPassword({ text }: Step): boolean {
 export function obstacleStep({ sql, what, owner }: NonNullable<TableFacts['obstacle']>): Step {
   const role = owner === undefined ? 'a user that may alter the table' : `the role "${owner}"`;
   return statement(sql, what, `${role}, at a time at which the table can be locked`, owner);
-}
-
-/** The steps that create the table of the `strandline` preset. */
-export function outboxTableSteps(flavour: ServerKind, { schema, name }: TableName): Step[] {
-  const [table = '', ...rest] = outboxDdl({ dialect: flavour, table: `${schema}.${name}` });
-  return [
-    statement(
-      `${table};`,
-      'The outbox. The application inserts an event in the same transaction as its change, and needs insert on this table.',
-    ),
-    ...rest.map((sql) => statement(`${sql};`, 'Lets pruning find old rows.')),
-  ];
 }
 
 /** Bytes of a table up to which an index on it can be built within `STATEMENT_TIMEOUT`. */

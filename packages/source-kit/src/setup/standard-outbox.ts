@@ -1,0 +1,56 @@
+/* The table of the preset `strandline`. A set-up creates it if it is missing, but it belongs to the application. */
+import { outboxDdl } from '@strandline/outbox';
+import { backquoteName, quoteName } from '@strandline/sql';
+import type { Choice } from './choice.js';
+import type { ServerKind } from './facts.js';
+import { statement, type Step } from './steps.js';
+
+export const OUTBOX_TABLE = 'strandline_outbox';
+
+/** Stands for the application's user in a printed statement. */
+export const UNKNOWN_USER = '<user>';
+
+/** What the application needs in order to write to the standard outbox, and to migrate it. */
+export interface OutboxAccess {
+  /** There are none for a table that exists. */
+  readonly steps: readonly Step[];
+  /** Sentences with the statements that are left to the user. */
+  readonly notes: readonly string[];
+}
+
+export function isStandardOutbox({ table, several }: Choice): boolean {
+  return several === undefined && table.name === OUTBOX_TABLE;
+}
+
+/**
+ * The steps that create the table. They have no effect if it exists.
+ *
+ * @param table a null schema is the session's own
+ */
+export function outboxTableSteps(
+  flavour: ServerKind,
+  { schema, name }: { readonly schema: string | null; readonly name: string },
+): Step[] {
+  const quote = flavour === 'postgres' ? quoteName : backquoteName;
+  // `outboxDdl` refuses some valid names of schemas, such as long ones.
+  const [table = '', ...rest] = outboxDdl({ dialect: flavour, table: name }).map((sql) =>
+    schema === null ? sql : sql.replace(quote(name), (own) => `${quote(schema)}.${own}`),
+  );
+  return [
+    statement(
+      `${table};`,
+      'The outbox. The application inserts an event in the same transaction as its change, and needs insert on this table.',
+    ),
+    ...rest.map((sql) => statement(`${sql};`, 'Lets pruning find old rows.')),
+  ];
+}
+
+/** Whether the step is one of `outboxTableSteps`. */
+export function createsOutbox({ text }: Step): boolean {
+  return /^create (table|index) if not exists /.test(text) && text.includes(OUTBOX_TABLE);
+}
+
+/** Puts the application's steps directly after the table's. After a later failure, the next run would find a table that it must not change. */
+export function withAccess(steps: readonly Step[], access: OutboxAccess): Step[] {
+  return steps.toSpliced(steps.findLastIndex(createsOutbox) + 1, 0, ...access.steps);
+}
