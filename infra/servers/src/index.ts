@@ -42,7 +42,7 @@ export { freePort } from './process/free-port.js';
 export { buildGoProgram } from './tools/go.js';
 export { nodeProgram, nodeVersions } from './tools/node.js';
 export { pythonTool } from './tools/python.js';
-export { sqlalchemyTool } from './tools/sqlalchemy.js';
+export { pythonOrmsTool } from './tools/python-orms.js';
 export { startTool, type RunningTool } from './tools/running-tool.js';
 export type { Tool } from './tools/tool.js';
 export { startPgBouncer, type PgBouncer, type PgBouncerOptions } from './pgbouncer/pgbouncer.js';

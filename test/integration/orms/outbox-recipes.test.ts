@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { outboxDdl, type Dialect } from '@strandline/outbox';
-import { sqlalchemyTool } from '@strandline/servers';
+import { pythonOrmsTool } from '@strandline/servers';
 import { testDatabase, testMysqlDatabase, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { readPage } from '../../docs/pages.js';
@@ -135,7 +135,7 @@ test.each([false, true])(
   'the SQLAlchemy recipe inserts its event only when it has locked the order (paid before: %s)',
   { timeout: 600_000 },
   async (isPaid) => {
-    const python = await sqlalchemyTool();
+    const python = await pythonOrmsTool();
     const recipe = blocks.find(({ text }) => text.includes('Session(engine)'))?.text ?? expect.fail();
     await using db = await testDatabase();
     for (const sql of outboxDdl({ dialect: 'postgres' })) await db.pool.query(sql);

@@ -3,15 +3,22 @@ import { installCondaPackages } from '../origins/conda-packages.js';
 import type { Tool } from './tool.js';
 
 /**
- * Python with SQLAlchemy 2.0 and psycopg.
+ * Python with SQLAlchemy 2.0, Alembic, Django 5.2, psycopg and mysqlclient.
  *
  * @throws ServerError `SERVER_UNAVAILABLE`
  */
-export async function sqlalchemyTool(): Promise<Tool> {
+export async function pythonOrmsTool(): Promise<Tool> {
   const launch = (): ReturnType<typeof installCondaPackages> =>
-    installCondaPackages(['sqlalchemy=2.0', 'psycopg=3', 'python=3.12']);
+    installCondaPackages([
+      'sqlalchemy=2.0',
+      'alembic=1',
+      'django=5.2',
+      'psycopg=3',
+      'mysqlclient',
+      'python=3.12',
+    ]);
   const packages = await firstThatApplies({
-    server: 'SQLAlchemy',
+    server: 'SQLAlchemy and Django',
     ways: [{ origin: 'local', launch }],
     only: undefined,
     remedy: 'Install micromamba.',
