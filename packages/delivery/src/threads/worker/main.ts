@@ -2,6 +2,7 @@ import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import { Mistakes } from '../../config/mistakes.js';
+import { watchVariablesInThread } from '../../support/variable-reads.js';
 import { SharedState } from '../shared-state.js';
 import { encodeThrown } from '../wire/thrown.js';
 import type { FromThread, ThreadData, ToThread } from '../messages.js';
@@ -15,6 +16,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const post = (message: FromThread): void => {
     port.postMessage(message, message instanceof ArrayBuffer ? [message] : []);
   };
+  watchVariablesInThread();
   const handlers = await loadAll(data, post);
   // The module may have left a timer or socket that would keep the thread alive.
   if (handlers === null) process.exit(1);
