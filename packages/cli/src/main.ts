@@ -3,6 +3,7 @@ import { amendInvocation, setInvocation } from '@strandline/core/remedy';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
 import { programOf } from './command-kit/invocation.js';
+import { mayLoadEnvFile } from './command-kit/merely-reads.js';
 import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
@@ -50,6 +51,12 @@ const COMMANDS: Readonly<Record<string, readonly CommandModule[]>> = {
   ],
 };
 
+const ENV_FILES_HELP = `
+Without --dotenv, if the source's variable is not set, run, doctor and the commands that change nothing load the first of
+.env.strandline and .env that has it. They refuse if the environment has another URL of the config that this file lacks or
+contradicts.
+`;
+
 /** Runs the command with the arguments after its name; resolves with the exit code. */
 export async function main(args: readonly string[], given?: Streams): Promise<ExitCode> {
   // A caller that brings its own streams shares the process, and may run pipelines beside the command.
@@ -61,6 +68,14 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
   const [first] = args;
   const runner =
     first === '--version' || first === '-V' ? undefined : await addCommands(program, streams, first);
+  program.hook('preAction', async (_, action) => {
+    // `health` loads no config, and `init` and `setup` have their own rules for env files.
+    if (runner === undefined || 'dotenv' in program.opts() || /^(init|setup|health)$/.test(action.name()))
+      return;
+    const { loaderFor } = await import('./config/env-files/loader.js');
+    // Loading takes a new process, which a command that shares this one cannot become.
+    runner.loader = await loaderFor(args, given === undefined && mayLoadEnvFile(action));
+  });
   setInvocation({ program: programOf(), hasSeveral: false });
   try {
     await program.parseAsync(args, { from: 'user' });
@@ -99,9 +114,6 @@ export async function addCommands(program: Command, streams: Streams, name = '')
     ),
   ]);
   const runner = new CommandRunner(streams);
-  program.on('option:dotenv', (file: string) => {
-    runner.dotenv = file;
-  });
   for (const { heading, add } of adders) add(program.commandsGroup(heading), runner);
   return runner;
 }
@@ -129,7 +141,7 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
       amendInvocation({ config, dotenv });
       readDotenv(dotenv, streams);
     })
-    .addHelpText('after', exitCodesHelp);
+    .addHelpText('after', ENV_FILES_HELP + exitCodesHelp);
 }
 
 function version(): string {

@@ -5,7 +5,7 @@ import { InvalidArgumentError, type Command } from 'commander';
 /** The options of every command that loads the config. */
 export interface PipelineOptions {
   readonly config?: string;
-  /** An option of the program, which a command has only if it has copied it from `CommandRunner`. */
+  /** An option of the program, which a command has only if it has copied it from the invocation. */
   readonly dotenv?: string | undefined;
   readonly pipeline?: string;
   readonly json?: true;

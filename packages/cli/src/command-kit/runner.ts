@@ -6,7 +6,13 @@ import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { setDefaultLevel } from '../output/log.js';
 import type { PipelineOptions } from './options.js';
 import { describeError } from '../output/print-error.js';
-import { choosePipeline, readConfig, type ReadConfig, type Report } from '../config/read-config.js';
+import {
+  choosePipeline,
+  readConfig,
+  type ConfigLoader,
+  type ReadConfig,
+  type Report,
+} from '../config/read-config.js';
 import type { Streams } from '../output/streams.js';
 
 /** How a command uses the config. If a requirement is not met, the command exits with the usage code. */
@@ -42,8 +48,8 @@ export type Action<Client> = (
 export class CommandRunner {
   readonly streams: Streams;
   exitCode: ExitCode = exitCodes.stopped;
-  /** The value of `--dotenv`. */
-  dotenv: string | undefined;
+  /** Undefined if no env file is to be considered. */
+  loader: ConfigLoader | undefined;
 
   constructor(streams: Streams) {
     this.streams = streams;
@@ -69,9 +75,8 @@ export class CommandRunner {
       return;
     }
     if (spec.keepLogLevel !== true) setDefaultLevel('warn');
-    const config = await readConfig(options.config, report, (message) =>
-      streams.stderr.write(`strandline: ${message}\n`),
-    );
+    const warn = (message: string): void => void streams.stderr.write(`strandline: ${message}\n`);
+    const config = await readConfig(options.config, report, warn, this.loader);
     if (config === null) return;
     let pipelines: Selection;
     let client: NonNullable<Pipeline[K]>;

@@ -30,6 +30,10 @@ export function parseEnvFile(text: string): EnvFile {
   return { variables, ignoredLines };
 }
 
+export function ignoredLine(line: number, file: string): string {
+  return `ignoring line ${String(line)} of ${file}, which is not NAME=value.`;
+}
+
 /** Turns the assignments of these variables into comments. */
 export function commentOut(text: string, names: readonly string[]): string {
   return text.replaceAll(ENTRY, (entry, name: string | undefined) =>
@@ -61,8 +65,7 @@ export function readDotenv(file: string | undefined, { stderr }: Pick<Streams, '
     throw new CommanderError(exitCodes.usage, 'strandline.dotenv', error.message);
   }
   const { variables, ignoredLines } = parseEnvFile(text);
-  for (const line of ignoredLines)
-    stderr.write(`strandline: ignoring line ${String(line)} of ${file}, which is not NAME=value.\n`);
+  for (const line of ignoredLines) stderr.write(`strandline: ${ignoredLine(line, file)}\n`);
   for (const [name, value] of variables) {
     process.env[name] ??= value;
     // A URL that is still exported for another environment would send this one's effects there.

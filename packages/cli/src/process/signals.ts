@@ -9,7 +9,7 @@ const PARENT_POLL_INTERVAL = 500;
  * forward SIGTERM only to their shell, which dies without forwarding it. Without this check the pipelines would keep
  * running unnoticed, and their replacements would stay on standby.
  */
-function npmGone(env: NodeJS.ProcessEnv = process.env): AbortSignal | undefined {
+export function npmGone(env: NodeJS.ProcessEnv = process.env): AbortSignal | undefined {
   if (env['npm_lifecycle_event'] === undefined) return undefined;
   const gone = new AbortController();
   const parent = process.ppid;

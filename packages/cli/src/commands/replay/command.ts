@@ -1,3 +1,4 @@
+import { currentInvocation } from '@strandline/core/remedy';
 import type { Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import { exitOnCrash } from '../../process/crashes.js';
@@ -118,7 +119,12 @@ function run<Options extends RebuildCommandOptions>(
   exitOnCrash();
   const confirms = options.dryRun === true ? undefined : `A ${name}`;
   return runner.run(options, { needs: name, confirms }, async ({ streams }, [pipeline]) => {
-    const outcome = await action(pipeline, { ...options, dotenv: runner.dotenv }, streams, untilStopped());
+    const outcome = await action(
+      pipeline,
+      { ...options, dotenv: currentInvocation().dotenv },
+      streams,
+      untilStopped(),
+    );
     return outcome === 'completed' ? exitCodes.stopped : exitCodes[outcome];
   });
 }

@@ -87,6 +87,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
           readOnly,
           level,
           watch: watch === true,
+          loader: runner.loader,
         });
       },
     );

@@ -7,7 +7,13 @@ import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { createLog, isVerbose, type LogLevel } from '../../output/log.js';
 import { describeError } from '../../output/print-error.js';
-import { choosePipeline, readConfig, type ReadConfig, type Report } from '../../config/read-config.js';
+import {
+  choosePipeline,
+  readConfig,
+  type ConfigLoader,
+  type ReadConfig,
+  type Report,
+} from '../../config/read-config.js';
 import { untilStopped } from '../../process/signals.js';
 import { supervise, type Failure } from '../../process/supervise.js';
 import { asWatchedChild, watch } from './watch.js';
@@ -25,6 +31,7 @@ export interface RunOptions {
   readonly readOnly: boolean;
   readonly level: LogLevel;
   readonly watch?: boolean;
+  readonly loader?: ConfigLoader | undefined;
 }
 
 /** Runs the pipelines of a config until a signal or a fault; resolves with the exit code. */
@@ -43,9 +50,7 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   if (options.watch === true && drain === null) return watch(untilStopped(), log);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
-  const found = await readConfig(config, report, (message) => {
-    log.warn(message);
-  });
+  const found = await readConfig(config, report, log.warn.bind(log), options.loader, log.info.bind(log));
   if (found === null) return exitCodes.usage;
   let pipelines: readonly Pipeline[];
   let address: Address | undefined;

@@ -9,16 +9,13 @@ import type { Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { reportLoadedFilesTo } from '@strandline/delivery/modules';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
+import { WATCHED, WATCHER_PIPE } from '../../process/watched.js';
 
 /*
  * `run --watch` starts the same command as a child process, because only a new process forgets its modules and their connections.
  * The watcher asks the child to drain by closing their channel. That also works on Windows, and when the watcher is killed.
  */
 
-/** Set for the child. */
-const WATCHED = 'STRANDLINE_WATCHED';
-/** The child's file descriptor for the names of the files that it loads. */
-const PIPE = 4;
 /** Milliseconds. Polling survives editors that replace a file, and mounts that send no events. */
 const POLL_INTERVAL = 200;
 
@@ -26,7 +23,7 @@ const POLL_INTERVAL = 200;
 export function asWatchedChild(): AbortSignal | null {
   if (process.env[WATCHED] === undefined) return null;
   Reflect.deleteProperty(process.env, WATCHED);
-  reportLoadedFilesTo(PIPE);
+  reportLoadedFilesTo(WATCHER_PIPE);
   const drain = new AbortController();
   const abort = (): void => {
     drain.abort('--watch');
@@ -47,7 +44,7 @@ export async function watch(stop: AbortSignal, log: Logger): Promise<ExitCode> {
     // A second signal ends this process at once.
     const kill = (): void => void child.kill('SIGKILL');
     process.once('exit', kill);
-    createInterface(child.stdio[PIPE] as Readable).on('line', (line) => {
+    createInterface(child.stdio[WATCHER_PIPE] as Readable).on('line', (line) => {
       files.add(line.startsWith('file:') ? fileURLToPath(line) : line);
     });
     const draining = new AbortController();

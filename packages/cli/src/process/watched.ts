@@ -1,0 +1,4 @@
+/** Set for the child of `run --watch`. */
+export const WATCHED = 'STRANDLINE_WATCHED';
+/** That child's file descriptor for the names of the files that it loads. */
+export const WATCHER_PIPE = 4;
