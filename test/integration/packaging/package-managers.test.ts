@@ -65,7 +65,7 @@ describe.each(MANAGERS)('on Node 20, %s', { timeout: INSTALL_TIMEOUT }, (_, scri
     const [program, ...before] = command;
     const strandline = async (...args: string[]): Promise<string> =>
       (await project.run(program, [...before, ...args])).stdout;
-    const config = ['--config', 'files.config.ts', '--dotenv', '.env.strandline'];
+    const config = ['--config', 'files.config.ts'];
 
     const init = ['init', '--apply', '--url', db.url, '--role', db.role, '--out', 'files.config.ts'];
     expect(await strandline(...init)).toContain(`  ${runner} strandline run ${config.join(' ')}\n`);
@@ -76,9 +76,9 @@ describe.each(MANAGERS)('on Node 20, %s', { timeout: INSTALL_TIMEOUT }, (_, scri
     run.child.kill('SIGTERM');
     expect(await run.exitCode(), run.stderr).toBe(0);
 
-    await strandline('bookmark', 'create', 'first', ...config);
+    await strandline('bookmark', 'create', 'first', ...config, '--dotenv', '.env.strandline');
     await strandline('verify', ...config);
     await project.run('sh', ['-c', '"$@" >offset.json', 'sh', ...command, 'offsets', 'export', ...config]);
-    await strandline('offsets', 'import', 'offset.json', '--yes', ...config);
+    await strandline('offsets', 'import', 'offset.json', '--yes', ...config, '--dotenv', '.env.strandline');
   });
 });

@@ -6,10 +6,11 @@ import { Option, type Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
 import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
+import { needsNoFlag } from '../config/env-files/env-file.js';
 import { findConfig } from '../config/find-config.js';
 import { configuredOf } from '../init/configured.js';
 import { shownUrl } from '../init/connection-url.js';
-import { DEFAULT_ENV_FILE } from '../init/options.js';
+import { DEFAULT_ENV_FILE, ROLE_VARIABLE } from '../init/options.js';
 import { isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
@@ -90,7 +91,7 @@ export function addSetup(program: Command, runner: CommandRunner): void {
           error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
         return;
       }
-      // The other commands read no env file unless they are told to.
+      // A command that changes something reads no env file unless it is told to.
       if (logins.isInFile) amendInvocation({ dotenv: flags.variables });
       const spec = { allPipelines: true, checksEnvironment: true } as const;
       await runner.run(flags, spec, ({ streams }, pipelines) => run(pipelines, logins, flags, streams));
@@ -135,7 +136,7 @@ async function run(
   }
   const loginNotes = new Set<string>();
   const keepLogin = (): void => {
-    if (chosen !== null) loginNotes.add(saveLogin({ ...logins, chosen }, flags.variables));
+    if (chosen !== null) loginNotes.add(saveLogin({ ...logins, chosen }, flags));
   };
   // A new password is saved just before the server gets it. A user who may not create the role may not even see that it exists.
   if (knowsLogin && logins.maySave) setup.beforeNewRole = keepLogin;
@@ -203,7 +204,7 @@ function lastLine(
 /** Returns a sentence that says how the pipeline gets its URL. */
 function saveLogin(
   { variable, chosen, maySave }: Logins & { readonly chosen: object },
-  file: string,
+  { variables: file, config }: SetupFlags,
 ): string {
   const shown = `${variable}=${shownUrl(chosen.url)}`;
   if (!chosen.hasPassword)
@@ -211,5 +212,16 @@ function saveLogin(
   if (!maySave)
     return `${file} is for another database, and was not changed. Here the pipeline needs ${shown}, with the same password.`;
   writeEnvFile(path.resolve(file), [{ name: variable, value: chosen.url }]);
-  return `${file} has the role's URL. It has mode 0600 and is listed in .gitignore. Give other commands --dotenv ${file}.`;
+  // This command has set the role's variable itself. In an older config it is DATABASE_URL, which the shell may have too.
+  const exported = { ...process.env, [ROLE_VARIABLE]: undefined };
+  const isFound = needsNoFlag(
+    file,
+    variable,
+    findConfig(config, process.cwd(), () => undefined),
+    exported,
+  );
+  const others = isFound
+    ? 'The commands run and doctor, and those that only read, load it. Give the others'
+    : 'Give other commands';
+  return `${file} has the role's URL. It has mode 0600 and is listed in .gitignore. ${others} --dotenv ${file}.`;
 }

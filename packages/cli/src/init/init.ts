@@ -308,16 +308,6 @@ interface Finished {
   readonly relay: Decision['relay'];
 }
 
-/** The environment takes precedence over `--dotenv`, so an exported URL, such as the administrator's, would stay in use. */
-function unsetCommands(envText: string, { shown }: Variables): string[] {
-  const names = shown.flatMap(({ name }) => {
-    const own = valueIn(envText, name);
-    if (own === null || !/_(URL|ARN)$/.test(name)) return [];
-    return [name, `${name}_FILE`].filter((one) => ![undefined, own].includes(process.env[one]));
-  });
-  return names.length === 0 ? [] : [`unset ${names.join(' ')}`];
-}
-
 /** Whether the checks have shown that the relay's client library is installed. */
 function hasClient(checks: Checks | null): boolean {
   return checks?.skipped === null && !checks.findings.some(({ check }) => check === 'broker-client');
@@ -339,10 +329,7 @@ function finished({ planned, files, variables, options, steps, checks, relay }: 
       ...(relay === null || hasClient(checks) ? [] : [installCommand(relay.packages)]),
       ...(needsApply
         ? [applyCommand(options, variables.shown)]
-        : [
-            ...unsetCommands(text, variables),
-            ...nextCommands(planned.config.file, files.envFile?.file ?? null, toSet),
-          ]),
+        : nextCommands(planned.config.file, files.envFile?.file ?? null, variables.shown)),
     ],
   };
 }

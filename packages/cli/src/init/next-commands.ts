@@ -1,7 +1,10 @@
+import path from 'node:path';
+import { needsNoFlag } from '../config/env-files/env-file.js';
 import { shownUrl } from './connection-url.js';
-import { shellText, type Variable } from './env-text.js';
+import { shellText, valueIn, type Variable } from './env-text.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ROLE, type InitOptions } from './options.js';
 import { BROKER_NAMES, BROKERS } from './relay.js';
+import { textOf } from './variables.js';
 
 /** Yarn's Plug'n'Play has no node_modules, so npx would look for the name in the registry, where we publish nothing. */
 const IS_PNP = process.versions['pnp'] !== undefined;
@@ -11,19 +14,42 @@ export function installCommand(packages: string): string {
   return `${IS_PNP ? 'yarn add' : 'npm install'} ${packages}`;
 }
 
-/** The commands that check and run a config that has been written. */
+/**
+ * The commands that check and run a config that has been written.
+ *
+ * @param variables all that the config reads, beginning with the role's URL, with placeholders for secrets
+ */
 export function nextCommands(
   out: string,
   envFile: string | null,
   variables: readonly Variable[],
 ): readonly string[] {
+  const text = envFile === null ? '' : textOf(path.resolve(envFile));
+  const toUnset = inTheWay(text, variables);
+  const toSet = variables.filter(({ name }) => valueIn(text, name) === null);
+  const exported = {
+    ...process.env,
+    ...Object.fromEntries(toUnset.map((name) => [name, undefined])),
+    ...Object.fromEntries(toSet.map(({ name, value }) => [name, value])),
+  };
+  const isNamed = envFile !== null && !needsNoFlag(envFile, variables[0]?.name ?? '', out, exported);
   const config = out === DEFAULT_CONFIG_FILE ? '' : ` --config ${shellText(out)}`;
-  const where = envFile === null ? config : `${config} --dotenv ${shellText(envFile)}`;
+  const where = isNamed ? `${config} --dotenv ${shellText(envFile)}` : config;
   return [
-    ...variables.map(({ name, value }) => `export ${name}=${quoted(value)}`),
+    ...(toUnset.length === 0 ? [] : [`unset ${toUnset.join(' ')}`]),
+    ...toSet.map(({ name, value }) => `export ${name}=${quoted(value)}`),
     `${STRANDLINE} doctor${where}`,
     `${STRANDLINE} run${where}`,
   ];
+}
+
+/** The environment takes precedence over an env file, so an exported URL, such as the administrator's, would stay in use. */
+function inTheWay(envText: string, variables: readonly Variable[]): string[] {
+  return variables.flatMap(({ name }) => {
+    const own = valueIn(envText, name);
+    if (own === null || !/_(URL|ARN|TOPIC)$/.test(name)) return [];
+    return [name, `${name}_FILE`].filter((one) => ![undefined, own].includes(process.env[one]));
+  });
 }
 
 /**

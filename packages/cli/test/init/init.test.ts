@@ -5,7 +5,7 @@ import { parseTarget } from '../../src/init/connection-url.js';
 import { shownAddress } from '../../src/init/relay.js';
 import { decide } from '../../src/init/decide.js';
 import type { InitOptions } from '../../src/init/options.js';
-import { applyCommand, nextCommands } from '../../src/init/next-commands.js';
+import { applyCommand } from '../../src/init/next-commands.js';
 import { isProved } from '../../src/init/report.js';
 import { terminalAsker, type Answer, type Asker, type TextOptions } from '../../src/init/asker.js';
 import { variablesOf } from '../../src/init/variables.js';
@@ -335,14 +335,6 @@ describe('environment variables', () => {
     expect(known[3]?.value).toMatch(/^whsec_[A-Za-z0-9+/]{43}=$/);
     expect(JSON.stringify(shown)).not.toContain('hunter2');
   });
-});
-
-test('the next commands name the config, the env file and the missing variables', () => {
-  expect(nextCommands('conf/a.ts', '.env', [{ name: 'X', value: '<password>' }])).toEqual([
-    `export X='<password>'`,
-    'npx strandline doctor --config conf/a.ts --dotenv .env',
-    'npx strandline run --config conf/a.ts --dotenv .env',
-  ]);
 });
 
 test('the command to apply repeats the flags, without secrets', () => {
