@@ -129,7 +129,8 @@ async function followSection(
 
 /** The full form of a command, as docs/guides/operating.md explains it. */
 function inFull(command: string): string {
-  return `npx ${command} --dotenv .env.strandline`;
+  const loadsFile = /^strandline (run|status|doctor|history|dead-letters (list|show|export))\b/.test(command);
+  return loadsFile ? `npx ${command}` : `npx ${command} --dotenv .env.strandline`;
 }
 
 /** Signals only npx. Under load, a signal to the whole group can arrive twice and cut the shutdown short. */
