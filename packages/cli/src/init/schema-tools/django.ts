@@ -52,7 +52,8 @@ class StrandlineOutbox(models.Model):
 /** Django compares its models with its migrations and not with the database, so it never drops an unknown table. */
 export const django: SchemaTool = {
   name: 'Django',
-  isUsed: (project) => project.has({ packages: ['django'], files: ['manage.py'] }),
+  isUsed: (project) =>
+    project.has({ packages: ['django'] }) || /\bdjango\b/i.test(project.textOf('manage.py')),
   model: ({ flavour }) => [
     {
       why: 'Test databases get the outbox only from a model. Run python manage.py startapp outbox, add "outbox" to INSTALLED_APPS, and save this as outbox/models.py (Django 5 or newer):',

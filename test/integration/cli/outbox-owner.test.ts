@@ -1,0 +1,227 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { runSql, waitUntil } from '@strandline/test-kit';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
+import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
+
+const DOTENV = ['--dotenv', '.env.strandline'];
+
+describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240_000 }, (kind) => {
+  const isPostgres = kind === 'postgres';
+  const insert = `insert into strandline_outbox (${isPostgres ? 'key' : '`key`'}, type) values ('a', 'paid')`;
+  const alter = 'alter table strandline_outbox add column note text';
+  let server: EnvironmentServer;
+
+  beforeAll(async () => {
+    server = await environmentServer(kind);
+    return () => server[Symbol.asyncDispose]();
+  });
+
+  /** A database, and a project whose `.env` names this user. On MySQL, `app` may only use one other table. */
+  async function project(name: string, user: string | null = 'app') {
+    await (isPostgres
+      ? server.run(`create database ${name} owner app`)
+      : server.run(`create database ${name}`, `grant create, select on ${name}.orders to app`));
+    const folder = new CommandFolder();
+    onTestFinished(async () => {
+      await folder[Symbol.asyncDispose]();
+      for (const slot of await server.slots(name))
+        await server.run(`select pg_drop_replication_slot('${String(slot)}')`);
+    });
+    if (user !== null) writeFileSync(folder.file('.env'), `DATABASE_URL=${server.url(name, user)}\n`);
+    const start = (...args: string[]) => folder.start(args, { env: { DATABASE_URL: undefined } });
+    const ends = async (code: number, ...args: string[]): Promise<string> => {
+      const command = start(...args);
+      expect(await command.exitCode(), command.stdout + command.stderr).toBe(code);
+      return command.stdout + command.message;
+    };
+    const flags = ['--create-table', '--name', 'shop', '--out', CONFIG];
+    return {
+      ...{ folder, start, ends },
+      init: (admin?: string) =>
+        ends(0, 'init', ...flags, '--role', name, '--apply', '--url', server.url(name, admin)),
+      /** Only the config, for `setup`. */
+      configure: () => ends(0, 'init', ...flags, '--url', server.url(name)),
+      as: (role: string | undefined, ...statements: string[]) =>
+        runSql(server.url(name, role), ...statements),
+      owner: async () =>
+        (
+          await runSql(
+            server.url(name),
+            "select tableowner from pg_tables where tablename = 'strandline_outbox'",
+          )
+        )[0]?.['tableowner'],
+    };
+  }
+
+  /** The statement at the end of a sentence. */
+  const printed = (output: string): string[] => output.match(/(?<=: )(alter table|grant) .*;$/gm) ?? [];
+
+  test("the application's user can write to the outbox that init creates, and migrate it", async () => {
+    const { init, as } = await project('byinit');
+    expect(printed(await init())).toEqual([]);
+    await as('app', insert, 'select * from strandline_outbox', alter);
+    expect(await init()).toMatch(/needs no changes(?![^]*migrations)/);
+  });
+
+  test('and to the one that setup creates', async () => {
+    const { configure, ends, as } = await project('bysetup');
+    await configure();
+    expect(printed(await ends(0, 'setup', '--url', server.url('bysetup')))).toEqual([]);
+    await as('app', insert, alter);
+  });
+
+  test('an unknown user gets a statement that works', async () => {
+    const { init, as } = await project('unknown', null);
+    const output = await init();
+    expect(output.match(/migrations, or/g)).toHaveLength(1);
+    await expect(as('app', insert)).rejects.toThrow('denied');
+    await as(undefined, ...printed(output).map((text) => text.replace('<user>', 'app')));
+    await as('app', insert, alter);
+  });
+
+  test('an existing outbox keeps its owner and grants, and the printed statements work', async () => {
+    const { folder, init, ends, as } = await project('existing', null);
+    await init();
+    await as('app', 'create table orders (id int)');
+    writeFileSync(folder.file('.env'), `DATABASE_URL=${server.url('existing', 'app')}\n`);
+    const statements = printed(await ends(0, 'setup', '--url', server.url('existing')));
+    expect(printed(await init())).toEqual(statements);
+    await expect(as('app', insert)).rejects.toThrow('denied');
+    await as(undefined, ...statements);
+    await as('app', insert, alter);
+    expect(printed(await init())).toEqual([]);
+  });
+
+  test('the script of setup --sql works on a new database, and again', async () => {
+    const { configure, ends } = await project('scripted');
+    await configure();
+    await server.run(
+      isPostgres
+        ? "create role scripted login replication password 'secret'"
+        : "create user scripted identified by 'secret'",
+    );
+    const { as } = await project('scriptednext');
+    const command = ['setup', '--sql', '--url', server.url('scripted')];
+    const [first = ''] = (await ends(0, ...command))
+      .replaceAll(/(?<=to ["'])strandline/g, 'scripted')
+      .split('-- Part 2');
+    const statements = first.split('\n').filter((line) => /^\w/.test(line));
+    expect(statements[0]).toMatch(/^create table if not exists /);
+    await as(undefined, ...statements, insert, ...statements);
+    expect(await as(undefined, 'select type from strandline_outbox')).toEqual([{ type: 'paid' }]);
+  });
+
+  test.each(['tables', 'schema'] as const)(
+    "the errors name a schema tool that has dropped the store's %s",
+    async (what) => {
+      const name = `dropped${what}`;
+      const { init, start, ends, as } = await project(name);
+      await init();
+      const running = start('run', ...DOTENV);
+      await running.says('ready: ');
+      const store = isPostgres ? 'strandline' : `strandline_${name}`;
+      const tables = await as(
+        undefined,
+        `select table_name as name from information_schema.tables where table_schema = '${store}'`,
+      );
+      await as(
+        undefined,
+        what === 'schema'
+          ? `drop schema ${store}${isPostgres ? ' cascade' : ''}`
+          : `drop table ${tables.map((one) => `${store}.${String(one['name'])}`).join(', ')}`,
+      );
+      await as('app', insert);
+      expect(await running.exitCode()).toBe(1);
+      const lost = /schema tool may have dropped[^]*ead letters[^]*parked events[^]*history/;
+      expect(running.message).toMatch(lost);
+      expect(await ends(1, 'dead-letters', 'list', ...DOTENV)).toMatch(lost);
+      const again = start('run', ...DOTENV);
+      expect(await again.exitCode()).toBe(1);
+      expect(again.message).toMatch(lost);
+      expect(again.stderr).not.toContain('No dead letters were lost');
+
+      // The guide's way back.
+      const [, position = ''] =
+        /offsets set '?([^ ']+)/.exec(await ends(1, 'setup', '--url', server.url(name))) ?? [];
+      await ends(0, 'offsets', 'set', position, '--yes', ...DOTENV);
+      const resumed = start('run', ...DOTENV);
+      await waitUntil(
+        'the event is handled',
+        () => resumed.stderr.includes('"handled"') || resumed.child.exitCode !== null,
+      );
+      expect(resumed.stderr).toContain('"handled"');
+    },
+  );
+
+  if (!isPostgres) return;
+
+  test("the outbox goes to the owner of the other tables, and the application's user may write", async () => {
+    await server.run(
+      "create role migrator login password 'secret' in role app",
+      "create role writer login password 'secret'",
+    );
+    const { init, as, owner } = await project('migrated', 'writer');
+    await as('migrator', 'create table orders (id int)');
+    await init();
+    expect(await owner()).toBe('migrator');
+    await as('writer', `${insert} returning id`);
+  });
+
+  test('the script leaves out an index that the existing table lacks', async () => {
+    const { init, ends, as } = await project('unindexed');
+    await init();
+    const script = () => ends(0, 'setup', '--sql', '--url', server.url('unindexed'));
+    expect(await script()).toContain('create index if not exists');
+    await as(undefined, 'drop index strandline_outbox_created_at');
+    expect(await script()).toMatch(/create table if not exists(?![^]*create index)/);
+  });
+
+  describe('with an administrator that is no superuser', () => {
+    beforeAll(() =>
+      server.run(
+        "create role dba login createrole createdb replication password 'secret'",
+        'create role rds_iam',
+      ),
+    );
+
+    async function managed(name: string, ...statements: string[]) {
+      const user = `${name}app`;
+      const one = await project(name, user);
+      await server.run(`alter database ${name} owner to dba`);
+      await one.as('dba', `create role ${user} login password 'secret'`);
+      await one.as(undefined, ...statements);
+      return one;
+    }
+
+    test('the application gets the outbox, and a later pipeline needs no other user', async () => {
+      const { folder, init, ends, as, owner } = await managed(
+        'joined',
+        'grant create on schema public to joinedapp',
+      );
+      await init('dba');
+      expect(await owner()).toBe('joinedapp');
+      await as('joinedapp', insert, alter);
+      writeFileSync(
+        folder.file(CONFIG),
+        readFileSync(folder.file(CONFIG), 'utf8').replace("name: 'shop'", "name: 'mails'"),
+      );
+      await ends(0, 'setup', '--url', server.url('joined', 'dba'));
+    });
+
+    test.each([
+      ['nocreate', []],
+      ['iam', ['grant create on schema public to iamapp', 'grant rds_iam to iamapp']],
+    ])('a user that cannot get it may write, and the statement is printed: %s', async (name, statements) => {
+      const { init, as, owner } = await managed(name, ...statements);
+      expect(printed(await init('dba'))).toEqual([
+        `alter table "public"."strandline_outbox" owner to "${name}app";`,
+      ]);
+      expect(await owner()).toBe('dba');
+      await as(`${name}app`, insert);
+      expect(await as(undefined, "select pg_has_role('dba', 'rds_iam', 'usage') as has")).toEqual([
+        { has: false },
+      ]);
+    });
+  });
+});
