@@ -253,6 +253,7 @@ export {
   type ServerTrace,
   type SourceDatabase,
   type SourceDefaults,
+  type SourceDemands,
   type SourceSettings,
 } from './source-database.js';
 export { isRouteRefusal, routeCheckOf, setRouteCheck, type RouteCheck } from './route-check.js';

@@ -73,6 +73,17 @@ export interface SourceSettings {
   readonly start: 'now' | 'earliest' | 'snapshot' | null;
   readonly slot: string | null;
   readonly publication: string | null;
+  /** Absent from the source of an earlier release. */
+  readonly demands?: SourceDemands;
+}
+
+/** The options that add or waive a requirement on the server. Each database has some of them, and an absent one has its default. */
+export interface SourceDemands {
+  readonly metadata?: 'full' | 'minimal';
+  readonly undecidedXa?: 'refuse' | 'ignore';
+  /** MySQL's `start`, which unlike `firstStart` leaves no record. */
+  readonly start?: SourceSettings['start'];
+  readonly create?: boolean;
 }
 
 export interface DatabaseIdentity {

@@ -60,6 +60,7 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
       start,
       slot: null,
       publication: null,
+      demands: { metadata: config.metadata, undecidedXa: config.undecidedXa, start: config.start },
     }),
     storeSchema: ownDatabaseOf,
     store: (place) =>

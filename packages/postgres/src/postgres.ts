@@ -51,6 +51,7 @@ function sourceOf(
       start,
       slot,
       publication,
+      demands: { create: config.create },
     }),
     storeSchema: () => OWN_SCHEMA,
     store: (place) => impliedStore({ postgres: address, ...(place === 'own' && { schema: OWN_SCHEMA }) }),

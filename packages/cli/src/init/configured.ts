@@ -14,6 +14,7 @@ export interface PipelineFacts {
   readonly hasDefaults: boolean;
   readonly isGuarded: boolean;
   readonly hasStartFrom: boolean;
+  readonly hasHistory: boolean;
   /** The option `deadLetters`, with its `schemaOf`; null without that option. */
   readonly store: { readonly schema: string | null | undefined } | null;
   /** `createdAt` is null if it is not a column's name. */
@@ -49,7 +50,7 @@ export function factsOf(pipeline: Pipeline): PipelineFacts | null {
   if (options === undefined || database === undefined) return null;
   const settings = database.settings();
   if (settings.tables.length === 0) return null;
-  const { name, defaults, startFrom, deadLetters, prune } = options;
+  const { name, defaults, startFrom, deadLetters, history, prune } = options;
   const { createdAt = 'created_at', keep } = prune ?? {};
   return {
     name,
@@ -58,6 +59,7 @@ export function factsOf(pipeline: Pipeline): PipelineFacts | null {
     hasDefaults: defaults !== undefined,
     isGuarded: isGuarded(options),
     hasStartFrom: startFrom !== undefined,
+    hasHistory: (history ?? defaults) !== undefined,
     store: deadLetters === undefined ? null : { schema: schemaOf(deadLetters) },
     prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,
   };
@@ -99,6 +101,9 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
     role,
     ...storeOf(configured, survey),
     hasDefaults: configured.hasDefaults,
+    isGuarded: configured.isGuarded,
+    demands: settings.demands,
+    readsTable: configured.hasHistory || prune !== null,
     slot: slot ?? undefined,
     publication: publication ?? undefined,
     prune:
@@ -124,9 +129,11 @@ function storeOf(
 export function withoutRepeats(steps: readonly Step[]): Step[] {
   const texts = steps.map(({ text }) => text);
   // A privilege that is lent to all is taken back after the last.
-  return steps.filter(
+  const distinct = steps.filter(
     ({ text }, at) => at === (text.startsWith('revoke ') ? texts.lastIndexOf(text) : texts.indexOf(text)),
   );
+  // A step is required if any pipeline requires it.
+  return distinct.map((step) => steps.find(({ text, optional }) => text === step.text && !optional) ?? step);
 }
 
 function missingTable(text: string, { database, user }: Survey): Error {

@@ -21,10 +21,10 @@ const FACTORIES: Readonly<Record<string, () => Promise<unknown>>> = {
   webhook: async () => (await import('@strandline/handlers/webhook')).webhook,
 };
 
-/** Every option that the `init` of any release has written. */
+/** Every option that the `init` of any release has written, or advises to add. */
 const OPTIONS = `name defaults source start firstStart outbox outboxes preset table id key type payload payloadFormat headers column path as
   snapshotWhere snapshotOrder offsets directory deadLetters postgres mysql schema onUndeliverable history retention payloads onPartialReplay
-  prune keep createdAt onGap handlerTimeout onMistake handle exchange queue subject partitions escapeQuotes`;
+  prune keep createdAt onGap handlerTimeout onMistake handle exchange queue subject partitions escapeQuotes metadata undecidedXa`;
 
 /** The pieces of the call of `definePipeline`. No sequence of them can reach a property, or call anything but a factory. */
 const PIECES = new RegExp(

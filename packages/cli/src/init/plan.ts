@@ -80,8 +80,10 @@ export async function planInit(
   const steps = tables.flatMap(({ obstacle }): Step[] => (obstacle === null ? [] : [obstacleStep(obstacle)]));
   const choices =
     kept.length === 0 ? [choice] : kept.flatMap(([one, own]) => [own, ...sharedStore(one, own)]);
-  for (const one of choices)
-    steps.push(...(await database.missing(one, await savedIdentity(connection, store, one.name))));
+  for (const one of choices) {
+    const saved = await savedIdentity(connection, store, one.name);
+    steps.push(...(await database.missing({ ...one, hasRun: saved !== null }, saved)));
+  }
   const makesStore = steps.some(({ text, by }) => by === null && /^create (schema|database) /.test(text));
   const hasRole = !steps.some(({ text, by }) => by !== null && /^(-- )?create (the )?role /i.test(text));
   if (makesStore && hasRole && store.schema !== null && webhook === null && relay === null)
@@ -141,6 +143,7 @@ function withFlags(configured: PipelineFacts, survey: Survey, flags: Choice): Ch
     prune,
     reads,
     start,
+    readsTable: own.readsTable === true || prune !== undefined,
     ...store,
   };
 }

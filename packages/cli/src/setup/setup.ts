@@ -28,6 +28,7 @@ import { choiceOf, configuredOf, hasPreset, withoutRepeats, type Configured } fr
 import { parseTarget } from '../init/connection-url.js';
 import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { openDatabase } from '../init/open-database.js';
+import { savedIdentity } from '../init/saved-identity.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
 import type { SetupReport } from './report.js';
@@ -35,6 +36,7 @@ import { judgeFirstStart } from './start-checks.js';
 import { checkLogin, checkNames, placeOf } from './target.js';
 
 const INBOX_WHY = "Lets the handler's inbox record events.";
+const INBOX_BY = 'a user that may create this table and grant it';
 
 interface Target {
   readonly admin: ConnectionTarget;
@@ -117,16 +119,17 @@ export class Setup {
     for (const [one, choice] of this.#choices(false)) {
       const access = await this.#access(choice);
       // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
-      await this.#grant(one, choice, access).catch((error: unknown) => {
+      const isAnew = reset || isNew;
+      await this.#grant(one, choice, isAnew, access).catch((error: unknown) => {
         if (!(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
-        return this.#grant(one, choice, access);
+        return this.#grant(one, choice, isAnew, access);
       });
       this.#notes.push(...access.notes);
       const refusal = knowsLogin ? await checkLogin(one, admin, place) : null;
       if (refusal !== null && this.report.complete) throw refusedLogin(choice, refusal);
       const inboxes = await this.#inboxes(one);
       const here = inboxes?.filter((inbox) => inbox.place === place) ?? [];
-      if (this.report.complete) await this.#run(inboxSteps(here.filter(({ areNeeded }) => areNeeded)), null);
+      await this.#grantInboxes(here.filter(({ areNeeded }) => areNeeded));
       const resets = reset && this.report.complete;
       if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
       else if (reset)
@@ -216,13 +219,18 @@ export class Setup {
     return outboxAccess(this.#target.server, this.#target.admin, choice);
   }
 
-  async #grant({ settings, options }: Configured, choice: Choice, access: OutboxAccess): Promise<void> {
+  /** @param isAnew the pipeline's next start is a first start, whatever its stores have */
+  async #grant(one: Configured, choice: Choice, isAnew: boolean, access: OutboxAccess): Promise<void> {
+    const { settings, options } = one;
     const { server, survey } = this.#target;
     const tables = new Set(tablesOf(choice).map(tableText));
     const obstacles = survey.tables.flatMap((table) =>
       tables.has(tableText(table)) ? (table.obstacle ?? []) : [],
     );
-    const steps = [...obstacles.map(obstacleStep), ...withAccess(await server.missing(choice), access)];
+    const steps = [
+      ...obstacles.map(obstacleStep),
+      ...withAccess(await this.#missing(one, choice, isAnew), access),
+    ];
     if (steps.some(hasPassword) && settings.password === null)
       throw new SetupError(
         'SETUP_URL',
@@ -238,12 +246,41 @@ export class Setup {
       );
   }
 
+  /** The stores are asked whether the pipeline has run only if the answer can spare a manual step. */
+  async #missing({ pipeline, name }: Configured, choice: Choice, isAnew: boolean): Promise<readonly Step[]> {
+    const { admin, server } = this.#target;
+    const steps = await server.missing(choice);
+    if (isAnew || steps.some(hasPassword) || !steps.some(isManual)) return steps;
+    const hasRun =
+      (await this.hasOffset?.(pipeline)) ??
+      (await savedIdentity(admin, await server.storePlace(choice), name)) !== null;
+    return hasRun ? server.missing({ ...choice, hasRun }) : steps;
+  }
+
+  /** Beside other manual steps, the grants that this user cannot give become manual steps too, so that one report lists them all. */
+  async #grantInboxes(inboxes: readonly InboxNeeds[]): Promise<void> {
+    const steps = inboxSteps(inboxes);
+    const wasComplete = this.report.complete;
+    await this.#run(steps, null).catch(async (error: unknown) => {
+      if (wasComplete || !(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
+      const left = steps.filter(({ text }) => !this.#steps.has(text));
+      await this.#run(
+        left.map((step) => ({ ...step, by: INBOX_BY })),
+        null,
+      );
+    });
+  }
+
   async #run(steps: readonly Step[], password: string | null): Promise<void> {
     if (steps.some(({ by }) => by === null))
       await this.#target.server.run(steps, password, (step) =>
         this.#steps.set(step.text, { ...step, done: true }),
       );
-    for (const step of steps) if (step.by !== null) this.#steps.set(step.text, { ...step, done: false });
+    for (const step of steps) {
+      // A step is required if any pipeline requires it.
+      const isListed = step.optional === true && this.#steps.has(step.text);
+      if (step.by !== null && !isListed) this.#steps.set(step.text, { ...step, done: false });
+    }
   }
 
   /** Null if the handler cannot be asked. */
@@ -290,6 +327,10 @@ export class Setup {
       if (item.outcome === 'kept')
         this.#notes.push(`The ${item.name} was kept, because ${item.reason ?? ''}.`);
   }
+}
+
+function isManual({ by, optional }: Step): boolean {
+  return by !== null && optional !== true;
 }
 
 function inboxSteps(inboxes: readonly InboxNeeds[]): Step[] {

@@ -2,6 +2,7 @@ import type { ClockReading } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { adviceFor, changeSetting, type Platform } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { needsSetting } from '../config/requirements.js';
 import { queryRows, type Connector } from '../connection/connection.js';
 import type { Flavour } from '../position/gtids.js';
 import { GALERA_VARIABLES, galeraNodeOf, isInGalera, readCluster, type GaleraNode } from './galera.js';
@@ -123,11 +124,6 @@ export function binlogSettings(variables: Settings): SettingState[] {
   });
 }
 
-/** With `metadata: 'minimal'` the column names come from the catalog instead of the binlog. */
-export function isMandatory(name: BinlogSetting, metadata: 'full' | 'minimal'): boolean {
-  return name !== 'binlog_row_metadata' || metadata === 'full';
-}
-
 /**
  * Whether to wait for the address to move on from a server that does not log rows as it should. In a failover it can lead to a reader
  * for a while, whose settings say nothing about those of the next primary.
@@ -174,7 +170,9 @@ export async function inspectServer(
       details,
     );
   }
-  const wrong = binlogSettings(variables).find(({ name, isWrong }) => isWrong && isMandatory(name, metadata));
+  const wrong = binlogSettings(variables).find(
+    ({ name, isWrong }) => isWrong && needsSetting(name, { metadata }),
+  );
   if (wrong === undefined) return facts;
   throw new MysqlSourceError(
     REQUIRED[wrong.name].code,

@@ -2,6 +2,7 @@ import { errnoOf, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import type { MysqlConfig } from '../config/config.js';
 import { queryRows } from '../connection/connection.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { checksXa } from '../config/requirements.js';
 
 /** MySQL refuses XA RECOVER with this error instead of a privilege error. */
 export const ER_XAER_RMERR = 1401;
@@ -11,8 +12,8 @@ export const ER_XAER_RMERR = 1401;
  * they would be lost silently. A user who may not list such transactions is therefore refused too. Managed services
  * allow the grant that this needs, and a start from an offset does not need it.
  */
-export async function refusePrepared(sql: MysqlClient, { undecidedXa }: MysqlConfig): Promise<void> {
-  if (undecidedXa === 'ignore') return;
+export async function refusePrepared(sql: MysqlClient, config: MysqlConfig): Promise<void> {
+  if (!checksXa('now', config)) return;
   const prepared = await countPrepared(sql).catch((error: unknown) => {
     throw isDenied(error) ? deniedError(error) : error;
   });

@@ -58,12 +58,14 @@ const AWS_OPERATOR = 'an administrator of the AWS account';
 const RDS_GROUP =
   'the DB parameter group of the instance, or the DB cluster parameter group of a cluster (not the default one)';
 
+/** The way out for a server on which binlog_row_metadata cannot be changed. */
+export const WAIVE_METADATA = "set metadata: 'minimal' in mysql({ … }), which reads a single outbox table";
+
 /**
  * Azure is reported to keep binlog_row_metadata read-only, although its own documentation does not say so.
  * clickhouse.com/docs/integrations/clickpipes/mysql/source/azure-flexible-server-mysql
  */
-const IF_AZURE_REFUSES =
-  " # if Azure refuses, set metadata: 'minimal' in mysql({ … }), which reads a single outbox table";
+const IF_AZURE_REFUSES = ` # if Azure refuses, ${WAIVE_METADATA}`;
 
 const SERVICES: Readonly<Record<Service, Advice>> = {
   // docs.aws.amazon.com/AmazonRDS/latest/UserGuide/: USER_LogAccess.MySQL.BinaryFormat.html,

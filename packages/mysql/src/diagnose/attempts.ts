@@ -32,9 +32,11 @@ import { anchorOf, tablesOf, type SourceTables } from '../catalog/source-tables.
 import type { MappedTable } from '../catalog/table.js';
 import { asGrantor } from '../config/advice.js';
 import type { MysqlConfig } from '../config/config.js';
+import { locksTables, recordsStart } from '../config/requirements.js';
 import type { Connector } from '../connection/connection.js';
 import { LongQueries } from '../connection/long-queries.js';
 import { StartRecord } from '../continuity/start-record.js';
+import { parseLogPosition } from '../position/position.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { MysqlOutboxSession, queryError } from '../table/outbox-session.js';
@@ -55,6 +57,8 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
   const { sql, config, facts, tables, readsTable = false } = request;
   const isFirst = facts.offset === null;
   const takesSnapshot = isFirst && facts.config.start === 'snapshot';
+  // A snapshot that was interrupted is opened again, with another lock.
+  const isInSnapshot = facts.offset !== null && parseLogPosition(facts.offset.watermark) === null;
   // Other checks report a table that does not fit its mapping.
   const mapped = tablesOf(tables, config).filter((one) => columnsProblem(one, config) === null);
   const hasTables = mapped.length > 0;
@@ -65,7 +69,7 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
       /** With `firstStart` and no offset, the user can create and write `strandline_starts`. */
       check: 'mysql-start-record',
       why: 'With firstStart, the first start is recorded in the table strandline_starts.',
-      isDue: isFirst && config.start === null && config.firstStart !== undefined,
+      isDue: isFirst && recordsStart(config),
       run: () => startRecordVerdict(request),
     },
     {
@@ -93,8 +97,7 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
       /** For a start snapshot on MySQL, the user has `LOCK TABLES` in the database of every table. */
       check: 'mysql-lock-tables',
       why: "start: 'snapshot' locks the table briefly.",
-      // MariaDB reports the binlog position of a snapshot without a lock.
-      isDue: hasTables && takesSnapshot && facts.server.flavour !== 'mariadb',
+      isDue: hasTables && (takesSnapshot || isInSnapshot) && locksTables('snapshot', facts.server.flavour),
       run: () => lockVerdict(request, mapped),
     },
     /** The outbox is empty, `prune` is set and the user may delete, or the largest table shows signs of deletes. Never fails. */

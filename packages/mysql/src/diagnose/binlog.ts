@@ -1,8 +1,9 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import { logsDatabase } from '../catalog/binlog.js';
-import { binlogSettings, hasBinlog, isMandatory, type BinlogSetting } from '../catalog/server.js';
+import { binlogSettings, hasBinlog, type BinlogSetting } from '../catalog/server.js';
 import { adviceFor, asGrantor, changeSetting, reorderingHazard } from '../config/advice.js';
 import { LOG_OTHER_NODES, SHARE_GTIDS } from '../config/remedies.js';
+import { needsSetting } from '../config/requirements.js';
 import type { MysqlFacts } from './facts.js';
 
 /**
@@ -71,7 +72,7 @@ function setting({ server, service, config }: MysqlFacts, name: BinlogSetting): 
   const found = `${name} ${state.current}`;
   if (!state.isWrong) return pass(found);
   const remedy = changeSetting({ service, flavour: server.flavour }, name, state.required);
-  return (isMandatory(name, config.metadata) ? fail : warn)(
+  return (needsSetting(name, config) ? fail : warn)(
     found,
     `${remedy}${service === null ? '. Open sessions keep the old value.' : ''}`,
   );

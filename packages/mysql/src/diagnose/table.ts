@@ -4,6 +4,7 @@ import { backquoteName } from '@strandline/sql';
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { Grants } from '../catalog/privileges.js';
 import { asGrantor } from '../config/advice.js';
+import { checksXa } from '../config/requirements.js';
 import type { MysqlFacts, TableState } from './facts.js';
 
 /** Skips a check if the table is missing or unusable, which `mysql-table` reports. */
@@ -147,8 +148,7 @@ function lacking({ hasRoles }: Grants, user: string, remedy: string, found: stri
 }
 
 function xaVerdict({ config, offset, prepared }: MysqlFacts): Verdict | null {
-  const applies = offset === null && config.undecidedXa === 'refuse' && config.start !== 'earliest';
-  if (!applies || config.start === null) return null;
+  if (offset !== null || config.start === null || !checksXa(config.start, config)) return null;
   const count = answerOf(prepared);
   if (count === 0) return pass('no prepared XA transactions');
   return fail(

@@ -13,6 +13,7 @@ import {
   type TableName,
 } from '@strandline/source-kit/setup';
 import { withoutEscapes, type Scope } from '../catalog/privileges.js';
+import { checksXa, locksTables, recordsStart } from '../config/requirements.js';
 import type { Needs, SetupServer } from './needs.js';
 import { STORE_PRIVILEGES, type Placement } from './placement.js';
 import { settingSteps } from './setting-steps.js';
@@ -22,7 +23,7 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice, placemen
   return [
     ...tableSteps(server, needs, choice),
     ...databaseSteps(server, placement),
-    ...settingSteps(server),
+    ...settingSteps(server, choice),
     ...userSteps(server, needs),
     ...wantedGrants(server, needs, choice, placement).flatMap((wanted) => grantSteps(server, needs, wanted)),
     ...indexSteps(server, needs, choice),
@@ -105,7 +106,7 @@ interface WantedGrant {
   readonly privileges: readonly string[];
   readonly target: Target;
   readonly why: string;
-  readonly isOptional?: true;
+  readonly isOptional?: boolean;
 }
 
 const GLOBAL: Target = { scope: 'global', on: '*.*' };
@@ -143,7 +144,9 @@ function wantedGrants(
   choice: Choice,
   { own, starts }: Placement,
 ): WantedGrant[] {
-  const { start, deadLetters } = choice;
+  const { start, deadLetters, demands = {} } = choice;
+  // The privileges of a first start also serve later commands, such as `offsets set now`, so they are still given where that is possible.
+  const hasRun = choice.hasRun === true;
   const store =
     own === null
       ? DEAD_LETTER_TABLES.map((name) => tableTarget({ schema: server.database, name }))
@@ -196,6 +199,7 @@ function wantedGrants(
       privileges: ['create', 'select', 'insert'],
       target: tableTarget(starts),
       why: 'Records the first start, so that a lost offset is not mistaken for a new pipeline.',
+      isOptional: hasRun || !recordsStart({ ...demands, firstStart: start }),
     }),
     ...want(!isMysql, {
       privileges: ['replica monitor'],
@@ -203,17 +207,25 @@ function wantedGrants(
       why: 'Optional: lets the user check that no replication filter excludes the outbox.',
       isOptional: true,
     }),
-    ...want(isMysql && start !== 'earliest', {
+    ...want(isMysql && checksXa(start, demands), {
       privileges: ['xa_recover_admin'],
       target: GLOBAL,
       why: server.grants.mayGrant('xa_recover_admin')
         ? 'The first start checks for prepared XA transactions. You can revoke this afterwards.'
         : "The first start checks for prepared XA transactions. If no application uses XA, set undecidedXa: 'ignore' in the config instead.",
+      isOptional: hasRun,
     }),
-    ...(isMysql && start === 'snapshot' ? distinct(locked) : []).map((target) => ({
+    ...want(isMysql && !checksXa(start, demands) && choice.prune !== undefined, {
+      privileges: ['xa_recover_admin'],
+      target: GLOBAL,
+      why: 'Optional: lets pruning drop whole partitions, which it does only while no XA transaction is prepared.',
+      isOptional: true,
+    }),
+    ...(locksTables(start, server.flavour) ? distinct(locked) : []).map((target) => ({
       privileges: ['lock tables'],
       target,
       why: 'The start snapshot locks the table briefly.',
+      isOptional: hasRun,
     })),
     ...want((server.variables.get('group_replication_group_name') ?? '') !== '', {
       privileges: ['process'],

@@ -1,4 +1,4 @@
-import { instruction, optional, statement, type Step } from '@strandline/source-kit/setup';
+import { instruction, optional, statement, type Choice, type Step } from '@strandline/source-kit/setup';
 import { purgeAge } from '../catalog/binlog.js';
 import {
   binlogSettings,
@@ -14,12 +14,15 @@ import {
   GTID_STATEMENTS,
   keepBinlog,
   keepHours,
+  WAIVE_METADATA,
 } from '../config/advice.js';
+import { needsSetting } from '../config/requirements.js';
 import type { SetupServer } from './needs.js';
 
-export function settingSteps(server: SetupServer): Step[] {
-  if (!hasBinlog(server.variables)) return binlogSteps(server);
-  return [...formatSteps(server), ...retentionSteps(server), ...gtidSteps(server)];
+export function settingSteps(server: SetupServer, { demands = {} }: Choice): Step[] {
+  const settings = binlogSettings(server.variables).filter(({ name }) => needsSetting(name, demands));
+  if (!hasBinlog(server.variables)) return binlogSteps(server, settings);
+  return [...formatSteps(server, settings), ...retentionSteps(server), ...gtidSteps(server)];
 }
 
 const REASONS: Readonly<Record<BinlogSetting, string>> = {
@@ -33,17 +36,17 @@ function optionFile(settings: readonly SettingState[], ...first: readonly string
   return ['[mysqld]', ...first, ...settings.map(({ name, required }) => `${name} = ${required}`)].join('\n');
 }
 
-function binlogSteps(server: SetupServer): Step[] {
+function binlogSteps(server: SetupServer, settings: readonly SettingState[]): Step[] {
   const { binlog, operator } = adviceFor(server);
   if (server.service !== null)
     return [
       instruction(binlog, 'The binlog is off.', operator),
-      ...formatSteps(server),
+      ...formatSteps(server, settings),
       ...retentionSteps(server),
     ];
   return [
     statement(
-      optionFile(binlogSettings(server.variables), 'log_bin = binlog', 'server_id = 1'),
+      optionFile(settings, 'log_bin = binlog', 'server_id = 1'),
       'The binlog is off. Use a server_id that no other server in the replication topology has.',
       'the configuration of the server, and a restart',
     ),
@@ -58,9 +61,9 @@ function maySet({ service, flavour, version, grants }: SetupServer): boolean {
   return grants.has('BINLOG ADMIN') || (grants.has('SUPER') && !isAtLeast(version, 11, 0));
 }
 
-function formatSteps(server: SetupServer): Step[] {
+function formatSteps(server: SetupServer, settings: readonly SettingState[]): Step[] {
   const { flavour, service } = server;
-  const wrong = binlogSettings(server.variables).filter(({ isWrong }) => isWrong);
+  const wrong = settings.filter(({ isWrong }) => isWrong);
   const steps = wrong.map(({ name, required, current = '?' }) => {
     const why = `${REASONS[name]} It is ${current}. Open sessions keep the old value.`;
     if (maySet(server))
@@ -69,7 +72,9 @@ function formatSteps(server: SetupServer): Step[] {
       service === null
         ? `Set ${name} = ${required} in the server's configuration.`
         : changeSetting(server, name, required);
-    return instruction(text, why, adviceFor(server).operator);
+    const offersWaiver = name === 'binlog_row_metadata' && !text.includes(WAIVE_METADATA);
+    const waiver = offersWaiver ? ` If it cannot be changed, ${WAIVE_METADATA}.` : '';
+    return instruction(text, why + waiver, adviceFor(server).operator);
   });
   if (flavour === 'mysql' || wrong.length === 0 || !maySet(server)) return steps;
   const why = 'Keeps the settings after a restart.';

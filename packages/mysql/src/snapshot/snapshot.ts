@@ -6,6 +6,7 @@ import { mariadbPosition, readLogEnd, snapshotPosition } from '../catalog/binlog
 import type { ServerFacts } from '../catalog/server.js';
 import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { locksTables } from '../config/requirements.js';
 import type { LogPoint } from '../position/position.js';
 
 /** Seconds that each attempt waits for the lock, while writers queue behind it. The last value repeats. */
@@ -41,7 +42,7 @@ export async function openSnapshot(
   signal: AbortSignal,
 ): Promise<LogPoint> {
   await sql.run('set session transaction isolation level repeatable read');
-  if (facts.flavour === 'mariadb') {
+  if (!locksTables('snapshot', facts.flavour)) {
     await sql.run('start transaction with consistent snapshot, read only');
     const at = await snapshotPosition(sql);
     return { at, executed: await mariadbPosition(locker, at) };

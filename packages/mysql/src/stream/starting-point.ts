@@ -14,6 +14,7 @@ import { refusePrepared } from '../catalog/undecided-xa.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RESNAPSHOT } from '../config/remedies.js';
+import { recordsStart } from '../config/requirements.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
@@ -78,10 +79,9 @@ export async function startingPoint(
   if (live.outboxes !== null) checkNewEntries(live.outboxes, saved?.identity ?? {}, live);
   if (saved === null && (start ?? firstStart) === 'now' && open.hasRun?.() === true)
     throw offsetLostAfterRun(open.pipeline);
-  if (saved === null && start === null) {
-    if (firstStart === undefined) throw offsetMissing(open.pipeline);
-    return firstRun(live, identity, await onlyOnce(live, open), firstStart);
-  }
+  if (saved === null && recordsStart(live.config))
+    return firstRun(live, identity, await onlyOnce(live, open), firstStart ?? null);
+  if (saved === null && start === null) throw offsetMissing(open.pipeline);
   if (firstStart !== undefined && open.dryRun !== true) await recordLate(live, open.pipeline);
   if (saved === null) return firstRun(live, identity, open, start);
   return resume(live, identity, server, saved, open);

@@ -40,6 +40,7 @@ import { formerSlotSteps, refuseTakenName } from './name-conflict.js';
 import { readNeeds } from './needs.js';
 import { readOutboxAccess } from './outbox-access.js';
 import { plan } from './plan.js';
+import { slotSteps } from './publication-steps.js';
 import { scramVerifier } from './scram.js';
 import { creationSteps, script } from './script.js';
 import { checkServer, readSetupServer } from './server.js';
@@ -111,6 +112,7 @@ export class PostgresDatabase implements Database {
       await refuseTakenName(client, needs, named, saved);
       return [
         ...plan(server, needs, named),
+        ...slotSteps(server, needs, named),
         ...(isOpen ? await formerSlotSteps(client, server, choice) : []),
       ];
     });

@@ -1,4 +1,11 @@
-import { DEAD_LETTER_SCHEMA, tablesOf, type Choice, type TableName } from '@strandline/source-kit/setup';
+import {
+  DEAD_LETTER_SCHEMA,
+  optional,
+  tablesOf,
+  type Choice,
+  type Step,
+  type TableName,
+} from '@strandline/source-kit/setup';
 import { quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { readDumpRoles, type DumpRole } from '../catalog/dump-roles.js';
@@ -17,6 +24,7 @@ import { readSlot } from '../catalog/slot.js';
 import { readLeaves, type Leaf } from '../catalog/statistics.js';
 import { logName } from '../catalog/table.js';
 import { serverNameOf } from '../config/config.js';
+import { queriesOutbox } from '../config/requirements.js';
 
 /** Which of the objects and privileges that a choice needs already exist. Null stands for a missing object. */
 export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadLargeObjects'> {
@@ -50,6 +58,11 @@ export function publicationOf({ name, publication }: Choice): string {
 
 export function slotOf({ name, slot }: Choice): string {
   return slot ?? serverNameOf(name);
+}
+
+/** A step that lets the role read the outbox. It is optional for a pipeline that only streams. */
+export function forQueries({ readsTable = true, start, hasRun = false }: Choice, step: Step): Step {
+  return queriesOutbox({ readsTable, start, hasRun }) ? step : optional(step);
 }
 
 export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> {

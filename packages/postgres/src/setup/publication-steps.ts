@@ -1,6 +1,7 @@
-import { wildcardsOf, type Choice, type Step } from '@strandline/source-kit/setup';
+import { optional, wildcardsOf, type Choice, type Step } from '@strandline/source-kit/setup';
 import { quoteName, quoteTable } from '@strandline/sql';
 import { distinctOwners, lendCreate, type Owner } from '../catalog/owners.js';
+import { createSlotStatement } from '../catalog/create-slot.js';
 import { publishStatement } from '../catalog/publication.js';
 import { logName } from '../catalog/table.js';
 import { deferred, namedRole, ownerOf, SESSION, step, superuser, type Executor } from './executors.js';
@@ -36,8 +37,10 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
     const publish = tables.length === 0 ? null : publishStatement({ ...found, name }, names);
     const add = (executor: Executor): Step[] =>
       publish === null ? [] : [step(publish, 'The existing publication lacks the outbox.', executor)];
+    // Without that option a partitioned table is not listed under its own name, so tables that are listed can do without it.
+    const isNeeded = options !== VIA_ROOT || tables.length > 0;
     return [
-      ...(options === '' ? [] : [set]),
+      ...(options === '' ? [] : [isNeeded ? set : optional(set)]),
       ...(found.allTables || publish === null
         ? add(superuser(server))
         : asOwnerOfAll(server, [found.owner, ...owners], add)),
@@ -63,6 +66,20 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
       step(`create publication ${publication} for ${scope} with (${options});`, why, executor),
     );
   return [...(needs.hasSlot ? [drop] : []), ...asOwnerOfAll(server, owners, create)];
+}
+
+/**
+ * With `create: false` a start does not create its slot. Nor does a set-up: that option turns a lost slot into an error, and a new slot
+ * would hide the loss.
+ */
+export function slotSteps(server: SetupServer, { hasSlot }: Needs, choice: Choice): Step[] {
+  if (hasSlot || choice.demands?.create !== false || choice.hasRun === true) return [];
+  const create = step(
+    createSlotStatement(slotOf(choice), server.version),
+    'The source has create: false, so it does not start without its slot.',
+    namedRole(choice.role, 'after the publication, and only if the pipeline has never run'),
+  );
+  return [choice.isGuarded === true ? create : optional(create)];
 }
 
 /**

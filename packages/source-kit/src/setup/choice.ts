@@ -1,4 +1,4 @@
-import type { SourceIdentity } from '@strandline/core';
+import type { SourceDemands, SourceIdentity } from '@strandline/core';
 import { messageOf, OWN_SCHEMA } from '@strandline/sql';
 import { SetupError } from './errors.js';
 import type { Field } from '../options/outbox-field.js';
@@ -45,6 +45,14 @@ export interface Choice {
   readonly deadLetters: boolean;
   /** The config has the option `defaults`, under which the slot is named after the database too. */
   readonly hasDefaults?: boolean | undefined;
+  /** The config has `defaults: '0.7'`. */
+  readonly isGuarded?: boolean | undefined;
+  /** The options of an existing config's source that add or waive a requirement. */
+  readonly demands?: SourceDemands | undefined;
+  /** False for an existing config that has neither a history nor `prune`. */
+  readonly readsTable?: boolean | undefined;
+  /** The pipeline is past its first start, and no longer needs what only that does. */
+  readonly hasRun?: boolean | undefined;
   /** The names that an existing config gives. A null `storeSchema` is the connection's own. */
   readonly slot?: string | undefined;
   readonly publication?: string | undefined;

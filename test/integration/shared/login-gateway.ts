@@ -1,0 +1,44 @@
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+
+export interface LoginGateway extends AsyncDisposable {
+  readonly port: string;
+  /** Everything that clients have sent. */
+  readonly sent: () => string;
+}
+
+/** Imitates the gateway of a managed service, without TLS: it takes the suffix off each login, and admits no login that lacks it. */
+export async function loginGateway(serverUrl: string, suffix: string): Promise<LoginGateway> {
+  const { port, hostname, protocol } = new URL(serverUrl);
+  const sockets = new Set<Socket>();
+  let sent = '';
+  const listener = createServer((client) => {
+    const server = connect(Number(port), hostname);
+    for (const socket of [client, server]) {
+      sockets.add(socket.setNoDelay());
+      socket.on('error', () => undefined).on('close', () => [client.end(), server.end()]);
+    }
+    server.pipe(client);
+    client.once('data', (login: Buffer) => {
+      const at = login.indexOf(`${suffix}\0`);
+      if (at < 0) return void client.destroy();
+      const routed = Buffer.concat([login.subarray(0, at), login.subarray(at + suffix.length)]);
+      if (protocol === 'mysql:') routed.writeUIntLE(routed.length - 4, 0, 3);
+      else routed.writeInt32BE(routed.length);
+      server.write(routed);
+      client.on('data', (chunk: Buffer) => {
+        sent += chunk.toString('latin1');
+        server.write(chunk);
+      });
+    });
+  });
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  return {
+    port: String((listener.address() as AddressInfo).port),
+    sent: () => sent,
+    async [Symbol.asyncDispose]() {
+      for (const socket of sockets) socket.destroy();
+      await once(listener.close(), 'close');
+    },
+  };
+}
