@@ -28,7 +28,7 @@ For a second pipeline, add it to the config and run strandline setup. For one wi
 
 Exit codes:
   0    the config exists; with --apply, the statements that this user may run have run. Manual steps may remain, and Redis
-       or the receiver may not be running yet: "complete" in the JSON is true only if nothing is left to do
+       or the receiver may not be running yet: the last line says so, and "complete" in the JSON is true only if nothing is left to do
   1    the server is unreachable or refused a statement, a file cannot be written, or a check of the database fails
        although no manual step remains
   2    invalid or missing arguments; the message names the flag

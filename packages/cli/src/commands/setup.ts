@@ -55,7 +55,8 @@ table. It discards nothing, and moves no line. Do not use it if production has m
 Exit codes:
   0    the database fits the config, and the pipelines with defaults: '0.7' will start; for the others, see the last line
   1    the server is unreachable or refused a statement, a manual step remains, or a check of the database fails;
-       with defaults: '0.7', also if a start would stop, or cannot be checked because Redis is down or the password unknown
+       with defaults: '0.7', also if higher limits await a restart, or if a start would stop,
+       or cannot be checked because Redis is down or the password unknown
   2    invalid arguments or config
 `;
 
@@ -150,7 +151,9 @@ async function run(
         await written(stdout, reportText(setup.report, colors));
       throw error;
     });
-  const isChecked = knowsLogin && applied.complete;
+  const { isApplied } = setup;
+  const awaitsRestart = isApplied && !applied.complete;
+  const isChecked = knowsLogin && isApplied;
   const examined = isChecked ? await examineStarts(pipelines) : [];
   const failures = examined
     .map(({ pipeline, findings }) => ({
@@ -160,21 +163,22 @@ async function run(
     .filter(({ findings }) => findings.length > 0);
   await recordRefusedCopies(pipelines, failures);
   const fits =
-    applied.complete &&
+    isApplied &&
     !failures.some(({ findings }) => findings.some((one) => one.result === 'fail' && isOfDatabase(one)));
   const stopped = pipelines.filter(
     ({ name }) =>
       !isChecked ||
+      awaitsRestart ||
       setup.refusals.has(name) ||
       failures.some(({ pipeline, findings }) => pipeline === name && findings.some(stopsStart)),
   );
-  const complete = fits && !stopped.some((one) => isGuarded(internalsOf(one)?.options ?? {}));
-  const report = { ...applied, complete, notes: [...loginNotes, ...applied.notes] };
+  const succeeds = fits && !stopped.some((one) => isGuarded(internalsOf(one)?.options ?? {}));
+  const report = { ...applied, complete: succeeds && !awaitsRestart, notes: [...loginNotes, ...applied.notes] };
   const names = stopped.map(({ name }) => name).join(', ');
   const text = [
     reportText(report, colors),
     ...failures.map((one) => `\n${examinationText(one, colors)}`),
-    `\n${lastLine(setup.address, names, { isApplied: applied.complete, fits, knowsLogin })}\n`,
+    `\n${lastLine(setup.address, names, { isApplied, awaitsRestart, fits, knowsLogin })}\n`,
   ];
   const canStart = applied.complete && !knowsLogin ? null : stopped.length === 0;
   await written(
@@ -183,17 +187,18 @@ async function run(
       ? json({ ...report, canStart, failures, ...(flags.reset && { reset: plans }) })
       : text.join(''),
   );
-  return complete ? exitCodes.stopped : exitCodes.fault;
+  return succeeds ? exitCodes.stopped : exitCodes.fault;
 }
 
 /** @param stopped the names of the pipelines that are not known to start */
 function lastLine(
   address: string,
   stopped: string,
-  { isApplied, fits, knowsLogin }: Record<'isApplied' | 'fits' | 'knowsLogin', boolean>,
+  { isApplied, awaitsRestart, fits, knowsLogin }: Record<'isApplied' | 'awaitsRestart' | 'fits' | 'knowsLogin', boolean>,
 ): string {
   if (!isApplied)
     return 'The set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.';
+  if (awaitsRestart) return 'The set-up is not finished. Restart Postgres, and run it again.';
   if (!fits)
     return `The set-up is not finished, and ${stopped} will not start until you do what is listed above. Then run it again.`;
   if (!knowsLogin)

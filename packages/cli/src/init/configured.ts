@@ -125,6 +125,12 @@ function storeOf(
   return isPlanned ? { deadLetters: true, storeSchema: schema } : { deadLetters: false };
 }
 
+/** Under `defaults: '0.7'`, the server must have room for all pipelines of the config at once. */
+export function amongOthers(choice: Choice, all: readonly Choice[]): Choice {
+  if (choice.isGuarded !== true) return choice;
+  return { ...choice, others: all.filter(({ name }) => name !== choice.name) };
+}
+
 /** The steps of several pipelines. Each plan begins from the same server, so each creates the role, for example. */
 export function withoutRepeats(steps: readonly Step[]): Step[] {
   const texts = steps.map(({ text }) => text);

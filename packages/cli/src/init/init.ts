@@ -1,7 +1,7 @@
 import { amendInvocation } from '@strandline/core/remedy';
 import { advise, strandline } from '@strandline/core';
 import path from 'node:path';
-import { hasPassword, type ConnectionTarget, type Step, type TableFacts } from '@strandline/source-kit/setup';
+import { hasPassword, isBlocking, type ConnectionTarget, type Step, type TableFacts } from '@strandline/source-kit/setup';
 import { searchConfig } from '../config/find-config.js';
 import { CliError } from '../errors.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
@@ -175,7 +175,7 @@ function valuesOf(
 /** Throws `CLI_INIT_CHECKS` if a check fails that neither a remaining step nor another service can account for. */
 function refuseFailures({ checks, steps }: InitReport): void {
   const failed = failuresOf(checks).filter(isOfDatabase);
-  if (failed.length === 0 || steps.some(isOutstanding)) return;
+  if (failed.length === 0 || steps.some((step) => !step.done && isBlocking(step))) return;
   throw new CliError(
     'CLI_INIT_CHECKS',
     `The setup is not finished, because these checks fail: ${failed.map(({ check }) => check).join(', ')}.`,

@@ -12,7 +12,7 @@ import {
 import { CliError } from '../errors.js';
 import { inboxSteps, outboxAccess } from './application.js';
 import type { Asker } from './asker.js';
-import { choiceOf, withoutRepeats, type PipelineFacts } from './configured.js';
+import { amongOthers, choiceOf, withoutRepeats, type PipelineFacts } from './configured.js';
 import { decide, pipelineNameOf, type Decision } from './decide.js';
 import type { ExistingConfig } from './existing-config.js';
 import { withSamples } from './guess/guess.js';
@@ -82,7 +82,7 @@ export async function planInit(
     kept.length === 0 ? [choice] : kept.flatMap(([one, own]) => [own, ...sharedStore(one, own)]);
   for (const one of choices) {
     const saved = await savedIdentity(connection, store, one.name);
-    steps.push(...(await database.missing({ ...one, hasRun: saved !== null }, saved)));
+    steps.push(...(await database.missing({ ...amongOthers(one, choices), hasRun: saved !== null }, saved)));
   }
   const makesStore = steps.some(({ text, by }) => by === null && /^create (schema|database) /.test(text));
   const hasRole = !steps.some(({ text, by }) => by !== null && /^(-- )?create (the )?role /i.test(text));

@@ -8,6 +8,7 @@ import { failuresOf, isOutstanding, type InitReport, type ReportedStep } from '.
 
 const NAMES = { postgres: 'Postgres', mysql: 'MySQL', mariadb: 'MariaDB' } as const;
 const WIDTH = 100;
+const NOT_FINISHED = 'The setup is not finished';
 
 /** Describes the server, the outbox and the role of each column. */
 export function foundText(
@@ -219,7 +220,9 @@ export function applicationText({ application }: InitReport, colors: Ansis): str
 
 export function nextText(report: InitReport, colors: Ansis): string {
   const commands = report.next.map((line) => `  ${printable(line)}\n`).join('');
-  return `\n${stateText(report)}\n\n${colors.bold('Next')}\n${commands}`;
+  const [state, next] = [stateText(report), `\n${colors.bold('Next')}\n${commands}`];
+  // The exit code can be 0 then, so the last line must say it.
+  return state.startsWith(NOT_FINISHED) ? `${next}\n${state}\n` : `\n${state}\n${next}`;
 }
 
 function stateText({ complete, config, steps, checks }: InitReport): string {
@@ -227,9 +230,9 @@ function stateText({ complete, config, steps, checks }: InitReport): string {
   if (config.result === 'dry run') return 'Nothing was written or run.';
   const outstanding = steps.filter(isOutstanding);
   if (outstanding.some(({ by }) => by === null))
-    return 'The setup is not finished: the statements have not been run.';
-  if (outstanding.length > 0) return 'The setup is not finished: complete the manual steps first.';
-  if (failuresOf(checks).length > 0) return 'The setup is not finished: correct the failures above first.';
+    return `${NOT_FINISHED}: the statements have not been run.`;
+  if (outstanding.length > 0) return `${NOT_FINISHED}: complete the manual steps first.`;
+  if (failuresOf(checks).length > 0) return `${NOT_FINISHED}: correct the failures above first.`;
   return 'The setup has not been fully checked yet.';
 }
 

@@ -9,6 +9,7 @@ import {
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import {
   hasPassword,
+  isBlocking,
   obstacleStep,
   SetupError,
   statement,
@@ -24,7 +25,7 @@ import {
 } from '@strandline/source-kit/setup';
 import { backquoteTable, quoteTable } from '@strandline/sql';
 import { outboxAccess } from '../init/application.js';
-import { choiceOf, configuredOf, hasPreset, withoutRepeats, type Configured } from '../init/configured.js';
+import { amongOthers, choiceOf, configuredOf, hasPreset, withoutRepeats, type Configured } from '../init/configured.js';
 import { parseTarget } from '../init/connection-url.js';
 import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { openDatabase } from '../init/open-database.js';
@@ -107,6 +108,11 @@ export class Setup {
     return { complete, steps, notes: this.#notes };
   }
 
+  /** Nothing remains, except perhaps a restart for higher limits. */
+  get isApplied(): boolean {
+    return this.#isComplete && this.report.steps.every((step) => step.done || !isBlocking(step));
+  }
+
   /**
    * The grants come first, because everything else is done as the role or through the handler's client.
    *
@@ -126,11 +132,11 @@ export class Setup {
       });
       this.#notes.push(...access.notes);
       const refusal = knowsLogin ? await checkLogin(one, admin, place) : null;
-      if (refusal !== null && this.report.complete) throw refusedLogin(choice, refusal);
+      if (refusal !== null && this.isApplied) throw refusedLogin(choice, refusal);
       const inboxes = await this.#inboxes(one);
       const here = inboxes?.filter((inbox) => inbox.place === place) ?? [];
       await this.#grantInboxes(here.filter(({ areNeeded }) => areNeeded));
-      const resets = reset && this.report.complete;
+      const resets = reset && this.isApplied;
       if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
       else if (reset)
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
@@ -208,7 +214,11 @@ export class Setup {
     // A pooler or a managed service can add to the user's name in the URL.
     const roleOf = (user: string | null): string =>
       user === null || user === admin.user ? survey.user : user;
-    return this.#pipelines.map((one) => [one, choiceOf(one, survey, roleOf(one.settings.user), isScript)]);
+    const pairs = this.#pipelines.map(
+      (one) => [one, choiceOf(one, survey, roleOf(one.settings.user), isScript)] as const,
+    );
+    const all = pairs.map(([, choice]) => choice);
+    return pairs.map(([one, choice]) => [one, amongOthers(choice, all)]);
   }
 
   /** Only the first pipeline of an outbox gets steps and notes. */
@@ -260,9 +270,9 @@ export class Setup {
   /** Beside other manual steps, the grants that this user cannot give become manual steps too, so that one report lists them all. */
   async #grantInboxes(inboxes: readonly InboxNeeds[]): Promise<void> {
     const steps = inboxSteps(inboxes);
-    const wasComplete = this.report.complete;
+    const wasApplied = this.isApplied;
     await this.#run(steps, null).catch(async (error: unknown) => {
-      if (wasComplete || !(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
+      if (wasApplied || !(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
       const left = steps.filter(({ text }) => !this.#steps.has(text));
       await this.#run(
         left.map((step) => ({ ...step, by: INBOX_BY })),

@@ -15,13 +15,13 @@ export async function readSettings(
   return new Map(rows.map(({ name, setting }) => [name, setting]));
 }
 
-/** Whether the configuration files set wal_level = logical for the next restart. Needs a superuser. */
-export async function isWalLevelPending(sql: pg.Client): Promise<boolean> {
-  const [row] = await selectRows<{ setting: string }>(
+/** The values that the configuration files have for the next restart. Needs a superuser. */
+export async function readFileSettings(sql: pg.Client): Promise<ReadonlyMap<string, string>> {
+  const rows = await selectRows<{ name: string; setting: string }>(
     sql,
-    `select setting from pg_file_settings where name = 'wal_level' order by seqno desc limit 1`,
+    'select name, setting from pg_file_settings order by seqno',
   );
-  return row?.setting === 'logical';
+  return new Map(rows.map(({ name, setting }) => [name, setting]));
 }
 
 /** Whether one of the entries of synchronous_standby_names (`a, b`, `FIRST 1 (a, b)`, `ANY 1 (a, b)`) is `*`. */

@@ -14,6 +14,7 @@ import { canDecode } from '../catalog/server.js';
 import type pg from 'pg';
 import { temporarySlotName } from '../catalog/create-slot.js';
 import { changeSetting } from '../config/advice.js';
+import { raisedLimit, roomFor, useOf } from '../config/requirements.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 import { FLUSH_LOG } from '../prune/log-end.js';
 import { FreshSlot, SlotCopy } from '../reader/temporary-slot.js';
@@ -36,7 +37,7 @@ export async function attemptLog(
   // Other checks report each of these.
   if ('code' in replication || !('answer' in slots) || server.inRecovery || !canDecode(server)) return [];
   const { used, ours } = slots.answer;
-  const spare = server.maxSlots - used - (ours === null ? 1 : 0);
+  const spare = server.maxSlots - used - roomFor([useOf(ours)]).slots;
   return queries.attempt([
     {
       /** Before the first start, the role can create a logical slot. */
@@ -106,7 +107,7 @@ async function replayVerdict(
     ? pass(`${server.role} may copy a slot, and a slot is free for the copy`)
     : warn(
         `no replication slot is free beside the pipeline's (max_replication_slots ${String(server.maxSlots)})`,
-        changeSetting(service, 'max_replication_slots', String(server.maxSlots + 10), true),
+        changeSetting(service, 'max_replication_slots', String(raisedLimit(server.maxSlots)), true),
       );
 }
 

@@ -2,6 +2,7 @@ import { advise, answerOf, bytesText, fail, pass, warn, type Check, type Verdict
 import type { PostgresFacts } from './facts.js';
 import { changeSetting } from '../config/advice.js';
 import { recover } from '../config/remedies.js';
+import { raisedLimit, roomFor, SPARE_SENDERS, useOf } from '../config/requirements.js';
 import { createSlotStatement } from '../catalog/create-slot.js';
 import { isLost, mayBeAbandoned, slotMismatch, type SlotFacts } from '../catalog/slot.js';
 import { describeReader, isOtherProgram } from '../catalog/slot-owner.js';
@@ -71,9 +72,9 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
       const { used, ours } = answerOf(slots);
       const all = server.maxSlots;
       const found = `${String(used)} of ${String(all)} replication slots in use`;
-      return ours !== null || used < all
+      return all - used >= roomFor([useOf(ours)]).slots
         ? pass(found)
-        : fail(found, changeSetting(service, 'max_replication_slots', String(all + 10), true));
+        : fail(found, changeSetting(service, 'max_replication_slots', String(raisedLimit(all)), true));
     },
   },
   {
@@ -84,11 +85,10 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
       const { senders, ours } = answerOf(slots);
       const all = server.maxWalSenders;
       const found = `${String(senders)} of ${String(all)} WAL senders in use`;
-      // A running pipeline's sender is already counted. It needs a second one while it creates its slot.
-      const needed = (ours?.reader ?? null) === null ? 1 : 0;
-      const remedy = changeSetting(service, 'max_wal_senders', String(all + 10), true);
+      const needed = roomFor([useOf(ours)]).senders;
+      const remedy = changeSetting(service, 'max_wal_senders', String(raisedLimit(all)), true);
       if (all - senders < needed) return fail(found, remedy);
-      return all - senders < needed + 1 ? warn(found, remedy) : pass(found);
+      return all - senders < needed + SPARE_SENDERS ? warn(found, remedy) : pass(found);
     },
   },
 ];

@@ -31,13 +31,15 @@ import {
 } from '../catalog/privileges.js';
 import { readServer } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
+import { readSlot } from '../catalog/slot.js';
 import { findSchemaOnPath } from '../catalog/table.js';
 import { directAddress } from '../config/advice.js';
+import { useOf } from '../config/requirements.js';
 import { queryRows } from '../connection/connection.js';
 import { isBehindPooler } from '../connection/pooler.js';
 import { chooseSlot } from '../continuity/environment.js';
 import { formerSlotSteps, refuseTakenName } from './name-conflict.js';
-import { readNeeds } from './needs.js';
+import { readNeeds, slotOf } from './needs.js';
 import { readOutboxAccess } from './outbox-access.js';
 import { plan } from './plan.js';
 import { slotSteps } from './publication-steps.js';
@@ -104,16 +106,16 @@ export class PostgresDatabase implements Database {
     );
     return withReadSession(this.#connection, async (client) => {
       const server = await readSetupServer(client, this.#connection.target, choice.role);
-      const isOpen = choice.hasDefaults === true && choice.slot === undefined;
-      const named = isOpen
-        ? { ...choice, slot: await chooseSlot(client, choice.name, () => Promise.resolve(saved)) }
-        : choice;
-      const needs = await readNeeds(client, named);
+      const named = await withSlot(client, choice, saved);
+      const slotUses = [useOf(await readSlot(client, slotOf(named)))];
+      for (const other of choice.others ?? [])
+        slotUses.push(useOf(await readSlot(client, slotOf(await withSlot(client, other, null)))));
+      const needs = { ...(await readNeeds(client, named)), slotUses };
       await refuseTakenName(client, needs, named, saved);
       return [
         ...plan(server, needs, named),
         ...slotSteps(server, needs, named),
-        ...(isOpen ? await formerSlotSteps(client, server, choice) : []),
+        ...(isSlotOpen(choice) ? await formerSlotSteps(client, server, choice) : []),
       ];
     });
   }
@@ -165,6 +167,16 @@ export class PostgresDatabase implements Database {
       ),
     );
   }
+}
+
+/** Whether the slot's name depends on the server. */
+function isSlotOpen({ hasDefaults, slot }: Choice): boolean {
+  return hasDefaults === true && slot === undefined;
+}
+
+async function withSlot(sql: pg.Client, choice: Choice, saved: SourceIdentity | null): Promise<Choice> {
+  if (!isSlotOpen(choice)) return choice;
+  return { ...choice, slot: await chooseSlot(sql, choice.name, () => Promise.resolve(saved)) };
 }
 
 async function readSample(sql: pg.Client, table: TableFacts): Promise<readonly SampleRow[]> {

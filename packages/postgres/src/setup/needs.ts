@@ -24,7 +24,7 @@ import { readSlot } from '../catalog/slot.js';
 import { readLeaves, type Leaf } from '../catalog/statistics.js';
 import { logName } from '../catalog/table.js';
 import { serverNameOf } from '../config/config.js';
-import { queriesOutbox } from '../config/requirements.js';
+import { queriesOutbox, type SlotUse } from '../config/requirements.js';
 
 /** Which of the objects and privileges that a choice needs already exist. Null stands for a missing object. */
 export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadLargeObjects'> {
@@ -40,6 +40,8 @@ export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadL
     'inserts' | 'viaRoot' | 'allTables' | 'allSequences' | 'exceptions' | 'hasGeneratedColumns' | 'owner'
   > | null;
   readonly hasSlot: boolean;
+  /** The slots of this pipeline and of `Choice.others`. By default, this pipeline's alone, which nobody reads. */
+  readonly slotUses?: readonly SlotUse[];
   /** The schema of the SQL store. */
   readonly store: StorePrivileges | null;
   readonly dumpRoles: readonly DumpRole[];

@@ -11,7 +11,7 @@ import {
 } from '../catalog/privileges.js';
 import { OLDEST_VERSION, readServer, type ServerState } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
-import { isWalLevelPending } from '../catalog/settings.js';
+import { readFileSettings } from '../catalog/settings.js';
 import { readSlots } from '../catalog/slot.js';
 import type { Service } from '../config/advice.js';
 
@@ -35,6 +35,8 @@ export interface SetupServer
 export interface Capacity {
   readonly used: number;
   readonly max: number;
+  /** The limit in the configuration files, which applies after a restart. Absent if the user may not read them. */
+  readonly pending?: number;
 }
 
 /** Throws `SETUP_SERVER` for a server on which no plan can make a pipeline run. */
@@ -65,6 +67,12 @@ export async function readSetupServer(
   checkServer(server, target);
   const { name: user, ...role } = await readCurrentRole(sql);
   const { mayCreate, owner } = await readDatabasePrivileges(sql);
+  const files = role.isSuperuser ? await readFileSettings(sql) : null;
+  const capacity = (name: string, used: number, max: number): Capacity => ({
+    used,
+    max,
+    ...(files?.has(name) === true && { pending: Number(files.get(name)) }),
+  });
   return {
     ...server,
     ...role,
@@ -72,9 +80,9 @@ export async function readSetupServer(
     mayCreateInDatabase: mayCreate,
     databaseOwner: owner,
     administrators: await readAdministrators(sql, pipelineRole),
-    walLevelPending: role.isSuperuser && (await isWalLevelPending(sql)),
-    slots: { used: (await readSlots(sql)).length, max: server.maxSlots },
-    senders: { used: await countWalSenders(sql), max: server.maxWalSenders },
+    walLevelPending: files?.get('wal_level') === 'logical',
+    slots: capacity('max_replication_slots', (await readSlots(sql)).length, server.maxSlots),
+    senders: capacity('max_wal_senders', await countWalSenders(sql), server.maxWalSenders),
     service: await readService(sql),
   };
 }

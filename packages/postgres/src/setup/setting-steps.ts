@@ -1,11 +1,16 @@
-import { instruction, statement, type Step } from '@strandline/source-kit/setup';
+import { instruction, optional, RESTART, RESTART_FOR_LIMITS, statement, type Step } from '@strandline/source-kit/setup';
 import { canDecode } from '../catalog/server.js';
 import { adviceFor, changeSetting, enableLogicalWal } from '../config/advice.js';
+import { raisedLimit, roomFor, SPARE_SENDERS } from '../config/requirements.js';
+import { deferred } from './executors.js';
 import type { Needs } from './needs.js';
 import type { Capacity, SetupServer } from './server.js';
 
 export function settingSteps(server: SetupServer, needs: Needs): Step[] {
-  return [...walLevelSteps(server), ...capacitySteps(server, needs)];
+  const steps = [...walLevelSteps(server), ...capacitySteps(server, needs)];
+  // One restart serves all settings, and follows them.
+  const restarts = steps.filter(({ by }) => by === RESTART);
+  return [...steps.filter((step) => !restarts.includes(step)), ...restarts.slice(0, 1)];
 }
 
 function walLevelSteps(server: SetupServer): Step[] {
@@ -18,21 +23,27 @@ function walLevelSteps(server: SetupServer): Step[] {
   const restart = instruction(
     'restart Postgres',
     'Postgres reads wal_level only at startup.',
-    'a restart of the server',
+    RESTART,
   );
   return walLevelPending ? [restart] : [set, restart];
 }
 
-/** The pipeline needs one slot and one WAL sender, and briefly a second sender when it starts. */
-function capacitySteps(server: SetupServer, { hasSlot }: Needs): Step[] {
-  const raise = (setting: string, { used, max }: Capacity, needed: number): Step[] => {
-    if (max - used >= needed) return [];
+function capacitySteps(server: SetupServer, { hasSlot, slotUses }: Needs): Step[] {
+  const room = roomFor(slotUses ?? [hasSlot ? 'idle' : 'missing']);
+  const raise = (name: string, { used, max, pending = max }: Capacity, needed: number, spare: number): Step[] => {
+    if (max - used >= needed + spare) return [];
     const why = `${String(used)} of ${String(max)} are in use. The change takes effect after a restart.`;
-    return [settingStep(server, setting, String(Math.max(used + needed, 10)), why)];
+    const set = settingStep(server, name, String(raisedLimit(Math.max(max, used + needed - 1))), why);
+    const isPending = pending - used >= needed + spare;
+    // The pipeline runs without the spare, so a restart for it is the operator's decision.
+    if (max - used >= needed)
+      return [optional(isPending ? RESTART_FOR_LIMITS : { ...set, ...deferred(server, set, 'for a spare one') })];
+    if (set.by !== null) return [set];
+    return isPending ? [RESTART_FOR_LIMITS] : [set, RESTART_FOR_LIMITS];
   };
   return [
-    ...raise('max_replication_slots', server.slots, hasSlot ? 0 : 1),
-    ...raise('max_wal_senders', server.senders, 2),
+    ...raise('max_replication_slots', server.slots, room.slots, 0),
+    ...raise('max_wal_senders', server.senders, room.senders, SPARE_SENDERS),
   ];
 }
 

@@ -181,11 +181,16 @@ describe('the plan for Postgres', () => {
   });
 
   test('raises the limits on slots and WAL senders when they are reached', () => {
-    const full = { slots: { used: 4, max: 4 }, senders: { used: 9, max: 10 } };
+    const full = { slots: { used: 4, max: 4 }, senders: { used: 10, max: 10 } };
+    const restart = expect.stringMatching(/^-- restart Postgres/) as string;
     expect(texts(full)).toEqual([
-      'alter system set max_replication_slots = 10;',
-      'alter system set max_wal_senders = 11;',
+      'alter system set max_replication_slots = 14;',
+      'alter system set max_wal_senders = 20;',
+      restart,
     ]);
+    expect(texts({ ...full, walLevel: 'replica' }).slice(3)).toEqual([restart]);
+    expect(texts({ slots: { ...full.slots, pending: 14 } })).toEqual([restart]);
+    expect(texts({ senders: { used: 9, max: 10 } }, { ...ALL, slotUses: ['read'] })).toEqual([]);
     expect(texts({ slots: full.slots }, { ...ALL, hasSlot: true })).toEqual([]);
   });
 

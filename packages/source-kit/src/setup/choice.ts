@@ -53,6 +53,8 @@ export interface Choice {
   readonly readsTable?: boolean | undefined;
   /** The pipeline is past its first start, and no longer needs what only that does. */
   readonly hasRun?: boolean | undefined;
+  /** The other pipelines of the config, for which the server must have room too. */
+  readonly others?: readonly Choice[] | undefined;
   /** The names that an existing config gives. A null `storeSchema` is the connection's own. */
   readonly slot?: string | undefined;
   readonly publication?: string | undefined;

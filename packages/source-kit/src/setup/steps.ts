@@ -36,6 +36,21 @@ export function optional(step: Step): Step {
   return { ...step, optional: true };
 }
 
+/** The `by` of a restart. */
+export const RESTART = 'a restart of the server';
+
+/** Follows statements that raise a limit of Postgres. The database itself is set up before that restart. */
+export const RESTART_FOR_LIMITS: Step = instruction(
+  'restart Postgres, so that the higher limits apply',
+  "Postgres reads these limits only at startup. A value on the server's command line overrides them.",
+  RESTART,
+);
+
+/** Whether the step keeps the database from being set up. */
+export function isBlocking({ text, optional: isOptional }: Pick<Step, 'text' | 'optional'>): boolean {
+  return isOptional !== true && text !== RESTART_FOR_LIMITS.text;
+}
+
 /** Whether the step creates the role and so sets its password. */
 export function hasPassword({ text }: Step): boolean {
   return text.includes(`'${PASSWORD}'`);
