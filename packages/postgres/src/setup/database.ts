@@ -1,5 +1,5 @@
 import type { SourceIdentity } from '@strandline/core';
-import { codeOf, postgresErrorKind, postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
+import { codeOf, postgresErrorKind, quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import {
   areEmpty,
@@ -41,9 +41,9 @@ import { chooseSlot } from '../continuity/environment.js';
 import { formerSlotSteps, refuseTakenName } from './name-conflict.js';
 import { readNeeds, slotOf } from './needs.js';
 import { readOutboxAccess } from './outbox-access.js';
+import { passwordLiteral } from './password.js';
 import { plan } from './plan.js';
 import { slotSteps } from './publication-steps.js';
-import { scramVerifier } from './scram.js';
 import { creationSteps, script } from './script.js';
 import { checkServer, readSetupServer } from './server.js';
 import { withReadSession, withWriteSession } from './session.js';
@@ -112,8 +112,11 @@ export class PostgresDatabase implements Database {
         slotUses.push(useOf(await readSlot(client, slotOf(await withSlot(client, other, null)))));
       const needs = { ...(await readNeeds(client, named)), slotUses };
       await refuseTakenName(client, needs, named, saved);
+      const steps = plan(server, needs, named);
+      // It throws now what `run` would, before a file is written or a statement has run.
+      await passwordLiteral(client, steps);
       return [
-        ...plan(server, needs, named),
+        ...steps,
         ...slotSteps(server, needs, named),
         ...(isSlotOpen(choice) ? await formerSlotSteps(client, server, choice) : []),
       ];
@@ -154,13 +157,13 @@ export class PostgresDatabase implements Database {
   }
 
   run(steps: readonly Step[], password: string | null, done: (step: Step) => void): Promise<void> {
-    return withWriteSession(this.#connection, (client) =>
+    return withWriteSession(this.#connection, async (client) =>
       runSteps(
         steps,
         password,
         {
           run: (sql) => client.query(sql),
-          literal: (text) => postgresLiteral(scramVerifier(text)),
+          literal: await passwordLiteral(client, steps),
           isDenied: (error) => postgresErrorKind(error) === 'privilege',
         },
         done,

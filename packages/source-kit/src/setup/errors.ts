@@ -3,7 +3,7 @@ import { ConnectionError, connectionLimitRemedy, messageOf } from '@strandline/s
 
 /** Every code that `init` and the databases' setup code raise. */
 export type SetupErrorCode =
-  /** The URL given to `init` or `setup` is malformed, names no user or database, or names another database than the config. Correct it. */
+  /** The URL given to `init` or `setup` is malformed, names no user or database, names another database than the config, or lacks the TLS that Neon needs for a new role. Correct it. */
   | 'SETUP_URL'
   /** The server is unreachable or timed out. Check the host, port and network. */
   | 'SETUP_UNREACHABLE'
