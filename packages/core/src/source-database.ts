@@ -92,6 +92,8 @@ export interface DatabaseIdentity {
   readonly server: string;
   /** Equal for two connections exactly if they reach the same database on the same running server. */
   readonly place: string;
+  /** The user that has logged in, as the server names it. Absent from the source of an earlier release. */
+  readonly user?: string;
   /**
    * Whose position this is.
    *

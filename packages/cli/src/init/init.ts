@@ -17,6 +17,7 @@ import { valueIn } from './env-text.js';
 import { readExistingConfig, type ExistingConfig } from './existing-config.js';
 import { outboxesAmong } from './guess/guess.js';
 import { chooseOnGap } from './guess/on-gap.js';
+import { loginAt, roleAt, withSuffix } from './login-suffix.js';
 import { applyCommand, installCommand, nextCommands } from './next-commands.js';
 import { openDatabase } from './open-database.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ENV_FILE, type InitOptions } from './options.js';
@@ -56,19 +57,20 @@ import { excludeFromBuild, ignoreOffsets, writeConfig, writeEnvFile } from './wr
  * before the server has it.
  */
 export async function init(
-  options: InitOptions,
+  flags: InitOptions,
   streams: Streams,
-  asker: Asker | null = options.json === true ? null : terminalAsker(streams),
+  asker: Asker | null = flags.json === true ? null : terminalAsker(streams),
 ): Promise<void> {
-  const out = chooseConfigFile(options);
+  const out = chooseConfigFile(flags);
   amendInvocation({ config: out.name === DEFAULT_CONFIG_FILE ? undefined : out.name });
-  const connection = await askTarget(options.url, asker);
+  const connection = await withSuffix(await askTarget(flags.url, asker));
+  const options = { ...flags, role: roleAt(connection, flags.role) };
   const database = await openDatabase(connection);
   const before = textOf(path.resolve(out.name));
   const variable = roleVariableOf(
     before,
     textOf(path.resolve(options.variables ?? DEFAULT_ENV_FILE)),
-    options.role,
+    loginAt(connection, options.role),
   );
   const existing = await readExistingConfig(
     out.name,
@@ -89,8 +91,9 @@ export async function init(
   const runs = runnable.length > 0 && (options.apply ?? (await asksToRun(options, runnable, asker)));
 
   const needsPassword = steps.some(hasPassword);
+  const login = loginAt(connection, decision.choice.role);
   const envName =
-    options.variables ?? defaultEnvFile(decision.choice.role, variable, runs && runnable.some(hasPassword));
+    options.variables ?? defaultEnvFile(login, variable, runs && runnable.some(hasPassword));
   const file = envName === null ? null : { name: envName, text: textOf(path.resolve(envName)) };
   const roleExists = !needsPassword && (await database.accountOf(decision.choice.role)) !== null;
   const force = options.force === true;
@@ -137,7 +140,7 @@ export async function init(
   let starts: readonly string[] = [];
   if (runs || options.apply === true) {
     const { noteFirstStarts, prove } = await import('./prove.js');
-    const values = valuesOf(decision.choice.role, variable, connection, files, variables);
+    const values = valuesOf(login, variable, connection, files, variables);
     const url = values.get(variable);
     const logins = { admin: connection, url: url ?? null };
     starts = await noteFirstStarts(report, plan, new Map([[variable, connection.url], ...values]), logins);
@@ -154,7 +157,7 @@ export async function init(
 
 /** The variables as the config will read them. A URL of another user would prove nothing about the role. */
 function valuesOf(
-  role: string,
+  login: string,
   variable: string,
   { target }: ConnectionTarget,
   { envFile }: Files,
@@ -164,10 +167,10 @@ function valuesOf(
   const values = new Map(known.map(({ name, value }) => [name, valueIn(text, name) ?? value]));
   const saved = valueIn(text, variable) ?? '';
   const exported = process.env[variable] ?? '';
-  const url = isUrlOf(role, saved)
+  const url = isUrlOf(login, saved)
     ? saved
     : (known.find(({ name }) => name === variable)?.value ??
-      (isUrlOf(role, exported) && parseTarget(exported).target === target ? exported : undefined));
+      (isUrlOf(login, exported) && parseTarget(exported).target === target ? exported : undefined));
   if (url !== undefined) values.set(variable, url);
   return values;
 }
@@ -184,8 +187,8 @@ function refuseFailures({ checks, steps }: InitReport): void {
 }
 
 /** The default env file is used if a password is generated, or if an earlier run saved this role's login there. */
-function defaultEnvFile(role: string, variable: string, makesPassword: boolean): string | null {
-  return makesPassword || isLoginOf(role, textOf(path.resolve(DEFAULT_ENV_FILE)), variable)
+function defaultEnvFile(login: string, variable: string, makesPassword: boolean): string | null {
+  return makesPassword || isLoginOf(login, textOf(path.resolve(DEFAULT_ENV_FILE)), variable)
     ? DEFAULT_ENV_FILE
     : null;
 }

@@ -6,6 +6,7 @@ import { CliError } from '../errors.js';
 import { loginOf, relationTo, shownUrl, urlOf } from './connection-url.js';
 import type { Decision } from './decide.js';
 import { contradicts, valueIn, type Variable } from './env-text.js';
+import { loginAt } from './login-suffix.js';
 import { ROLE_VARIABLE } from './options.js';
 import { BROKERS, shownAddress, type RelayChoice } from './relay.js';
 
@@ -81,22 +82,25 @@ function databaseLogin({
   variable,
 }: VariablesRequest): DatabaseLogin {
   const { role } = decision.choice;
-  const isSelf = role === user || role === connection.user;
+  const login = loginAt(connection, role);
+  const isSelf = role === user || login === connection.user;
   const saved = file === null ? null : valueIn(file.text, variable);
-  if (saved !== null && !isUrlOf(role, saved) && !(isSelf && isUrlOf(connection.user, saved)))
+  const logins = [role, login, ...(isSelf ? [connection.user] : [])];
+  if (saved !== null && !logins.some((one) => isUrlOf(one, saved)))
     throw new CliError(
       'CLI_INIT_FILE',
       `${file?.name ?? ''} already sets ${variable} for a user other than ${role}.`,
       'Name another file with --variables, because the pipeline connects as its own user.',
     );
   const relation = saved === null ? 'same' : relationTo(connection, saved);
-  const isChanged = relation !== 'same';
+  // Without the suffix, the saved URL cannot log in.
+  const isChanged = relation !== 'same' || (saved !== null && login !== role && isUrlOf(role, saved));
   if (isSelf) return { url: connection.url, password: null, isChanged };
   // One server's password is never given to another.
   const savedPassword = relation === 'other server' ? null : passwordOf(saved);
   if (!roleExists && file !== null) {
     const password = savedPassword ?? newPassword();
-    return { url: urlOf(connection, role, password), password, isChanged };
+    return { url: urlOf(connection, login, password), password, isChanged };
   }
   if (relation === 'other server')
     throw new CliError(
@@ -105,13 +109,13 @@ function databaseLogin({
         'and its password is unknown. Nothing was written or run.',
       'Correct that line, or name another file with --variables. If it is the same server, give --url the address that the file has.',
     );
-  return { url: isChanged ? urlOf(connection, role, savedPassword) : null, password: null, isChanged };
+  return { url: isChanged ? urlOf(connection, login, savedPassword) : null, password: null, isChanged };
 }
 
 function shownVariables({ connection, decision, variable }: VariablesRequest): Variable[] {
   const { role } = decision.choice;
   return [
-    { name: variable, value: shownUrl(urlOf(connection, role, 'x')) },
+    { name: variable, value: shownUrl(urlOf(connection, loginAt(connection, role), 'x')) },
     ...('redis' in decision.offsets ? [{ name: 'REDIS_URL', value: shownUrl(decision.offsets.redis) }] : []),
     ...(decision.webhook === null
       ? []

@@ -7,6 +7,7 @@ import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
 import { loginOf, relationTo, shownUrl, urlOf } from '../init/connection-url.js';
+import { loginAt, withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
 import { newPassword, roleVariableOf, textOf } from '../init/variables.js';
@@ -82,12 +83,13 @@ async function chooseRole(
   isScript: boolean,
 ): Promise<{ readonly user: string; readonly password: string | null }> {
   const server = await openDatabase(admin);
+  const routed = await withSuffix(admin);
   const own = ownRole(admin.target.slice(admin.target.indexOf('/') + 1));
   for (const user of [DEFAULT_ROLE, own])
-    if (isScript || (await server.hasStoreFor(user))) return { user, password: null };
+    if (isScript || (await server.hasStoreFor(user))) return { user: loginAt(routed, user), password: null };
   for (const user of [DEFAULT_ROLE, own])
-    if ((await server.accountOf(user)) === null) return { user, password: newPassword() };
-  return { user: own, password: null };
+    if ((await server.accountOf(user)) === null) return { user: loginAt(routed, user), password: newPassword() };
+  return { user: loginAt(routed, own), password: null };
 }
 
 function ownRole(database: string): string {

@@ -28,13 +28,14 @@ import { outboxAccess } from '../init/application.js';
 import { amongOthers, choiceOf, configuredOf, hasPreset, withoutRepeats, type Configured } from '../init/configured.js';
 import { parseTarget } from '../init/connection-url.js';
 import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
+import { withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { savedIdentity } from '../init/saved-identity.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
 import type { SetupReport } from './report.js';
 import { judgeFirstStart } from './start-checks.js';
-import { checkLogin, checkNames, placeOf } from './target.js';
+import { checkLogin, checkNames, placeOf, roleOf } from './target.js';
 
 const INBOX_WHY = "Lets the handler's inbox record events.";
 const INBOX_BY = 'a user that may create this table and grant it';
@@ -45,6 +46,8 @@ interface Target {
   /** `DatabaseIdentity.place` of the administrator's connection. */
   readonly place: string;
   readonly survey: Survey;
+  /** The role of each pipeline. */
+  readonly roles: ReadonlyMap<Configured, string>;
 }
 
 /** Makes one database fit the pipelines of a config, with the plan of `init`. It writes no file. */
@@ -77,17 +80,19 @@ export class Setup {
         'setup needs pipelines of this release that read an outbox table with postgres() or mysql().',
         advise`Update the strandline package that the config imports. For any other source, ${strandline('doctor')} lists what is missing.`,
       );
-    const admin = parseTarget(url ?? first.settings.url ?? '');
+    const admin = await withSuffix(parseTarget(url ?? first.settings.url ?? ''));
     const server = await openDatabase(admin);
     for (const one of pipelines) await checkNames(one, admin, server);
     const survey = await server.survey(pipelines.flatMap(({ settings }) => settings.tables));
     const place = await placeOf(first.database, admin.url);
     for (const one of pipelines) await checkLogin(one, admin, place);
+    const roles = new Map<Configured, string>();
+    for (const one of pipelines) roles.set(one, await roleOf(one, admin, survey.user));
     const others = given.filter((pipeline) => configuredOf(pipeline) === null);
     const notes = others.map(
       ({ name }) => `The pipeline ${name} reads no outbox table, and was left as it is.`,
     );
-    return new Setup(pipelines, { admin, server, place, survey }, [...survey.notes, ...notes]);
+    return new Setup(pipelines, { admin, server, place, survey, roles }, [...survey.notes, ...notes]);
   }
 
   private constructor(pipelines: readonly Configured[], target: Target, notes: string[]) {
@@ -210,13 +215,8 @@ export class Setup {
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {
-    const { survey, admin } = this.#target;
-    // A pooler or a managed service can add to the user's name in the URL.
-    const roleOf = (user: string | null): string =>
-      user === null || user === admin.user ? survey.user : user;
-    const pairs = this.#pipelines.map(
-      (one) => [one, choiceOf(one, survey, roleOf(one.settings.user), isScript)] as const,
-    );
+    const { survey, roles } = this.#target;
+    const pairs = [...roles].map(([one, role]) => [one, choiceOf(one, survey, role, isScript)] as const);
     const all = pairs.map(([, choice]) => choice);
     return pairs.map(([one, choice]) => [one, amongOthers(choice, all)]);
   }

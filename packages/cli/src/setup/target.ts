@@ -1,16 +1,40 @@
-import { databaseOf, StrandlineError, type SourceDatabase } from '@strandline/core';
+import { databaseOf, StrandlineError, type DatabaseIdentity, type SourceDatabase } from '@strandline/core';
 import { SetupError, type ConnectionTarget, type Database } from '@strandline/source-kit/setup';
 import type { Configured } from '../init/configured.js';
+import { leadsTo, mayHaveSuffix, roleAt } from '../init/login-suffix.js';
 import { describeMistake, mistakenTables } from '../init/other-environment.js';
 import { createLog } from '../output/log.js';
 
 /* A set-up has two URLs, the administrator's and the config's. These checks keep it from acting on two environments at once. */
 
 export async function placeOf(database: SourceDatabase, url?: string): Promise<string> {
-  const request = { pipeline: 'setup', signal: new AbortController().signal, log: createLog('silent') };
-  return (
-    await ((url === undefined ? undefined : databaseOf(database.at(url))) ?? database).identify(request)
-  ).place;
+  return (await identify((url === undefined ? undefined : databaseOf(database.at(url))) ?? database)).place;
+}
+
+function identify(database: SourceDatabase): Promise<DatabaseIdentity> {
+  return database.identify({ pipeline: 'setup', signal: new AbortController().signal, log: createLog('silent') });
+}
+
+/**
+ * The role to which the pipeline's login leads. The server names it, also when it refuses the login, as it does before the role exists.
+ * If the gateway answers instead, the login is taken to have the administrator's suffix.
+ *
+ * @param adminRole to which the administrator's login leads
+ */
+export async function roleOf(
+  { database, settings: { user } }: Configured,
+  admin: ConnectionTarget,
+  adminRole: string,
+): Promise<string> {
+  if (user === null || user === admin.user) return adminRole;
+  if (!mayHaveSuffix(user)) return user;
+  const answer = await identify(database).catch((error: unknown) => {
+    if (error instanceof StrandlineError) return error;
+    throw error;
+  });
+  if (!(answer instanceof Error) && answer.user !== undefined && leadsTo(user, answer.user)) return answer.user;
+  const named = answer instanceof Error ? /\b(?:user|role) (["'])(.+?)\1/.exec(answer.message)?.[2] : undefined;
+  return named !== undefined && named !== user && leadsTo(user, named) ? named : roleAt(admin, user);
 }
 
 /** Throws `SETUP_URL` unless the names in the config fit the administrator's database. */

@@ -27,6 +27,7 @@ export async function identifyDatabase(
   return {
     name,
     place,
+    user: login.user,
     // Two MariaDB servers can have the same id.
     server: `${facts.server} ${place.slice(0, place.length - login.database.length).trim()}`,
     async relate(saved) {

@@ -60,6 +60,10 @@ export class MysqlDatabase implements Database {
     );
   }
 
+  async loginUser(): Promise<string> {
+    return (await withReadSession(this.#connection, readLogin)).user;
+  }
+
   async sample(table: TableFacts): Promise<TableFacts> {
     return {
       ...table,

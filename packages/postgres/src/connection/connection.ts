@@ -84,6 +84,17 @@ export function applicationNamePrefix(pipeline: string): string {
 const logins = new WeakMap<pg.Client, PostgresLogin>();
 const pipelines = new WeakMap<pg.Client, string>();
 
+const UNKNOWN_ROLE = '<user>';
+
+function roleText(name: string): string {
+  return /^[a-z_][a-z_\d]*$/.test(name) ? name : pg.escapeIdentifier(name);
+}
+
+/** The role that has logged in. */
+export async function readLoginUser(sql: pg.Client): Promise<string> {
+  return (await sql.query<{ name: string }>('select session_user as name')).rows[0]?.name ?? '';
+}
+
 export function createConnector(
   endpoint: PostgresEndpoint,
   options: {
@@ -106,7 +117,8 @@ export function createConnector(
   const withQueryTimeout = { ...clientConfig, query_timeout: options.answerTimeout };
   const { database = '', user = '' } = new pg.Client(endpoint.options);
   const target = `${endpoint.address}/${database}`;
-  const role = /^[a-z_][a-z_\d]*$/.test(user) ? user : pg.escapeIdentifier(user);
+  // A gateway may take a suffix off such a login, so only a session can tell its role.
+  let role = /[.@]/.test(user) ? null : roleText(user);
   let resolved: (() => pg.ClientConfig) | undefined;
 
   const { connections } = endpoint;
@@ -116,7 +128,7 @@ export function createConnector(
   const view = (): View | undefined => connections.viewOf(operation);
 
   const explain = (cause: unknown): never => {
-    throw loginError(cause, { target, role });
+    throw loginError(cause, { target, role: role ?? UNKNOWN_ROLE });
   };
   const open = async (session: SessionSettings, signal?: AbortSignal): Promise<PostgresLogin> => {
     const login = await connectToApplication(endpoint, session, STARTUP, signal);
@@ -127,6 +139,7 @@ export function createConnector(
   const borrow = async (): Promise<pg.Client> => {
     const { client, config } = await pool.borrow(() => open(withQueryTimeout), view());
     resolved = config;
+    role ??= await readLoginUser(client).then(roleText, () => null);
     if (pipelines.get(client) === options.pipeline || isPooled(client)) return client;
     pipelines.set(client, options.pipeline);
     return client.query(`set application_name = ${postgresLiteral(applicationName)}`).then(
@@ -147,7 +160,9 @@ export function createConnector(
 
   return {
     target,
-    role,
+    get role() {
+      return role ?? UNKNOWN_ROLE;
+    },
     applicationName,
     get replicationConfig() {
       invariant(resolved !== undefined, 'A stream was started before a session had chosen its host.');

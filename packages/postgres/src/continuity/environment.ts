@@ -15,14 +15,15 @@ const NAME_LIMIT = 63;
 
 /** `SourceDatabase.identify`. Standbys share the system identifier, so a failover changes nothing. */
 export async function identifyDatabase(connector: Connector, sql: pg.Client): Promise<DatabaseIdentity> {
-  const { name, place } = await selectRow<{ name: string; place: string }>(
+  const { name, place, user } = await selectRow<{ name: string; place: string; user: string }>(
     sql,
-    `select current_database() as name, ${DATABASE_PLACE.postgres} as place`,
+    `select current_database() as name, ${DATABASE_PLACE.postgres} as place, session_user as user`,
   );
   const server = await readSystemIdentifier(connector, sql);
   return {
     name,
     place,
+    user,
     server,
     // A renamed database takes its SQL store along, so it needs no recognition here.
     relate: ({ identity: { database, system } }) =>

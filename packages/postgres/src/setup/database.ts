@@ -35,7 +35,7 @@ import { readSlot } from '../catalog/slot.js';
 import { findSchemaOnPath } from '../catalog/table.js';
 import { directAddress } from '../config/advice.js';
 import { useOf } from '../config/requirements.js';
-import { queryRows } from '../connection/connection.js';
+import { queryRows, readLoginUser } from '../connection/connection.js';
 import { isBehindPooler } from '../connection/pooler.js';
 import { chooseSlot } from '../continuity/environment.js';
 import { formerSlotSteps, refuseTakenName } from './name-conflict.js';
@@ -78,6 +78,10 @@ export class PostgresDatabase implements Database {
           : [],
       };
     });
+  }
+
+  loginUser(): Promise<string> {
+    return withReadSession(this.#connection, readLoginUser);
   }
 
   async sample(table: TableFacts): Promise<TableFacts> {

@@ -14,6 +14,8 @@ export interface ConnectionTarget {
   readonly user: string;
   /** `host:port/database`, without credentials. */
   readonly target: string;
+  /** The end of `user` by which a gateway routes the login, such as `.branch`. Every login at this address needs it. */
+  readonly suffix?: string;
 }
 
 /** Milliseconds allowed for connecting, and for each read-only query. */
@@ -46,6 +48,8 @@ export interface Database {
    * @param tables names or patterns to inspect, even if they do not look like an outbox
    */
   survey(tables: readonly string[]): Promise<Survey>;
+  /** The user that has logged in, as the server names it. */
+  loginUser(): Promise<string>;
   /** The table with some of its rows. A user who may not read them gets a null sample and no error. */
   sample(table: TableFacts): Promise<TableFacts>;
   /** Where the steps of `missing` put the SQL store. Read-only. */
