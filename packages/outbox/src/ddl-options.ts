@@ -20,8 +20,8 @@ const tableSchema = z
   .string()
   .regex(new RegExp(`^${part}(\\.${part})?$`), 'must be the name of a table, or schema.table')
   .refine(
-    (table) => table.split('.').every((name) => Buffer.byteLength(name) <= LONGEST_NAME),
-    `must have names of at most ${String(LONGEST_NAME)} bytes`,
+    (table) => Buffer.byteLength(table.slice(table.indexOf('.') + 1)) <= LONGEST_NAME,
+    `must have a name of at most ${String(LONGEST_NAME)} bytes`,
   )
   .default(PRESET_TABLE);
 

@@ -1,7 +1,20 @@
 import { createHash } from 'node:crypto';
 
-/** The longest `schema` of the SQL store. */
+/** MySQL would allow 64 characters, but existing stores were named with this limit. */
 const NAME_LIMIT = 63;
+
+/** Bytes of a file name. A database is a directory. */
+const DIRECTORY_LIMIT = 255;
+
+/**
+ * In a directory's name the server writes the letters of these ranges with three bytes, and all else but `\w` with five.
+ * dev.mysql.com/doc/refman/8.4/en/identifier-mapping.html
+ */
+const SHORT_LETTER = /[\u00c0-\u02af\u0370-\u058f\u1e00-\u1fff\u2160-\u217f\u24b6-\u24e9\uff21-\uff5a]/;
+
+function directoryBytes(name: string): number {
+  return name.replaceAll(/\W/g, (one) => (SHORT_LETTER.test(one) ? '@xx' : '@xxxx')).length;
+}
 
 /**
  * The MySQL database that `init` creates for our tables, where the application's migration tools and dumps do not meet them. A
@@ -9,7 +22,7 @@ const NAME_LIMIT = 63;
  */
 export function ownDatabaseOf(application: string): string {
   const name = `strandline_${application}`;
-  if (name.length <= NAME_LIMIT) return name;
+  if (name.length <= NAME_LIMIT && directoryBytes(name) <= DIRECTORY_LIMIT) return name;
   const hash = createHash('sha256').update(application).digest('hex').slice(0, 8);
   return `${name.slice(0, NAME_LIMIT - hash.length - 1)}_${hash}`;
 }

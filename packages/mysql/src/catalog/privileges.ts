@@ -22,6 +22,9 @@ const LISTED_AS: Readonly<Record<string, string>> = {
   'REPLICA MONITOR': 'SLAVE MONITOR',
 };
 
+/** Characters of a database's name in a grant. The server counts the backslashes of escapes too. */
+const PATTERN_LIMIT = 64;
+
 type Patterns = 'like' | 'literal';
 
 /** The privileges of an account, parsed from the lines of SHOW GRANTS. */
@@ -71,9 +74,14 @@ export class Grants {
     return giving.length > 0 && options.some(({ hasGrantOption }) => hasGrantOption);
   }
 
-  /** One whole database, as a GRANT statement writes it on this server. */
+  /** One whole database, as a GRANT statement writes it on this server. Unless `isExact`, it matches similar names too. */
   databaseTarget(schema: string): string {
-    return `${backquoteName(this.hasLiteralNames ? schema : schema.replaceAll(/[_%]/g, '\\$&'))}.*`;
+    return `${backquoteName(this.hasLiteralNames ? schema : fitted(withEscapes(schema)))}.*`;
+  }
+
+  /** Whether a grant can name this database and no other. */
+  isExact(schema: string): boolean {
+    return this.hasLiteralNames || withEscapes(schema).length <= PATTERN_LIMIT;
   }
 
   #giving(privilege: string, scope: Scope, patterns: Patterns): Grant[] {
@@ -89,7 +97,7 @@ export class Grants {
     if (this.hasLiteralNames) return granted.schema === wanted.schema;
     return patterns === 'like'
       ? likePattern(granted.schema.toLowerCase()).test(wanted.schema.toLowerCase())
-      : withoutEscapes(granted.schema) === wanted.schema;
+      : withoutEscapes(granted.schema) === wanted.schema || granted.schema === fitted(withEscapes(wanted.schema));
   }
 }
 
@@ -118,7 +126,17 @@ function parseGrant(line: string): Grant | null {
 }
 
 export function withoutEscapes(pattern: string): string {
-  return pattern.replaceAll(/\\([_%])/g, '$1');
+  return pattern.replaceAll(/\\([_%\\])/g, '$1');
+}
+
+function withEscapes(name: string): string {
+  return name.replaceAll(/[_%\\]/g, '\\$&');
+}
+
+/** The narrowest pattern within the limit: each escaped character that does not fit becomes the wildcard for one character. */
+function fitted(pattern: string): string {
+  let excess = pattern.length - PATTERN_LIMIT;
+  return pattern.replaceAll(/\\./g, (escaped) => ((excess -= 1) >= 0 ? '_' : escaped));
 }
 
 /** The session's own privileges, including those of its active roles, which MySQL lists only on request. */

@@ -147,10 +147,12 @@ function wantedGrants(
   const { start, deadLetters, demands = {} } = choice;
   // The privileges of a first start also serve later commands, such as `offsets set now`, so they are still given where that is possible.
   const hasRun = choice.hasRun === true;
+  // A wildcard could reach another database's store. A grant on a table has none, so it serves a name that is too long to escape.
+  const whole = own !== null && server.grants.isExact(own.name) ? own.name : null;
   const store =
-    own === null
-      ? DEAD_LETTER_TABLES.map((name) => tableTarget({ schema: server.database, name }))
-      : [databaseTarget(server, own.name)];
+    whole === null
+      ? DEAD_LETTER_TABLES.map((name) => tableTarget({ schema: own?.name ?? server.database, name }))
+      : [databaseTarget(server, whole)];
   const isMysql = server.flavour === 'mysql';
   const want = (isWanted: boolean, grant: WantedGrant): WantedGrant[] => (isWanted ? [grant] : []);
   const wildcards = wildcardsOf(choice);
@@ -176,7 +178,7 @@ function wantedGrants(
       target: tableTarget(one),
       why: 'Lets the user check the columns and read rows for snapshots, replay and verify.',
     })),
-    ...matched.map((target) => ({ privileges: ['select'], target, why: matchedWhy })),
+    ...matched.map((target) => ({ privileges: ['select'], target, why: matchedWhy + caveatOf(server, target) })),
     // Not on the databases of a pattern, which would cover the application's tables too.
     ...(choice.prune === undefined ? [] : tablesOf(choice)).map((one) => ({
       privileges: ['delete'],
@@ -195,7 +197,7 @@ function wantedGrants(
       why: 'Lets the user connect to this database, which has none of its tables.',
     }),
     // The grant on our own database covers this table.
-    ...want(!deadLetters || starts.schema !== own?.name, {
+    ...want(!deadLetters || starts.schema !== whole, {
       privileges: ['create', 'select', 'insert'],
       target: tableTarget(starts),
       why: 'Records the first start, so that a lost offset is not mistaken for a new pipeline.',
@@ -224,7 +226,7 @@ function wantedGrants(
     ...(locksTables(start, server.flavour) ? distinct(locked) : []).map((target) => ({
       privileges: ['lock tables'],
       target,
-      why: 'The start snapshot locks the table briefly.',
+      why: `The start snapshot locks the table briefly.${caveatOf(server, target)}`,
       isOptional: hasRun,
     })),
     ...want((server.variables.get('group_replication_group_name') ?? '') !== '', {
@@ -274,11 +276,16 @@ function databaseTarget({ grants }: SetupServer, schema: string): Target {
   return { scope: { schema, name: '*' }, on: grants.databaseTarget(schema) };
 }
 
+function caveatOf({ grants }: SetupServer, { scope }: Target): string {
+  if (scope === 'global' || grants.isExact(scope.schema)) return '';
+  return ' The name is too long to escape, so each _ without a backslash matches any character.';
+}
+
 function distinct(targets: readonly Target[]): Target[] {
   return [...new Map(targets.map((target) => [target.on, target])).values()];
 }
 
-/** The tables that `deadLetters` creates, with its default prefix. In the application's database each needs a grant. */
+/** The tables that `deadLetters` creates, with its default prefix. Without a grant on their whole database, each needs its own. */
 export const DEAD_LETTER_TABLES = [
   'strandline_dead_letters',
   'strandline_parked_keys',

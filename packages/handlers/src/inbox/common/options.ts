@@ -58,6 +58,8 @@ export interface ValidOptions {
 
 /** Postgres truncates names at 63 bytes, and the index's name is longer than the table's. */
 const PART = '[^.\\0]{1,50}';
+/** The longest name of a MySQL database. */
+const SCHEMA = '[^.\\0]{1,64}';
 const DAY = 86_400_000;
 
 const schema = z.strictObject({
@@ -69,7 +71,7 @@ const schema = z.strictObject({
   table: z
     .string()
     .regex(
-      new RegExp(`^${PART}(\\.${PART})?$`),
+      new RegExp(`^(${SCHEMA}\\.)?${PART}$`),
       'must be the name of a table of up to 50 characters, or schema.table',
     )
     .default('strandline_inbox'),

@@ -78,7 +78,7 @@ const schema = z
   .strictObject({
     postgres: connectionSchema<ClientConfig>('postgres', 'postgres://user@host:5432/database'),
     mysql: connectionSchema<ConnectionOptions>('mysql', 'mysql://user@host:3306/database'),
-    schema: z.string().min(1).max(63).nullable().default(null),
+    schema: z.string().min(1).max(64).nullable().default(null),
     prefix: z
       .string()
       // The longest name after the prefix has 32 characters, and Postgres truncates names at 63.
@@ -91,6 +91,10 @@ const schema = z
   })
   .refine(({ postgres, mysql }) => (postgres === undefined) !== (mysql === undefined), {
     error: 'must have either postgres or mysql',
+  })
+  .refine(({ postgres, schema: name }) => postgres === undefined || (name ?? '').length <= 63, {
+    path: ['schema'],
+    error: 'must have at most 63 characters on Postgres',
   });
 
 /** @throws LettersError `LETTERS_CONFIG` that names field, value and rule; never a credential. */
