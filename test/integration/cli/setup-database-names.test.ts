@@ -7,7 +7,15 @@ import { loginAs, OUTBOX_TABLE, SetupProject, urlWith } from '../shared/setup-pr
 
 const UUID = 'store_test_00000000_0000_4000_8000_000000000000';
 const ODD = ['50% off', 'a\\b', 'Shop.EU', 'a`b"c\'d', 'a/b?c#d'];
-const MYSQL = [UUID, 'a_'.repeat(32), 'b'.repeat(64), 'c%'.repeat(16) + 'c'.repeat(32), 'é'.repeat(64), '漢'.repeat(51), ...ODD];
+const MYSQL = [
+  UUID,
+  'a_'.repeat(32),
+  'b'.repeat(64),
+  'c%'.repeat(16) + 'c'.repeat(32),
+  'é'.repeat(64),
+  '漢'.repeat(51),
+  ...ODD,
+];
 
 describe.each([
   ['mysql', startMysql, MYSQL],
@@ -70,19 +78,31 @@ describe.each([
     const [name, role] = [`h${UUID}`, uniqueName()];
     const url = await create(name);
     await create(`strandline_${name}`);
-    await runSql(url, OUTBOX_TABLE, `create user ${role} identified by 'secret'`, `grant all on strandline_${name}.* to ${role}`);
+    await runSql(
+      url,
+      OUTBOX_TABLE,
+      `create user ${role} identified by 'secret'`,
+      `grant all on strandline_${name}.* to ${role}`,
+    );
     const project = new SetupProject();
     project.configure('mysql', { orders: {} });
-    const { code, stdout } = await project.folder.ask(['setup', '--url', url], { STRANDLINE_DATABASE_URL: loginAs(url, role) });
+    const { code, stdout } = await project.folder.ask(['setup', '--url', url], {
+      STRANDLINE_DATABASE_URL: loginAs(url, role),
+    });
     expect([code, stdout]).toEqual([0, expect.not.stringContaining('strandline_h')]);
   });
 });
 
 /** The drivers do not decode every name in a URL. */
 async function runIn(url: string, database: string, statement: string): Promise<void> {
-  if (!url.startsWith('postgres')) return void (await runSql(url, `use ${backquoteName(database)}`, statement));
+  if (!url.startsWith('postgres'))
+    return void (await runSql(url, `use ${backquoteName(database)}`, statement));
   const { hostname: host, port, username: user, password } = new URL(url);
   const client = new pg.Client({ host, port: Number(port), user, password, database });
   await client.connect();
-  await client.query(statement).finally(() => client.end());
+  try {
+    await client.query(statement);
+  } finally {
+    await client.end();
+  }
 }

@@ -52,22 +52,25 @@ describe.each([
     ['.reader', false, true],
     ['.reader', false, false],
     [suffix, false, false],
-  ])('leads setup to the role name%s (routed administrator: %s, pipeline: %s)', async (end, isAdminRouted, isRouted) => {
-    const { name, direct, routed, users, project } = await site();
-    const role = name + end;
-    const url = isRouted ? routed(loginAs(direct, role)) : loginAs(direct, role);
-    const ask = (...flags: string[]) =>
-      project.folder.ask(['setup', '--url', isAdminRouted ? routed(direct) : direct, ...flags], {
-        STRANDLINE_DATABASE_URL: url,
-      });
-    project.configure(kind, { orders: {} });
-    expect((await ask('--sql')).stdout).toContain(kind === 'postgres' ? `to "${role}";` : `to '${role}'@`);
-    for (let run = 0; run < 2; run += 1) {
-      const { code, stdout, stderr } = await ask();
-      expect(code, stdout + stderr).toBe(0);
-    }
-    expect(await users()).toEqual([role]);
-  });
+  ])(
+    'leads setup to the role name%s (routed administrator: %s, pipeline: %s)',
+    async (end, isAdminRouted, isRouted) => {
+      const { name, direct, routed, users, project } = await site();
+      const role = name + end;
+      const url = isRouted ? routed(loginAs(direct, role)) : loginAs(direct, role);
+      const ask = (...flags: string[]) =>
+        project.folder.ask(['setup', '--url', isAdminRouted ? routed(direct) : direct, ...flags], {
+          STRANDLINE_DATABASE_URL: url,
+        });
+      project.configure(kind, { orders: {} });
+      expect((await ask('--sql')).stdout).toContain(kind === 'postgres' ? `to "${role}";` : `to '${role}'@`);
+      for (let run = 0; run < 2; run += 1) {
+        const { code, stdout, stderr } = await ask();
+        expect(code, stdout + stderr).toBe(0);
+      }
+      expect(await users()).toEqual([role]);
+    },
+  );
 
   test('is in no remedy of doctor', async () => {
     const { name, direct, routed, project } = await site();

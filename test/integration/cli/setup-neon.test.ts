@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { chownSync, existsSync, statSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { runSql, uniqueName } from '@strandline/test-kit';
@@ -8,7 +9,7 @@ import { loginAs, OUTBOX_TABLE, SetupProject, urlWith } from '../shared/setup-pr
 
 let server: PostgresServer;
 beforeAll(async () => {
-  server = await startPostgres({ exclusive: true });
+  server = await startPostgres({ exclusive: true, origin: 'local' });
   await runSql(server.url, 'create role neon_superuser');
   return () => server[Symbol.asyncDispose]();
 });
@@ -30,6 +31,15 @@ async function site(isNeon: boolean) {
   return { role, root, admin, gateway, project: new SetupProject() };
 }
 
+/** The sockets still lead to this machine. Node reads `remoteAddress` from this method, and the getter cannot be replaced. */
+function seemRemote(): void {
+  const prototype = Socket.prototype as unknown as { _getpeername(): object };
+  const spy = vi.spyOn(prototype, '_getpeername').mockReturnValue({ address: '192.0.2.1' });
+  onTestFinished(() => {
+    spy.mockRestore();
+  });
+}
+
 test.each([true, false])('only Neon gets the plain password, and no output has it (%s)', async (isNeon) => {
   const { role, admin, gateway, project } = await site(isNeon);
   const { stdout, stderr } = await project.init(admin, '--role', role);
@@ -47,12 +57,25 @@ test('a refusal of the statement does not show the password', async () => {
   expect(stdout + stderr).not.toContain(new URL(project.url).password);
 });
 
+test('on a network with TLS, the role is created', async () => {
+  const { role, root, project } = await site(true);
+  const directory = server.dataDirectory ?? '';
+  const request = 'req -x509 -nodes -subj /CN=localhost -keyout server.key -out server.crt';
+  execFileSync('openssl', request.split(' '), { cwd: directory, stdio: 'ignore' });
+  const { uid, gid } = statSync(directory);
+  chownSync(`${directory}/server.key`, uid, gid);
+  await runSql(root, 'alter system set ssl = on');
+  await server.restart();
+  seemRemote();
+  const admin = urlWith(loginAs(root, `${role}_a`), { search: 'sslmode=no-verify' });
+  const { stdout, stderr } = await project.init(admin, '--role', role);
+  expect(stdout, stderr).toContain('The setup is finished.');
+});
+
 test('on a network without TLS, nothing is written or run', async () => {
   const { role, root, admin, gateway, project } = await site(true);
-  // The sockets only report this address.
-  const remote = vi.spyOn(Socket.prototype, 'remoteAddress', 'get').mockReturnValue('192.0.2.1');
-  onTestFinished(() => remote.mockRestore());
-  expect((await project.init(admin, '--role', role)).stderr).toMatch(/SETUP_URL.*no TLS[^]*Neon console/);
+  seemRemote();
+  expect((await project.init(admin, '--role', role)).stderr).toMatch(/SETUP_URL[^]*no TLS[^]*Neon console/);
   expect(existsSync(project.folder.file('.env.strandline'))).toBe(false);
   project.configure('postgres', { orders: {} });
   const env = { STRANDLINE_DATABASE_URL: loginAs(admin, role) };

@@ -1,6 +1,6 @@
 import { startMysql, startPostgres, type MysqlServer, type PostgresServer } from '@strandline/servers';
 import { runSql, uniqueName } from '@strandline/test-kit';
-import { definePipeline, fileOffsets, mysql, postgres, setup, type PipelineOptions } from 'strandline';
+import { definePipeline, fileOffsets, mysql, postgres, setup } from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { loginAs, OUTBOX, OUTBOX_TABLE, SetupProject } from '../shared/setup-project.js';
 
@@ -28,7 +28,7 @@ async function verdicts(
     source: { postgres, mysql }[kind]({ url: env.STRANDLINE_DATABASE_URL, outbox: OUTBOX, ...source }),
     offsets: fileOffsets({ directory: project.offsetsDirectory }),
     handle: () => undefined,
-  } as PipelineOptions);
+  });
   return {
     code: (await setup(pipeline, { url: admin })).complete,
     setup: (await project.folder.ask(['setup', '--url', admin], env)).code === 0,

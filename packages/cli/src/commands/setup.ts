@@ -173,7 +173,11 @@ async function run(
       failures.some(({ pipeline, findings }) => pipeline === name && findings.some(stopsStart)),
   );
   const succeeds = fits && !stopped.some((one) => isGuarded(internalsOf(one)?.options ?? {}));
-  const report = { ...applied, complete: succeeds && !awaitsRestart, notes: [...loginNotes, ...applied.notes] };
+  const report = {
+    ...applied,
+    complete: succeeds && !awaitsRestart,
+    notes: [...loginNotes, ...applied.notes],
+  };
   const names = stopped.map(({ name }) => name).join(', ');
   const text = [
     reportText(report, colors),
@@ -194,7 +198,12 @@ async function run(
 function lastLine(
   address: string,
   stopped: string,
-  { isApplied, awaitsRestart, fits, knowsLogin }: Record<'isApplied' | 'awaitsRestart' | 'fits' | 'knowsLogin', boolean>,
+  {
+    isApplied,
+    awaitsRestart,
+    fits,
+    knowsLogin,
+  }: Record<'isApplied' | 'awaitsRestart' | 'fits' | 'knowsLogin', boolean>,
 ): string {
   if (!isApplied)
     return 'The set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.';

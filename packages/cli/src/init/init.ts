@@ -1,7 +1,13 @@
 import { amendInvocation } from '@strandline/core/remedy';
 import { advise, strandline } from '@strandline/core';
 import path from 'node:path';
-import { hasPassword, isBlocking, type ConnectionTarget, type Step, type TableFacts } from '@strandline/source-kit/setup';
+import {
+  hasPassword,
+  isBlocking,
+  type ConnectionTarget,
+  type Step,
+  type TableFacts,
+} from '@strandline/source-kit/setup';
 import { searchConfig } from '../config/find-config.js';
 import { CliError } from '../errors.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
@@ -92,8 +98,7 @@ export async function init(
 
   const needsPassword = steps.some(hasPassword);
   const login = loginAt(connection, decision.choice.role);
-  const envName =
-    options.variables ?? defaultEnvFile(login, variable, runs && runnable.some(hasPassword));
+  const envName = options.variables ?? defaultEnvFile(login, variable, runs && runnable.some(hasPassword));
   const file = envName === null ? null : { name: envName, text: textOf(path.resolve(envName)) };
   const roleExists = !needsPassword && (await database.accountOf(decision.choice.role)) !== null;
   const force = options.force === true;

@@ -229,8 +229,7 @@ function stateText({ complete, config, steps, checks }: InitReport): string {
   if (complete) return 'The setup is finished.';
   if (config.result === 'dry run') return 'Nothing was written or run.';
   const outstanding = steps.filter(isOutstanding);
-  if (outstanding.some(({ by }) => by === null))
-    return `${NOT_FINISHED}: the statements have not been run.`;
+  if (outstanding.some(({ by }) => by === null)) return `${NOT_FINISHED}: the statements have not been run.`;
   if (outstanding.length > 0) return `${NOT_FINISHED}: complete the manual steps first.`;
   if (failuresOf(checks).length > 0) return `${NOT_FINISHED}: correct the failures above first.`;
   return 'The setup has not been fully checked yet.';

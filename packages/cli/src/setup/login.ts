@@ -88,7 +88,8 @@ async function chooseRole(
   for (const user of [DEFAULT_ROLE, own])
     if (isScript || (await server.hasStoreFor(user))) return { user: loginAt(routed, user), password: null };
   for (const user of [DEFAULT_ROLE, own])
-    if ((await server.accountOf(user)) === null) return { user: loginAt(routed, user), password: newPassword() };
+    if ((await server.accountOf(user)) === null)
+      return { user: loginAt(routed, user), password: newPassword() };
   return { user: loginAt(routed, own), password: null };
 }
 

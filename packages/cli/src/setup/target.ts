@@ -12,7 +12,11 @@ export async function placeOf(database: SourceDatabase, url?: string): Promise<s
 }
 
 function identify(database: SourceDatabase): Promise<DatabaseIdentity> {
-  return database.identify({ pipeline: 'setup', signal: new AbortController().signal, log: createLog('silent') });
+  return database.identify({
+    pipeline: 'setup',
+    signal: new AbortController().signal,
+    log: createLog('silent'),
+  });
 }
 
 /**
@@ -32,8 +36,10 @@ export async function roleOf(
     if (error instanceof StrandlineError) return error;
     throw error;
   });
-  if (!(answer instanceof Error) && answer.user !== undefined && leadsTo(user, answer.user)) return answer.user;
-  const named = answer instanceof Error ? /\b(?:user|role) (["'])(.+?)\1/.exec(answer.message)?.[2] : undefined;
+  if (!(answer instanceof Error) && answer.user !== undefined && leadsTo(user, answer.user))
+    return answer.user;
+  const named =
+    answer instanceof Error ? /\b(?:user|role) (["'])(.+?)\1/.exec(answer.message)?.[2] : undefined;
   return named !== undefined && named !== user && leadsTo(user, named) ? named : roleAt(admin, user);
 }
 

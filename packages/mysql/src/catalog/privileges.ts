@@ -97,7 +97,8 @@ export class Grants {
     if (this.hasLiteralNames) return granted.schema === wanted.schema;
     return patterns === 'like'
       ? likePattern(granted.schema.toLowerCase()).test(wanted.schema.toLowerCase())
-      : withoutEscapes(granted.schema) === wanted.schema || granted.schema === fitted(withEscapes(wanted.schema));
+      : withoutEscapes(granted.schema) === wanted.schema ||
+          granted.schema === fitted(withEscapes(wanted.schema));
   }
 }
 

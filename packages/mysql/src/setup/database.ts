@@ -134,7 +134,10 @@ export class MysqlDatabase implements Database {
     const account = await this.accountOf(role);
     if (account === null) return false;
     return withReadSession(this.#connection, async (session) => {
-      const store = { schema: ownDatabaseOf((await readLogin(session)).database), name: DEAD_LETTER_TABLES[0] };
+      const store = {
+        schema: ownDatabaseOf((await readLogin(session)).database),
+        name: DEAD_LETTER_TABLES[0],
+      };
       return (await readAccountGrants(session, account))?.has('insert', store) ?? false;
     });
   }

@@ -178,7 +178,11 @@ function wantedGrants(
       target: tableTarget(one),
       why: 'Lets the user check the columns and read rows for snapshots, replay and verify.',
     })),
-    ...matched.map((target) => ({ privileges: ['select'], target, why: matchedWhy + caveatOf(server, target) })),
+    ...matched.map((target) => ({
+      privileges: ['select'],
+      target,
+      why: matchedWhy + caveatOf(server, target),
+    })),
     // Not on the databases of a pattern, which would cover the application's tables too.
     ...(choice.prune === undefined ? [] : tablesOf(choice)).map((one) => ({
       privileges: ['delete'],

@@ -39,7 +39,9 @@ export async function readService(sql: pg.Client): Promise<Service | null> {
 /** Stricter than `readService`, because it decides more than advice. A dump can bring Neon's role to another server, but not its setting. */
 export async function isNeon(sql: pg.Client): Promise<boolean> {
   const query = `select current_setting('neon.timeline_id', true) is not null as "hasSetting"`;
-  return serviceOfHost(sql.host) === 'neon' || (await selectRow<{ hasSetting: boolean }>(sql, query)).hasSetting;
+  return (
+    serviceOfHost(sql.host) === 'neon' || (await selectRow<{ hasSetting: boolean }>(sql, query)).hasSetting
+  );
 }
 
 function serviceOf({ roles, settings, hasAuroraVersion }: ServiceMarks): Service | null {

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { hasPassword, SetupError, type Step } from '@strandline/source-kit/setup';
 import { postgresLiteral } from '@strandline/sql';
@@ -28,6 +28,6 @@ export async function passwordLiteral(
 
 /** It goes by the socket, because a URL with sslmode=prefer or a host name does not tell. */
 function isPrivate({ connection: { stream }, host }: pg.Client): boolean {
-  const { remoteAddress = '' } = stream as Socket;
-  return stream instanceof TLSSocket || host.startsWith('/') || /^((::ffff:)?127\.|::1$)/.test(remoteAddress);
+  const peer = stream instanceof Socket ? (stream.remoteAddress ?? '') : '';
+  return stream instanceof TLSSocket || host.startsWith('/') || /^((::ffff:)?127\.|::1$)/.test(peer);
 }

@@ -1,4 +1,11 @@
-import { instruction, optional, RESTART, RESTART_FOR_LIMITS, statement, type Step } from '@strandline/source-kit/setup';
+import {
+  instruction,
+  optional,
+  RESTART,
+  RESTART_FOR_LIMITS,
+  statement,
+  type Step,
+} from '@strandline/source-kit/setup';
 import { canDecode } from '../catalog/server.js';
 import { adviceFor, changeSetting, enableLogicalWal } from '../config/advice.js';
 import { raisedLimit, roomFor, SPARE_SENDERS } from '../config/requirements.js';
@@ -20,24 +27,27 @@ function walLevelSteps(server: SetupServer): Step[] {
   if (service !== null) return [instruction(enableLogicalWal(service), why, adviceFor(service).operator)];
   const set = settingStep(server, 'wal_level', "'logical'", why);
   if (set.by !== null) return [set];
-  const restart = instruction(
-    'restart Postgres',
-    'Postgres reads wal_level only at startup.',
-    RESTART,
-  );
+  const restart = instruction('restart Postgres', 'Postgres reads wal_level only at startup.', RESTART);
   return walLevelPending ? [restart] : [set, restart];
 }
 
 function capacitySteps(server: SetupServer, { hasSlot, slotUses }: Needs): Step[] {
   const room = roomFor(slotUses ?? [hasSlot ? 'idle' : 'missing']);
-  const raise = (name: string, { used, max, pending = max }: Capacity, needed: number, spare: number): Step[] => {
+  const raise = (
+    name: string,
+    { used, max, pending = max }: Capacity,
+    needed: number,
+    spare: number,
+  ): Step[] => {
     if (max - used >= needed + spare) return [];
     const why = `${String(used)} of ${String(max)} are in use. The change takes effect after a restart.`;
     const set = settingStep(server, name, String(raisedLimit(Math.max(max, used + needed - 1))), why);
     const isPending = pending - used >= needed + spare;
     // The pipeline runs without the spare, so a restart for it is the operator's decision.
     if (max - used >= needed)
-      return [optional(isPending ? RESTART_FOR_LIMITS : { ...set, ...deferred(server, set, 'for a spare one') })];
+      return [
+        optional(isPending ? RESTART_FOR_LIMITS : { ...set, ...deferred(server, set, 'for a spare one') }),
+      ];
     if (set.by !== null) return [set];
     return isPending ? [RESTART_FOR_LIMITS] : [set, RESTART_FOR_LIMITS];
   };
