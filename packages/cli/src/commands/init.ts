@@ -15,6 +15,9 @@ never printed or written to the config.
 A <field> is a column (order_id), a JSON path in a column (payload.order.id), or a binary column shown as a UUID or text (id:uuid, key:text).
 Fields that you do not give are detected.
 
+It recognizes Prisma, Drizzle, TypeORM, MikroORM, Django and SQLAlchemy from the files in this directory, and prints the model and the
+setting that keep that tool from dropping the outbox and the SQL store. In the JSON they are "application".
+
 With --apply it then runs the checks of doctor as the pipeline's role, and says whether the setup is finished. Statements
 that this user may not run are manual steps: do them in the order printed. In the JSON a step has "text", "why", "by" (what a
 manual step requires, or null), "as" (a role that can run it), "optional" and "done".

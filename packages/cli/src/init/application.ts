@@ -15,6 +15,7 @@ import { quoteName } from '@strandline/sql';
 import { isFile } from '../config/find-config.js';
 import { loginOf, relationTo } from './connection-url.js';
 import { valueIn } from './env-text.js';
+import { loginAt, roleAt } from './login-suffix.js';
 import { textOf } from './variables.js';
 
 const NEXT_CONFIGS = ['next.config.ts', 'next.config.mjs', 'next.config.js'];
@@ -30,9 +31,14 @@ export function urlInDotenv(): string | null {
  */
 function applicationUser(connection: ConnectionTarget, role: string): string | null {
   const userOf = (url: string): string | null =>
-    relationTo(connection, url) === 'same' && loginOf(url).user !== role ? loginOf(url).user : null;
-  const exported = userOf(process.env['DATABASE_URL'] ?? '');
-  return exported === null || exported === connection.user ? userOf(urlInDotenv() ?? '') : exported;
+    relationTo(connection, url) === 'same' ? roleAt(connection, loginOf(url).user) : null;
+  const [exported, saved] = [userOf(process.env['DATABASE_URL'] ?? ''), userOf(urlInDotenv() ?? '')];
+  if (exported !== null && exported !== role && !isAdministrator(connection, exported)) return exported;
+  return saved === role ? null : saved;
+}
+
+function isAdministrator(connection: ConnectionTarget, user: string): boolean {
+  return loginAt(connection, user) === connection.user;
 }
 
 /** What the application needs on the standard outbox. To be called before the table is created. */
@@ -59,7 +65,7 @@ export async function inboxSteps(
   schema: string,
 ): Promise<Step[]> {
   const user = applicationUser(connection, role);
-  const account = user === null || user === connection.user ? null : await database.accountOf(user);
+  const account = user === null || isAdministrator(connection, user) ? null : await database.accountOf(user);
   if (account === null) return [];
   const { inboxStatements } = await import('@strandline/handlers/inbox');
   // A pool of the role finds this table on its search path.

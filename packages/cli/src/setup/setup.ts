@@ -23,9 +23,15 @@ import {
   type Step,
   type Survey,
 } from '@strandline/source-kit/setup';
-import { backquoteTable, quoteTable } from '@strandline/sql';
 import { outboxAccess } from '../init/application.js';
-import { amongOthers, choiceOf, configuredOf, hasPreset, withoutRepeats, type Configured } from '../init/configured.js';
+import {
+  amongOthers,
+  choiceOf,
+  configuredOf,
+  hasPreset,
+  withoutRepeats,
+  type Configured,
+} from '../init/configured.js';
 import { parseTarget } from '../init/connection-url.js';
 import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { withSuffix } from '../init/login-suffix.js';
@@ -34,6 +40,7 @@ import { savedIdentity } from '../init/saved-identity.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
 import type { SetupReport } from './report.js';
+import { resetPipeline } from './reset.js';
 import { judgeFirstStart } from './start-checks.js';
 import { checkLogin, checkNames, placeOf, roleOf } from './target.js';
 
@@ -293,6 +300,12 @@ export class Setup {
     }
   }
 
+  async #reset(one: Configured, choice: Choice, keepsInbox: boolean): Promise<void> {
+    const names = this.#pipelines.map(({ options }) => options.name);
+    const run = (steps: readonly Step[]): Promise<void> => this.#run(steps, null);
+    this.#notes.push(...(await resetPipeline(one, choice, { ...this.#target, keepsInbox, names, run })));
+  }
+
   /** Null if the handler cannot be asked. */
   async #inboxes(one: Configured): Promise<readonly InboxNeeds[] | null> {
     const { name } = one.options;
@@ -310,32 +323,6 @@ export class Setup {
       );
       return null;
     }
-  }
-
-  async #reset(one: Configured, { name, storeSchema = null }: Choice, keepsInbox: boolean): Promise<void> {
-    const items = await one.reset(
-      keepsInbox,
-      this.#pipelines.map(({ options }) => options.name),
-    );
-    const denied = items.flatMap((item) => (item.outcome === 'denied' ? (item.statement ?? []) : []));
-    await this.#run(
-      denied.map((text) => statement(text, "The pipeline's role may not remove this.")),
-      null,
-    );
-    // An inbox inside a wrapper or a thread is not found. Its records would hide new rows that have the ids of old ones.
-    const { server, admin } = this.#target;
-    const inbox = { schema: storeSchema ?? this.#target.survey.schema, name: 'strandline_inbox' };
-    const table = (admin.protocol === 'postgres' ? quoteTable : backquoteTable)(inbox);
-    if (!(await server.isEmpty([inbox]).catch(() => true)))
-      await this.#run(
-        [statement(`delete from ${table} where inbox = '${name}';`, 'These records are of the former rows.')],
-        null,
-      );
-    const removed = items.filter(({ outcome }) => outcome !== 'kept').map((item) => item.name);
-    this.#notes.push(`The pipeline ${name} was reset. Removed: ${removed.join('; ') || 'nothing'}.`);
-    for (const item of items)
-      if (item.outcome === 'kept')
-        this.#notes.push(`The ${item.name} was kept, because ${item.reason ?? ''}.`);
   }
 }
 

@@ -32,7 +32,7 @@ export function outboxTableSteps(
   { schema, name }: { readonly schema: string | null; readonly name: string },
 ): Step[] {
   const quote = flavour === 'postgres' ? quoteName : backquoteName;
-  // `outboxDdl` refuses some valid names of schemas, such as long ones.
+  // `outboxDdl` refuses some valid names of schemas, such as those with a dot.
   const [table = '', ...rest] = outboxDdl({ dialect: flavour, table: name }).map((sql) =>
     schema === null ? sql : sql.replace(quote(name), (own) => `${quote(schema)}.${own}`),
   );
