@@ -61,6 +61,13 @@ describe.each(ALL)('on %s', (kind) => {
        and table_name like 'strandline%' and table_name <> 'strandline_outbox' order by 1`,
     );
 
+  const columnsOf = (name: string) =>
+    runSql(
+      server.url(name),
+      `select column_name, data_type, is_nullable, column_default, character_maximum_length, datetime_precision from information_schema.columns
+       where table_schema in ('public', '${name}') and table_name = 'strandline_outbox' order by 1`,
+    );
+
   async function live(id: string, tool: string, open: OpenProject, isExposed: boolean): Promise<void> {
     const [dev, staging] = [`${id}${isExposed ? 'x' : ''}dev`, `${id}${isExposed ? 'x' : ''}staging`];
     const url = await create(dev);
@@ -127,12 +134,16 @@ describe.each(ALL)('on %s', (kind) => {
     // In a database that gets the table from the migrations.
     const next = await create(staging);
     await project.migrate(next);
-    await runSql(next, 'select id, type, payload, headers, created_at from strandline_outbox');
+    expect(await columnsOf(staging)).toEqual(await columnsOf(dev));
     await succeed('setup', '--url', server.url(staging), '--variables', '.env.staging');
     await delivers('.env.staging', async () => {
       await project.expectNoChange(next);
       await project.write(next);
     });
+
+    if (project.push === undefined) return;
+    await project.push(await create(`${id}test`));
+    expect(await columnsOf(`${id}test`)).toEqual(await columnsOf(dev));
   }
 
   for (const [id, tool, kinds, open] of TOOLS) {

@@ -38,6 +38,7 @@ export const drizzle =
     return {
       folder,
       migrate: (url) => kit(url, 'migrate'),
+      push: (url) => kit(url, 'push'),
       async follow(advice, url) {
         folder.write('schema/outbox.ts', pasted(advice, /not in your schema/));
         configure(advice.find(({ why }) => why.includes('SQL store'))?.text ?? '');

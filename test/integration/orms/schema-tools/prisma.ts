@@ -78,6 +78,7 @@ export const prisma6: OpenProject = async (_kind, first) => {
   return {
     folder,
     migrate: (url) => prisma(url, 'migrate', 'deploy'),
+    push: (url) => prisma(url, 'db', 'push', '--skip-generate'),
     async follow(advice, url) {
       folder.write('prisma/schema.prisma', schema + pasted(advice, /has no model/));
       const [file = ''] = /prisma\/migrations\/\S+\.sql/.exec(advice.map(({ why }) => why).join()) ?? [];

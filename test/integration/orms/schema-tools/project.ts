@@ -17,6 +17,8 @@ export interface ToolProject {
   readonly folder: Folder;
   /** Applies the migrations that the project has. */
   migrate(url: string): Promise<unknown>;
+  /** Creates the tables from the models alone, as for a test database. Absent if the migrations are made from the models anyway. */
+  readonly push?: (url: string) => Promise<unknown>;
   /** Pastes the model and the setting, and adds the outbox's migration. */
   follow(advice: readonly Advice[], url: string): Promise<unknown>;
   /** Asks the tool for its next migration, and expects none. A tool that can change a database without one does that too. */

@@ -81,6 +81,11 @@ with engine.connect() as connection:
         context.run_migrations()
 `;
 
+const CREATE_ALL = `import sys
+sys.path.insert(0, ".")
+from models import Base, engine
+Base.metadata.create_all(engine)`;
+
 const SQLALCHEMY_WRITE = `import sys
 sys.path.insert(0, ".")
 from sqlalchemy.orm import Session
@@ -101,6 +106,7 @@ export const alembic: OpenProject = async (kind, first) => {
   return {
     folder,
     migrate: (url) => run(url, 'upgrade', 'head'),
+    push: (url) => folder.run(url, python.program(['-c', CREATE_ALL])),
     async follow(advice, url) {
       folder.write('models.py', MODELS + pasted(advice, /has no model/));
       // On MySQL, every schema is every database of the server.
