@@ -51,8 +51,8 @@ export type PipelineErrorCode =
    */
   | 'PIPELINE_IDENTITY'
   /**
-   * The SQL store was restored or emptied, and the pipeline cannot resume from it. Correct `deadLetters`, or restore a newer
-   * backup. Otherwise run the command in the message.
+   * The SQL store was restored, emptied, or dropped by a schema tool, and the pipeline cannot resume from it. Correct `deadLetters`,
+   * or restore a newer backup. Otherwise run the command in the message.
    */
   | 'PIPELINE_STORE_BEHIND'
   /** After a change of server, the log omits rows or has them at other positions. Run `strandline verify --repair`. */
