@@ -1,3 +1,4 @@
+import type { QualifiedTable } from '@strandline/source-kit';
 import type pg from 'pg';
 import { selectRows } from './query.js';
 import { LEAVES } from './table.js';
@@ -36,4 +37,19 @@ export async function readKeys(
 ): Promise<ReadonlyMap<number, TableKeys>> {
   const rows = await selectRows<TableKeys & { oid: number }>(sql, KEYS, [oids]);
   return new Map(rows.map(({ oid, ...keys }) => [oid, keys]));
+}
+
+/** Whether the table exists, and its schema has no index of this name. */
+export async function existsWithoutIndex(
+  sql: pg.Client,
+  table: QualifiedTable,
+  index: string,
+): Promise<boolean> {
+  const found = await selectRows<{ name: string }>(
+    sql,
+    `select c.relname as name from pg_class c join pg_namespace n on n.oid = c.relnamespace
+     where n.nspname = $1 and c.relname in ($2, $3)`,
+    [table.schema, table.name, index],
+  );
+  return found.length === 1 && found[0]?.name === table.name;
 }

@@ -1,7 +1,7 @@
 import { outboxTableSteps, type Choice, type Script, type Step } from '@strandline/source-kit/setup';
 import { quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
-import { selectRow } from '../catalog/query.js';
+import { existsWithoutIndex } from '../catalog/keys.js';
 import { publicationOf, type Needs } from './needs.js';
 import { plan } from './plan.js';
 import type { SetupServer } from './server.js';
@@ -15,12 +15,7 @@ const ROOM = { used: 0, max: Infinity };
  */
 export async function creationSteps(sql: pg.Client, { create, table }: Choice): Promise<Step[]> {
   if (!create) return [];
-  const { lacksIndex } = await selectRow<{ lacksIndex: boolean }>(
-    sql,
-    `select array_agg(c.relname::text) = array[$2::text] is true as "lacksIndex" from pg_class c join pg_namespace n on n.oid = c.relnamespace
-     where n.nspname = $1 and c.relname in ($2, $2 || '_created_at')`,
-    [table.schema, table.name],
-  );
+  const lacksIndex = await existsWithoutIndex(sql, table, `${table.name}_created_at`);
   const steps = outboxTableSteps('postgres', table);
   return lacksIndex ? steps.slice(0, 1) : steps;
 }
