@@ -160,6 +160,19 @@ function checkMember(
   throw mismatch(name, problem, onlyGenerated ? `Run: ${publishGeneratedStatement(name)}` : undefined);
 }
 
+/** The option `publish` with inserts. It keeps the publication's other operations, which another subscriber may need. */
+export function publishWithInserts(
+  found: Pick<Publication, 'updates' | 'deletes' | 'truncates'> | null,
+): string {
+  const operations = [
+    'insert',
+    ...(found?.updates === true ? ['update'] : []),
+    ...(found?.deletes === true ? ['delete'] : []),
+    ...(found?.truncates === true ? ['truncate'] : []),
+  ];
+  return `publish = '${operations.join(', ')}'`;
+}
+
 export function publishGeneratedStatement(name: string): string {
   return `alter publication ${quoteName(name)} set (publish_generated_columns = stored);`;
 }

@@ -3,6 +3,7 @@ import { quoteName } from '@strandline/sql';
 import {
   createPublicationStatement,
   publishGeneratedStatement,
+  publishWithInserts,
   unpublishedColumns,
 } from '../catalog/publication.js';
 import { asOwner } from '../catalog/owners.js';
@@ -31,17 +32,12 @@ export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
     /** The publication publishes inserts. */
     check: 'postgres-publication-inserts',
     why: 'Only published inserts become events.',
-    judge: ofPublication(({ name, inserts, updates, deletes, truncates, owner }) => {
+    judge: ofPublication((publication) => {
+      const { name, inserts, owner } = publication;
       if (inserts) return pass('inserts are published');
-      const kinds = [
-        'insert',
-        ...(updates ? ['update'] : []),
-        ...(deletes ? ['delete'] : []),
-        ...(truncates ? ['truncate'] : []),
-      ];
       return fail(
         `${name} does not publish inserts`,
-        asOwner(`alter publication ${quoteName(name)} set (publish = '${kinds.join(', ')}');`, owner),
+        asOwner(`alter publication ${quoteName(name)} set (${publishWithInserts(publication)});`, owner),
       );
     }),
   },

@@ -35,10 +35,7 @@ export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadL
   > | null;
   /** `Choice.table`, followed by the other outbox tables. */
   readonly tables: readonly TableNeeds[];
-  readonly publication: Pick<
-    Publication,
-    'inserts' | 'viaRoot' | 'allTables' | 'allSequences' | 'exceptions' | 'hasGeneratedColumns' | 'owner'
-  > | null;
+  readonly publication: Omit<Publication, 'oid' | 'name'> | null;
   readonly hasSlot: boolean;
   /** The slots of this pipeline and of `Choice.others`. By default, this pipeline's alone, which nobody reads. */
   readonly slotUses?: readonly SlotUse[];

@@ -2,13 +2,12 @@ import { optional, wildcardsOf, type Choice, type Step } from '@strandline/sourc
 import { quoteName, quoteTable } from '@strandline/sql';
 import { distinctOwners, lendCreate, type Owner } from '../catalog/owners.js';
 import { createSlotStatement } from '../catalog/create-slot.js';
-import { publishStatement } from '../catalog/publication.js';
+import { publishStatement, publishWithInserts } from '../catalog/publication.js';
 import { logName } from '../catalog/table.js';
 import { deferred, namedRole, ownerOf, SESSION, step, superuser, type Executor } from './executors.js';
 import { publicationOf, slotOf, type Needs } from './needs.js';
 import type { SetupServer } from './server.js';
 
-const INSERTS = "publish = 'insert'";
 const VIA_ROOT = 'publish_via_partition_root = true';
 
 /** The publication must exist before the pipeline creates its slot, or the slot cannot decode the WAL that it has retained. */
@@ -20,7 +19,7 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
   const owners = tables.map(({ owner }) => owner);
   const found = needs.publication;
   const options = [
-    ...(found?.inserts === true ? [] : [INSERTS]),
+    ...(found?.inserts === true ? [] : [publishWithInserts(found)]),
     ...(found?.viaRoot === true ? [] : [VIA_ROOT]),
     ...(choice.reads?.generatedColumns === true && found?.hasGeneratedColumns !== true
       ? ['publish_generated_columns = stored']

@@ -71,6 +71,9 @@ const ALL: Needs = {
   tables: [TABLE],
   publication: {
     inserts: true,
+    updates: false,
+    deletes: false,
+    truncates: false,
     viaRoot: true,
     allTables: false,
     allSequences: false,
@@ -237,9 +240,12 @@ describe('the plan for Postgres', () => {
     ]);
   });
 
-  test('corrects an existing publication', () => {
+  test('corrects an existing publication, and keeps what its other subscribers get', () => {
     const publication = {
       inserts: false,
+      updates: true,
+      deletes: false,
+      truncates: true,
       viaRoot: false,
       allTables: false,
       allSequences: false,
@@ -248,7 +254,7 @@ describe('the plan for Postgres', () => {
       owner: SELF,
     };
     expect(texts({}, { ...ALL, publication, tables: [{ ...TABLE, isPublished: false }] })).toEqual([
-      `alter publication "strandline_shop_outbox" set (publish = 'insert', publish_via_partition_root = true);`,
+      `alter publication "strandline_shop_outbox" set (publish = 'insert, update, truncate', publish_via_partition_root = true);`,
       'alter publication "strandline_shop_outbox" add table "public"."Outbox";',
     ]);
   });
