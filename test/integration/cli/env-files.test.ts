@@ -227,6 +227,27 @@ handle: { webhook: { url: \${HOOK}, secret: null } }`;
     expect(stderr).toContain('REDIS_URL is not set');
   });
 
+  test.each(['migrate', 'pause'])(
+    "%s names the unset variable if the role's URL is exported",
+    async (name) => {
+      const text = config({ before: "env('DATABASE_URL'); env('REDIS_URL');" });
+      const files = { [CONFIG]: text, '.env': `DATABASE_URL=${APP}` };
+      const { stderr } = await answer(files, { STRANDLINE_DATABASE_URL: OTHER }, [name]);
+      expect(stderr).toContain('DATABASE_URL is not set');
+      expect(stderr).not.toContain('unset ');
+    },
+  );
+
+  test("a refusal names what is unset, which need not be the source's variable", async () => {
+    const text = config({
+      before: "env('DATABASE_URL'); env('SHOP'); env('REDIS_URL');",
+      urls: ["env('SHOP')"],
+    });
+    const { stderr } = await answer({ [CONFIG]: text, '.env': `DATABASE_URL=${APP}` }, { SHOP: OTHER });
+    expect(stderr).toContain('.env has the unset DATABASE_URL, but lacks the exported SHOP.');
+    expect(stderr).toContain('To keep the exported values, set DATABASE_URL too.');
+  });
+
   test.each<[string, string, string, Texts]>([
     ['contradicts', "env('REDIS_URL')", `REDIS_URL=${REDIS}`, { REDIS_URL: OTHER_REDIS }],
     ['lacks', "env('REDIS_URL')", '', { REDIS_URL: REDIS }],

@@ -1,6 +1,8 @@
 import type { Start } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
 
+export { ROLE_VARIABLE } from '../config/env-files/addresses.js';
+
 export interface InitOptions {
   readonly url?: string;
   readonly table?: readonly string[];
@@ -44,8 +46,6 @@ export type InitFlags = Omit<InitOptions, 'id'> & { readonly id?: readonly strin
 
 /** The default file for a generated password. It is not `.env`, which holds the application's own database user. */
 export const DEFAULT_ENV_FILE = '.env.strandline';
-/** The variable with the role's URL in a new config. DATABASE_URL is the application's, and the handler's client reads it. */
-export const ROLE_VARIABLE = 'STRANDLINE_DATABASE_URL';
 export const DEFAULT_CONFIG_FILE = 'strandline.config.ts';
 export const DEFAULT_ROLE = 'strandline';
 /** As long as the generated config keeps its history, whose replays need the rows. */

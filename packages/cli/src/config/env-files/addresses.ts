@@ -4,6 +4,9 @@ import { readTextFile } from '@strandline/core/files';
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
+/** The variable with the role's URL in a new config. DATABASE_URL is the application's, and the handler's client reads it. */
+export const ROLE_VARIABLE = 'STRANDLINE_DATABASE_URL';
+
 const ADDRESS_NAME = /(^|_)(URL|URI|DSN|ARN|TOPIC|BROKER|ENDPOINT)S?$|_(HOST|SERVER|ADDR|ADDRESS)S?$/i;
 const URL_VALUE = /^(?!file:)[a-z][\w+:.-]*:\/\//i;
 /** `a:9092,b:9092`, and not the time `10:30`. */

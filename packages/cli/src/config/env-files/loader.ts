@@ -11,7 +11,7 @@ import { isStrandlineError } from '../../output/print-error.js';
 import { trackLeftovers } from '../../process/leftovers.js';
 import { relaunch, takeTrial } from '../../process/relaunch.js';
 import type { ConfigLoader } from '../read-config.js';
-import { databaseIn } from './addresses.js';
+import { addressesOf, databaseIn, ROLE_VARIABLE } from './addresses.js';
 import { ENV_FILES, readEnvFiles, wordsOf, type EnvFile } from './env-file.js';
 import { missingIn, notLoaded, type Started } from './refusals.js';
 
@@ -72,10 +72,18 @@ function advising(started: Started): ConfigLoader {
     });
 }
 
-/** The files that have an unset address which the config or its error names. */
+/**
+ * The files that have an unset address which the config or its error names. If the role's URL is exported, it has chosen the environment,
+ * and a file must agree with it.
+ */
 function candidates(config: string, error: unknown, { exported }: Started): EnvFile[] {
   const words = new Set([...wordsOf(config), ...wordsIn(error)]);
-  return readEnvFiles(exported).filter(({ supplied }) => supplied.some((name) => words.has(name)));
+  const role = words.has(ROLE_VARIABLE) ? addressesOf(exported).get(ROLE_VARIABLE) : undefined;
+  return readEnvFiles(exported).filter(
+    ({ supplied, addresses }) =>
+      supplied.some((name) => words.has(name)) &&
+      (role === undefined || addresses.get(ROLE_VARIABLE) === role),
+  );
 }
 
 /** A source that gets `process.env.NAME` reports only that its option is missing. */

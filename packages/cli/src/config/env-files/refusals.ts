@@ -18,7 +18,17 @@ export function missingIn(error: unknown): string | undefined {
   return /The environment variable (\S+) is not set\./.exec(error.message)?.[1];
 }
 
-export function mixed(file: EnvFile, names: readonly string[], started: Started): Error {
+/**
+ * @param names the exported variables that the config reads
+ * @param unset those that it takes from the file. A config that has not finished loading does not tell which is the source's.
+ */
+export function mixed(
+  file: EnvFile,
+  names: readonly string[],
+  unset: readonly string[],
+  started: Started,
+): Error {
+  const wanted = unset.join(', ');
   const lacking = names.filter((name) => !file.addresses.has(name));
   const contradicted = names.filter((name) => file.addresses.has(name));
   const differences = [
@@ -29,8 +39,9 @@ export function mixed(file: EnvFile, names: readonly string[], started: Started)
     lacking.length > 0 ? `, and add ${lacking.join(', ')} to it unless the config loads that itself` : '';
   return new StrandlineError(
     'PIPELINE_CONFIG',
-    `The source's variable is not set, and ${file.name} ${differences.join(' and ')}. Loading the file could mix two environments.`,
-    `To use ${file.name} alone, run ${unsetCommand(names, started)}${add}. ` +
+    `${file.name} has the unset ${wanted}, but ${differences.join(' and ')}. Loading the file could mix two environments.`,
+    `To keep the exported values, set ${wanted} too. ` +
+      `To use ${file.name} alone, run ${unsetCommand(names, started)}${add}. ` +
       `If the exported values belong to the same environment, run ${withDotenv(file, started)}.`,
   );
 }

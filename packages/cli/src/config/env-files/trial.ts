@@ -30,7 +30,9 @@ export function trialOf(file: EnvFile, files: readonly EnvFile[], started: Start
     const unusable = new Set(file.foreign.filter((name) => words.has(name)));
     const refusal = (): Error => {
       const foreign = file.foreign.filter((name) => unusable.has(name));
-      return foreign.length > 0 ? mixed(file, foreign, started) : incomplete(file, [...unusable], other);
+      if (foreign.length === 0) return incomplete(file, [...unusable], other);
+      const named = file.supplied.filter((name) => words.has(name));
+      return mixed(file, foreign, named.length > 0 ? named : file.supplied, started);
     };
     let isLoaded = false;
     const refuse = (): void => {
