@@ -71,6 +71,49 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await as('app', insert, alter);
   });
 
+  test.each(['.env', '--variables', '--dotenv'])(
+    "an exported administrator does not hide the application's URL in %s from setup",
+    async (where) => {
+      const name = `hidden${where.replaceAll(/\W/g, '')}`;
+      const { folder, configure, as } = await project(name, where === '.env' ? 'app' : null);
+      await configure();
+      const [client, pool] = isPostgres
+        ? ["import pg from 'pg';", "new pg.Pool({ connectionString: env('DATABASE_URL') })"]
+        : ["import { createPool } from 'mysql2/promise';", "createPool(env('DATABASE_URL'))"];
+      const source = isPostgres ? 'postgres' : 'mysql';
+      writeFileSync(
+        folder.file(CONFIG),
+        `${client} import { definePipeline, env, fileOffsets, inbox, ${source} } from 'strandline';
+        export default definePipeline({ name: 'shop', defaults: '0.7', offsets: fileOffsets({ directory: 'offsets' }),
+          source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: { preset: 'strandline' } }),
+          handle: inbox(${pool}, () => console.log('applied')) });`,
+      );
+      const application = server.url(name, 'app');
+      const flags = where === '.env' ? [] : [where, '.env.qa'];
+      writeFileSync(folder.file('.env.qa'), `DATABASE_URL=${application}\n`);
+      if (isPostgres) await as(undefined, `alter database ${name} owner to current_user`);
+      const role = { STRANDLINE_DATABASE_URL: server.url(name, name) };
+      const setup = await folder.ask(['setup', ...flags], { ...role, DATABASE_URL: server.url(name) });
+      expect(setup.code, setup.stdout + setup.stderr).toBe(0);
+      await as('app', insert);
+      const run = folder.start(['run'], { env: { ...role, DATABASE_URL: application } });
+      await waitUntil('the inbox answers', () => /applied|INBOX_SCHEMA/.test(run.stdout + run.stderr));
+      expect(run.stdout, run.stderr).toContain('applied');
+    },
+  );
+
+  test("setup keeps the exported administrator if the file's login is refused", async () => {
+    const { folder, configure } = await project('stale', 'former');
+    await configure();
+    writeFileSync(
+      folder.file(CONFIG),
+      `${readFileSync(folder.file(CONFIG), 'utf8')}; console.log(new URL(process.env.DATABASE_URL).username);`,
+    );
+    const setup = await folder.ask(['setup'], { DATABASE_URL: server.url('stale') });
+    expect(setup.code, setup.stdout + setup.stderr).toBe(0);
+    expect(setup.stdout).not.toContain('former\n');
+  });
+
   test('an unknown user gets a statement that works', async () => {
     const { init, as } = await project('unknown', null);
     const output = await init();

@@ -20,9 +20,9 @@ import { textOf } from './variables.js';
 
 const NEXT_CONFIGS = ['next.config.ts', 'next.config.mjs', 'next.config.js'];
 
-/** The application's DATABASE_URL in its `.env`; null if it has none. */
-export function urlInDotenv(): string | null {
-  return isFile(path.resolve('.env')) ? valueIn(textOf(path.resolve('.env')), 'DATABASE_URL') : null;
+/** The application's DATABASE_URL in its env file; null if it has none. */
+export function urlInDotenv(file = '.env'): string | null {
+  return isFile(path.resolve(file)) ? valueIn(textOf(path.resolve(file)), 'DATABASE_URL') : null;
 }
 
 /**

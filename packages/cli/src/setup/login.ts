@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto';
 import path from 'node:path';
+import { StrandlineError } from '@strandline/core';
+import { currentInvocation } from '@strandline/core/remedy';
 import { env } from '@strandline/pipeline';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { parseEnvFile } from '../config/dotenv.js';
 import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
-import { loginOf, relationTo, shownUrl, urlOf } from '../init/connection-url.js';
+import { loginOf, parseTarget, relationTo, shownUrl, urlOf } from '../init/connection-url.js';
 import { loginAt, withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
@@ -50,6 +52,7 @@ export async function findLogins(
   const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
   const { variables } = parseEnvFile(text);
   for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
+  if (admin !== null && variable === ROLE_VARIABLE) await exportApplication(admin, envFile);
   const saved = variables.get(variable);
   const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false };
   if (isSet) return logins;
@@ -75,6 +78,33 @@ export async function findLogins(
     chosen: { url, hasPassword: password !== null },
     isInFile: logins.maySave && password !== null,
   };
+}
+
+/**
+ * The administrator may be exported as DATABASE_URL, which hides the application's URL in an env file. An inbox's client would then log in
+ * as the administrator, and its real user would get no grant. So the config gets the file's URL, if that is a working login to this database.
+ */
+async function exportApplication(admin: ConnectionTarget, envFile: string): Promise<void> {
+  const userOf = (url: string | null): string | null =>
+    url !== null && relationTo(admin, url) === 'same' ? loginOf(url).user : null;
+  if (userOf(process.env['DATABASE_URL'] ?? null) !== admin.user) return;
+  for (const file of [currentInvocation().dotenv ?? envFile, envFile, '.env']) {
+    const url = urlInDotenv(file);
+    const user = userOf(url);
+    if (url === null || user === null) continue;
+    if (user !== admin.user && (await mayLogIn(url, user))) process.env['DATABASE_URL'] = url;
+    return;
+  }
+}
+
+async function mayLogIn(url: string, user: string): Promise<boolean> {
+  try {
+    await (await openDatabase(parseTarget(url))).accountOf(user);
+    return true;
+  } catch (error) {
+    if (error instanceof StrandlineError) return false;
+    throw error;
+  }
 }
 
 /** A role belongs to the whole server. If another database has the usual one, its password is unknown, and this one gets its own. */

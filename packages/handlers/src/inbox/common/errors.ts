@@ -1,7 +1,7 @@
 import {
   advise,
   PermanentError,
-  RUN_SETUP,
+  strandline,
   StrandlineError,
   type ErrorDetails,
   type Remedy,
@@ -94,9 +94,9 @@ export function givenBatchError(): InboxError {
   );
 }
 
-/** `setup` reaches only the outbox's database. */
+/** `setup` reaches only the outbox's database. It learns the user from the inbox's client, so DATABASE_URL must stay the application's. */
 function setUpOr(byHand: string): Remedy {
-  return advise`${RUN_SETUP} If the inbox is not in the database of an outbox, ${byHand}`;
+  return advise`Run ${strandline('setup')}, with an administrator in --url. If the inbox is not in the database of an outbox, ${byHand}`;
 }
 
 export const MISSING_GRANTS: Remedy = setUpOr('grant its user select, insert and delete on the table.');
