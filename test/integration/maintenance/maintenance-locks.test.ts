@@ -104,18 +104,20 @@ class Shop extends InitFolder {
     return rows.map(({ id }) => String(id));
   }
 
-  /** Waits until so many sessions have been blocked in turn. None may outlast the others. */
+  /** Waits until so many statements have been blocked and given up. A session is kept, and may be blocked again. */
   async expectNoPile(count: number): Promise<void> {
-    const seen = new Set<string>();
+    let before: string[] = [];
+    let givenUp = 0;
     await waitUntil(
       'several statements were given up',
       async () => {
         const waiting = await this.sessions('waiting');
-        for (const id of waiting) seen.add(id);
+        givenUp += before.filter((id) => !waiting.includes(id)).length;
+        before = waiting;
         expect((await this.sessions('all')).length).toBeLessThanOrEqual(MOST_CONNECTIONS);
-        return seen.size >= count && !waiting.includes([...seen][0] ?? '');
+        return givenUp >= count;
       },
-      { progress: () => Math.min(seen.size, count) },
+      { progress: () => givenUp },
     );
   }
 
