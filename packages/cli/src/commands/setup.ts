@@ -92,6 +92,11 @@ export function addSetup(program: Command, runner: CommandRunner): void {
           error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
         return;
       }
+      if (logins.borrowed.length > 0)
+        runner.streams.stderr.write(
+          `strandline: using ${logins.borrowed.join(', ')} of ${flags.variables}, which is for another database. ` +
+            'If this environment has its own, name its file with --variables.\n',
+        );
       // A command that changes something reads no env file unless it is told to.
       if (logins.isInFile) amendInvocation({ dotenv: flags.variables });
       const spec = { allPipelines: true, checksEnvironment: true } as const;

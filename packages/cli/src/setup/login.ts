@@ -5,6 +5,8 @@ import { currentInvocation } from '@strandline/core/remedy';
 import { env } from '@strandline/pipeline';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { parseEnvFile } from '../config/dotenv.js';
+import { addressesOf } from '../config/env-files/addresses.js';
+import { wordsOf } from '../config/env-files/env-file.js';
 import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
@@ -29,6 +31,8 @@ export interface Logins {
   readonly maySave: boolean;
   /** The role's URL for this database is in the env file, or is about to be saved there. */
   readonly isInFile: boolean;
+  /** The config's addresses that have come from the env file, although that is another database's. They may be shared, or a mistake. */
+  readonly borrowed: readonly string[];
 }
 
 /**
@@ -51,10 +55,12 @@ export async function findLogins(
   // A config of an earlier release reads the same variable as this command.
   const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
   const { variables } = parseEnvFile(text);
+  const saved = variables.get(variable);
+  const isOfOther = admin !== null && saved !== undefined && relationTo(admin, saved) !== 'same';
+  const borrowed = isOfOther ? suppliedBy(variables, configFile).filter((name) => name !== variable) : [];
   for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
   if (admin !== null && variable === ROLE_VARIABLE) await exportApplication(admin, envFile);
-  const saved = variables.get(variable);
-  const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false };
+  const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false, borrowed };
   if (isSet) return logins;
   if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
     process.env[variable] = saved;
@@ -78,6 +84,14 @@ export async function findLogins(
     chosen: { url, hasPassword: password !== null },
     isInFile: logins.maySave && password !== null,
   };
+}
+
+/** The addresses of an env file that the config names and the environment lacks. */
+function suppliedBy(variables: ReadonlyMap<string, string>, configFile: string): string[] {
+  const [words, exported] = [wordsOf(configFile), addressesOf(process.env)];
+  return [...addressesOf(Object.fromEntries(variables)).keys()].filter(
+    (name) => words.has(name) && !exported.has(name),
+  );
 }
 
 /**
