@@ -75,6 +75,7 @@ export {
   makePasteable,
   MOVED_HERE,
   movedOrCopied,
+  droppedOrCopied,
   pasteable,
   question,
   remedyOf,

@@ -1,10 +1,9 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { runSql, waitUntil } from '@strandline/test-kit';
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { waitUntil } from '@strandline/test-kit';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
-import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
-
-const DOTENV = ['--dotenv', '.env.strandline'];
+import { CONFIG } from '../shared/strandline-command.js';
+import { outboxProject } from './outbox-project.js';
 
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240_000 }, (kind) => {
   const isPostgres = kind === 'postgres';
@@ -17,42 +16,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     return () => server[Symbol.asyncDispose]();
   });
 
-  /** A database, and a project whose `.env` names this user. On MySQL, `app` may only use one other table. */
-  async function project(name: string, user: string | null = 'app') {
-    await (isPostgres
-      ? server.run(`create database ${name} owner app`)
-      : server.run(`create database ${name}`, `grant create, select on ${name}.orders to app`));
-    const folder = new CommandFolder();
-    onTestFinished(async () => {
-      await folder[Symbol.asyncDispose]();
-      for (const slot of await server.slots(name))
-        await server.run(`select pg_drop_replication_slot('${String(slot)}')`);
-    });
-    if (user !== null) writeFileSync(folder.file('.env'), `DATABASE_URL=${server.url(name, user)}\n`);
-    const start = (...args: string[]) => folder.start(args, { env: { DATABASE_URL: undefined } });
-    const ends = async (code: number, ...args: string[]): Promise<string> => {
-      const command = start(...args);
-      expect(await command.exitCode(), command.stdout + command.stderr).toBe(code);
-      return command.stdout + command.message;
-    };
-    const flags = ['--create-table', '--name', 'shop', '--out', CONFIG];
-    return {
-      ...{ folder, start, ends },
-      init: (admin?: string) =>
-        ends(0, 'init', ...flags, '--role', name, '--apply', '--url', server.url(name, admin)),
-      /** Only the config, for `setup`. */
-      configure: () => ends(0, 'init', ...flags, '--url', server.url(name)),
-      as: (role: string | undefined, ...statements: string[]) =>
-        runSql(server.url(name, role), ...statements),
-      owner: async () =>
-        (
-          await runSql(
-            server.url(name),
-            "select tableowner from pg_tables where tablename = 'strandline_outbox'",
-          )
-        )[0]?.['tableowner'],
-    };
-  }
+  const project = (name: string, user?: string | null) => outboxProject(kind, server, name, user);
 
   /** The statement at the end of a sentence. */
   const printed = (output: string): string[] => output.match(/(?<=: )(alter table|grant) .*;$/gm) ?? [];
@@ -155,49 +119,25 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     expect(await as(undefined, 'select type from strandline_outbox')).toEqual([{ type: 'paid' }]);
   });
 
-  test.each(['tables', 'schema'] as const)(
-    "the errors name a schema tool that has dropped the store's %s",
-    async (what) => {
-      const name = `dropped${what}`;
-      const { init, start, ends, as } = await project(name);
-      await init();
-      const running = start('run', ...DOTENV);
-      await running.says('ready: ');
-      const store = isPostgres ? 'strandline' : `strandline_${name}`;
-      const tables = await as(
-        undefined,
-        `select table_name as name from information_schema.tables where table_schema = '${store}'`,
-      );
-      await as(
-        undefined,
-        what === 'schema'
-          ? `drop schema ${store}${isPostgres ? ' cascade' : ''}`
-          : `drop table ${tables.map((one) => `${store}.${String(one['name'])}`).join(', ')}`,
-      );
-      await as('app', insert);
-      expect(await running.exitCode()).toBe(1);
-      const lost = /schema tool may have dropped[^]*ead letters[^]*parked events[^]*history/;
-      expect(running.message).toMatch(lost);
-      expect(await ends(1, 'dead-letters', 'list', ...DOTENV)).toMatch(lost);
-      const again = start('run', ...DOTENV);
-      expect(await again.exitCode()).toBe(1);
-      expect(again.message).toMatch(lost);
-      expect(again.stderr).not.toContain('No dead letters were lost');
-
-      // The guide's way back.
-      const [, position = ''] =
-        /offsets set '?([^ ']+)/.exec(await ends(1, 'setup', '--url', server.url(name))) ?? [];
-      await ends(0, 'offsets', 'set', position, '--yes', ...DOTENV);
-      const resumed = start('run', ...DOTENV);
-      await waitUntil(
-        'the event is handled',
-        () => resumed.stderr.includes('"handled"') || resumed.child.exitCode !== null,
-      );
-      expect(resumed.stderr).toContain('"handled"');
-    },
-  );
-
   if (!isPostgres) return;
+
+  test("setup says when it takes an address from another database's file", async () => {
+    const { folder, init } = await project('lender');
+    await init();
+    await project('borrower');
+    appendFileSync(folder.file(CONFIG), "env('HOOK_URL');");
+    appendFileSync(
+      folder.file('.env.strandline'),
+      'HOOK_URL=http://127.0.0.1:1\nUNUSED_URL=http://127.0.0.1:1\n',
+    );
+    const warnings = async (name: string, env = {}) =>
+      (await folder.ask(['setup', '--sql', '--url', server.url(name)], env)).stderr;
+    expect(await warnings('borrower')).toContain(
+      'using HOOK_URL of .env.strandline, which is for another database',
+    );
+    expect(await warnings('borrower', { HOOK_URL: 'http://127.0.0.1:2' })).toBe('');
+    expect(await warnings('lender')).toBe('');
+  });
 
   test("the outbox goes to the owner of the other tables, and the application's user may write", async () => {
     await server.run(

@@ -25,6 +25,7 @@ export {
   COPY,
   MOVED_HERE,
   movedOrCopied,
+  droppedOrCopied,
   resetting,
   resettingDatabase,
 } from './moved-or-copied.js';

@@ -22,6 +22,15 @@ export function movedOrCopied(pipeline: string, ifMoved: RemedyLike, undelivered
   );
 }
 
+/** As `movedOrCopied`, for an outbox that was dropped and created again. A schema tool does that in production too. */
+export function droppedOrCopied(pipeline: string, ifKept: RemedyLike): Remedy {
+  return question(
+    "Is this still the pipeline's database, or a copy?",
+    [`${MOVED_HERE}, or a schema tool has dropped its outbox`, ifKept],
+    [COPY, resetting(pipeline)],
+  );
+}
+
 /** It always names the pipeline, because the config's other pipelines may be able to continue. */
 export function resetting(pipeline: string, undelivered?: number): Remedy {
   return givingUp(

@@ -179,7 +179,7 @@ function lostStoreRemedy(config: ProgressConfig, saved: Offset | null): Remedy {
       'only the store was lost, for good',
       givingUp(
         advise`run ${strandline('offsets', 'set', saved?.watermark ?? '')}.`,
-        'the dead letters that it held',
+        'the dead letters that it held, so a key that was parked continues without its waiting events',
       ),
     ],
   );

@@ -1,4 +1,4 @@
-import { movedOrCopied } from '@strandline/core';
+import { droppedOrCopied } from '@strandline/core';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
 import { sameName, type TableFacts } from '../catalog/table.js';
@@ -51,7 +51,7 @@ export class DropTracker {
     return new MysqlSourceError(
       'MYSQL_TABLE_CHANGED',
       this.problem,
-      recover({ around: (steps) => movedOrCopied(pipeline, steps) }),
+      recover({ around: (steps) => droppedOrCopied(pipeline, steps) }),
     );
   }
 }

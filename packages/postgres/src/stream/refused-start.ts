@@ -3,7 +3,7 @@ import {
   AS_ADMINISTRATOR,
   gapRemedy,
   gapWaysOf,
-  movedOrCopied,
+  droppedOrCopied,
   remedyOf,
   strandline,
   type OpenRequest,
@@ -46,7 +46,7 @@ export async function explainRefusal(
     .catch(() => null);
   if (recreated === null) return error;
   const ways = gapWaysOf(error);
-  const around = (steps: Remedy): Remedy => movedOrCopied(open.pipeline, steps);
+  const around = (steps: Remedy): Remedy => droppedOrCopied(open.pipeline, steps);
   const own = { ...remedyOf(error), remedy: remedy.charAt(0).toLowerCase() + remedy.slice(1) };
   return new PostgresSourceError(
     code,

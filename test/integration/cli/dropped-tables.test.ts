@@ -1,0 +1,145 @@
+// The steps of docs/guides/schema-tools.md, "If a tool has dropped a table".
+import { readFileSync, writeFileSync } from 'node:fs';
+import { waitUntil } from '@strandline/test-kit';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
+import { CONFIG } from '../shared/strandline-command.js';
+import { outboxProject } from './outbox-project.js';
+
+const DOTENV = ['--dotenv', '.env.strandline'];
+
+describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240_000 }, (kind) => {
+  const isPostgres = kind === 'postgres';
+  const insert = `insert into strandline_outbox (${isPostgres ? 'key' : '`key`'}, type) values ('a', 'paid')`;
+  let server: EnvironmentServer;
+
+  beforeAll(async () => {
+    server = await environmentServer(kind);
+    return () => server[Symbol.asyncDispose]();
+  });
+
+  const project = (name: string) => outboxProject(kind, server, name);
+
+  /** Its handler lists the events' types in a file, and refuses the type in REFUSED. */
+  async function projecting(name: string) {
+    const one = await project(name);
+    await one.init();
+    const source = isPostgres ? 'postgres' : 'mysql';
+    writeFileSync(one.folder.file('seen'), '');
+    writeFileSync(
+      one.folder.file(CONFIG),
+      `import { appendFileSync, writeFileSync } from 'node:fs';
+      import { definePipeline, env, fileOffsets, PermanentError, ${source} } from 'strandline';
+      export default definePipeline({ name: 'shop', defaults: '0.7', onGap: 'repair', offsets: fileOffsets({ directory: 'offsets' }),
+        source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: { preset: 'strandline' } }),
+        onReplayStart: () => writeFileSync('seen', ''),
+        handle({ type }) {
+          if (type === process.env.REFUSED) throw new PermanentError('refused');
+          appendFileSync('seen', type);
+        } });`,
+    );
+    const seen = (): string => readFileSync(one.folder.file('seen'), 'utf8');
+    return {
+      ...one,
+      seen,
+      write: (...types: string[]) => one.as('app', ...types.map((type) => insert.replace('paid', type))),
+      setUp: (code: number) => one.ends(code, 'setup', '--url', server.url(name)),
+      /** Runs the pipeline until it has handled this type. */
+      async runTo(type: string, env = {}): Promise<void> {
+        const run = one.folder.start(['run', ...DOTENV], { env });
+        await run.says('ready: ');
+        await waitUntil(`${type} is handled`, () => seen().endsWith(type) || run.child.exitCode !== null);
+        run.child.kill('SIGTERM');
+        expect(await run.exitCode(), run.stderr).toBe(0);
+      },
+    };
+  }
+
+  test.each(['tables', 'schema'] as const)(
+    "the errors name a schema tool that has dropped the store's %s",
+    async (what) => {
+      const name = `dropped${what}`;
+      const { init, start, ends, as } = await project(name);
+      await init();
+      const running = start('run', ...DOTENV);
+      await running.says('ready: ');
+      const store = isPostgres ? 'strandline' : `strandline_${name}`;
+      const tables = await as(
+        undefined,
+        `select table_name as name from information_schema.tables where table_schema = '${store}'`,
+      );
+      await as(
+        undefined,
+        what === 'schema'
+          ? `drop schema ${store}${isPostgres ? ' cascade' : ''}`
+          : `drop table ${tables.map((one) => `${store}.${String(one['name'])}`).join(', ')}`,
+      );
+      await as('app', insert);
+      expect(await running.exitCode()).toBe(1);
+      const lost = /schema tool may have dropped[^]*ead letters[^]*parked events[^]*history/;
+      expect(running.message).toMatch(lost);
+      expect(await ends(1, 'dead-letters', 'list', ...DOTENV)).toMatch(lost);
+      const again = start('run', ...DOTENV);
+      expect(await again.exitCode()).toBe(1);
+      expect(again.message).toMatch(lost);
+      expect(again.stderr).not.toContain('No dead letters were lost');
+
+      // The guide's way back.
+      const [, position = ''] =
+        /offsets set '?([^ ']+)/.exec(await ends(1, 'setup', '--url', server.url(name))) ?? [];
+      await ends(0, 'offsets', 'set', position, '--yes', ...DOTENV);
+      const resumed = start('run', ...DOTENV);
+      await waitUntil(
+        'the event is handled',
+        () => resumed.stderr.includes('"handled"') || resumed.child.exitCode !== null,
+      );
+      expect(resumed.stderr).toContain('"handled"');
+    },
+  );
+
+  test('a replay from the table restores a key that was parked in a dropped store', async () => {
+    const { folder, as, ends, write, setUp, runTo, seen } = await projecting('parked');
+    const run = folder.start(['run', ...DOTENV], { env: { REFUSED: '2' } });
+    await write('1', '2', '3');
+    await waitUntil('the key is parked', async () => {
+      const rows = await as(
+        undefined,
+        `select 1 from ${isPostgres ? 'strandline' : 'strandline_parked'}.strandline_dead_letters`,
+      ).catch(() => []);
+      return rows.length === 2;
+    });
+    run.child.kill('SIGTERM');
+    await run.exitCode();
+    await as(undefined, isPostgres ? 'drop schema strandline cascade' : 'drop schema strandline_parked');
+    await write('4');
+
+    const advice = await setUp(1);
+    expect(advice).toContain('a key that was parked continues without its waiting events');
+    await ends(0, 'offsets', 'set', /offsets set '?([^ ']+)/.exec(advice)?.[1] ?? '', '--yes', ...DOTENV);
+    await runTo('4');
+    expect(seen()).toBe('14');
+    await ends(0, 'replay', '--from', 'earliest', '--from-table', '--allow-incomplete', '--yes', ...DOTENV);
+    await write('5');
+    await runTo('5');
+    expect(seen()).toBe('12345');
+  });
+
+  test('a dropped outbox loses its waiting events only on MySQL and MariaDB, which say so', async () => {
+    const { as, ends, write, setUp, runTo, seen } = await projecting('outbox');
+    await write('1');
+    await runTo('1');
+    await write('2');
+    await as(undefined, 'drop table strandline_outbox');
+
+    const advice = await setUp(isPostgres ? 0 : 1);
+    await write('3');
+    if (!isPostgres) {
+      expect(advice).toMatch(/a schema tool has dropped its outbox: run `strandline verify --repair/);
+      expect(await ends(5, 'verify', '--repair', '--yes', ...DOTENV)).toContain(
+        'Events whose rows were deleted are lost',
+      );
+    }
+    await runTo('3');
+    expect(seen()).toBe(isPostgres ? '123' : '13');
+  });
+});
