@@ -196,24 +196,26 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
     const { folder, start, status } = await deployment('rotated');
     const run = start(`strandline run ${FLAGS} --pipeline orders --admin 127.0.0.1:0`);
     await run.says('ready: ');
-    if (kind === 'postgres')
-      await server.run(
-        "alter role rotated password 'other'",
-        "select pg_terminate_backend(pid) from pg_stat_activity where usename = 'rotated'",
-      );
-    else {
-      await server.run("alter user rotated identified by 'other'");
-      for (const { id } of await server.run(
-        "select id as id from information_schema.processlist where user = 'rotated'",
-      ))
-        await server.run(`kill ${String(id)}`).catch(() => undefined);
-    }
+    // Health is asked while the old connections last, because the process exits as soon as it cannot reconnect.
+    await server.run(
+      kind === 'postgres'
+        ? "alter role rotated password 'other'"
+        : "alter user rotated identified by 'other'",
+    );
     const url = new URL('/healthz', /"url":"([^"]+)"/.exec(run.stderr)?.[1]);
     const refused = await waitUntil('health names the cause', async () => {
       const { pipelines } = (await (await fetch(url)).json()) as { pipelines: [{ problems: Problem[] }] };
       return pipelines[0].problems.find(({ causeCode }) => causeCode?.endsWith('_AUTHENTICATION'));
     });
     expect(refused.action).toMatch(/password/);
+    if (kind === 'postgres')
+      await server.run("select pg_terminate_backend(pid) from pg_stat_activity where usename = 'rotated'");
+    else
+      for (const { id } of await server.run(
+        "select id as id from information_schema.processlist where user = 'rotated'",
+      ))
+        await server.run(`kill ${String(id)}`).catch(() => undefined);
+    expect(await run.exitCode()).toBe(1);
     writeFileSync(
       folder.file('.env.staging'),
       `STRANDLINE_DATABASE_URL=${server.url('rotated', 'rotated').replace('secret', 'other')}\n`,
