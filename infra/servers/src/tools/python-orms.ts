@@ -3,7 +3,7 @@ import { installCondaPackages } from '../origins/conda-packages.js';
 import type { Tool } from './tool.js';
 
 /**
- * Python with SQLAlchemy 2.0, Alembic, Django 5.2, psycopg and mysqlclient.
+ * Python with SQLAlchemy 2.0, Alembic, Django 5.2, psycopg, mysqlclient and PyMySQL.
  *
  * @throws ServerError `SERVER_UNAVAILABLE`
  */
@@ -15,6 +15,7 @@ export async function pythonOrmsTool(): Promise<Tool> {
       'django=5.2',
       'psycopg=3',
       'mysqlclient',
+      'pymysql',
       'python=3.12',
     ]);
   const packages = await firstThatApplies({

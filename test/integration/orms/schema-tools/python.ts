@@ -5,6 +5,10 @@ import { ormPackages } from '@strandline/test-kit';
 import { expect } from 'vitest';
 import { Folder, pasted, type OpenProject } from './project.js';
 
+/** The mysqlclient of conda-forge lacks MariaDB's authentication method. */
+const driverFor = (kind: string): string =>
+  kind === 'mariadb' ? 'import pymysql\npymysql.install_as_MySQLdb()\n' : '';
+
 const SETTINGS = `import os, urllib.parse
 url = urllib.parse.urlparse(os.environ["DATABASE_URL"])
 engine = "postgresql" if url.scheme == "postgres" else "mysql"
@@ -33,11 +37,14 @@ class Table(TestCase):
         StrandlineOutbox.objects.create(key="a", type="paid")
 `;
 
-export const django: OpenProject = async () => {
+export const django: OpenProject = async (kind) => {
   const [folder, python] = [await Folder.create(ormPackages), await pythonOrmsTool()];
   const manage = (url: string, ...args: string[]) => folder.run(url, python.program(['manage.py', ...args]));
   folder.write('manage.py', MANAGE);
-  folder.write('settings.py', `${SETTINGS}INSTALLED_APPS = ["django.contrib.contenttypes"]\n`);
+  folder.write(
+    'settings.py',
+    `${driverFor(kind)}${SETTINGS}INSTALLED_APPS = ["django.contrib.contenttypes"]\n`,
+  );
   return {
     folder,
     migrate: (url) => manage(url, 'migrate'),
@@ -70,13 +77,14 @@ sqlalchemy.Table("orders", Base.metadata, sqlalchemy.Column("note", sqlalchemy.T
 
 `;
 
-/** It compares all that it can. */
-const alembicEnv = (setting: string, everySchema: boolean): string => `from alembic import context
+/** It compares all that it can. On MySQL and MariaDB, it takes a default that is an expression for a change. */
+const alembicEnv = (setting: string, isPostgres: boolean): string => `from alembic import context
 from models import Base, engine
 
 with engine.connect() as connection:
-    context.configure(connection=connection, target_metadata=Base.metadata, compare_server_default=True,
-        include_schemas=${everySchema ? 'True' : 'False'}, ${setting})
+    context.configure(connection=connection, target_metadata=Base.metadata,
+        compare_server_default=${isPostgres ? 'True' : 'False'},
+        include_schemas=${isPostgres ? 'True' : 'False'}, ${setting})
     with context.begin_transaction():
         context.run_migrations()
 `;
@@ -100,7 +108,7 @@ export const alembic: OpenProject = async (kind, first) => {
   const [folder, python] = [await Folder.create(ormPackages), await pythonOrmsTool()];
   const run = (url: string, ...args: string[]) => folder.run(url, python.program(['-m', 'alembic', ...args]));
   await run(first, 'init', 'alembic');
-  folder.write('models.py', MODELS);
+  folder.write('models.py', driverFor(kind) + MODELS);
   folder.write('alembic/env.py', alembicEnv('', false));
   await run(first, 'revision', '--autogenerate', '-m', 'orders');
   return {
@@ -108,7 +116,7 @@ export const alembic: OpenProject = async (kind, first) => {
     migrate: (url) => run(url, 'upgrade', 'head'),
     push: (url) => folder.run(url, python.program(['-c', CREATE_ALL])),
     async follow(advice, url) {
-      folder.write('models.py', MODELS + pasted(advice, /has no model/));
+      folder.write('models.py', driverFor(kind) + MODELS + pasted(advice, /has no model/));
       // On MySQL, every schema is every database of the server.
       folder.write('alembic/env.py', alembicEnv(pasted(advice, /SQL store/), kind === 'postgres'));
       await run(url, 'revision', '-m', 'outbox');
