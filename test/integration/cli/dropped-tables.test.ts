@@ -45,8 +45,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       write: (...types: string[]) => one.as('app', ...types.map((type) => insert.replace('paid', type))),
       setUp: (code: number) => one.ends(code, 'setup', '--url', server.url(name)),
       /** Runs the pipeline until it has handled this type. */
-      async runTo(type: string, env = {}): Promise<void> {
-        const run = one.folder.start(['run', ...DOTENV], { env });
+      runTo: async (type: string): Promise<void> => {
+        const run = one.start('run', ...DOTENV);
         await run.says('ready: ');
         await waitUntil(`${type} is handled`, () => seen().endsWith(type) || run.child.exitCode !== null);
         run.child.kill('SIGTERM');

@@ -1,8 +1,21 @@
 import { writeFileSync } from 'node:fs';
-import { runSql, type DatabaseKind } from '@strandline/test-kit';
+import { runSql, type DatabaseKind, type Row } from '@strandline/test-kit';
 import { expect, onTestFinished } from 'vitest';
 import type { EnvironmentServer } from '../shared/environment-server.js';
-import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
+import { CommandFolder, CONFIG, type StrandlineCommand } from '../shared/strandline-command.js';
+
+export interface OutboxProject {
+  readonly folder: CommandFolder;
+  readonly start: (...args: string[]) => StrandlineCommand;
+  /** Expects the exit code, and returns the output. */
+  readonly ends: (code: number, ...args: string[]) => Promise<string>;
+  readonly init: (admin?: string) => Promise<string>;
+  /** Only the config, for `setup`. */
+  readonly configure: () => Promise<string>;
+  /** As the administrator, unless a role is given. */
+  readonly as: (role: string | undefined, ...statements: string[]) => Promise<Row[]>;
+  readonly owner: () => Promise<unknown>;
+}
 
 /** A database, and a project whose `.env` names this user. On MySQL, `app` may only use one other table. */
 export async function outboxProject(
@@ -10,7 +23,7 @@ export async function outboxProject(
   server: EnvironmentServer,
   name: string,
   user: string | null = 'app',
-) {
+): Promise<OutboxProject> {
   await (kind === 'postgres'
     ? server.run(`create database ${name} owner app`)
     : server.run(`create database ${name}`, `grant create, select on ${name}.orders to app`));
@@ -32,7 +45,6 @@ export async function outboxProject(
     ...{ folder, start, ends },
     init: (admin?: string) =>
       ends(0, 'init', ...flags, '--role', name, '--apply', '--url', server.url(name, admin)),
-    /** Only the config, for `setup`. */
     configure: () => ends(0, 'init', ...flags, '--url', server.url(name)),
     as: (role: string | undefined, ...statements: string[]) => runSql(server.url(name, role), ...statements),
     owner: async () =>

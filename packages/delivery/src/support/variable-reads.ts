@@ -32,7 +32,6 @@ export function watchVariablesInThread(): void {
   const unusable = getEnvironmentData(NAME) as Unusable | undefined;
   if (unusable === undefined) return;
   intercept(unusable, (name) => {
-    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a channel has no origin
     new BroadcastChannel(NAME).postMessage(name);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   });
