@@ -121,6 +121,21 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
 
   if (!isPostgres) return;
 
+  test("a source that reads DATABASE_URL keeps the exported login, so the application's user gains nothing", async () => {
+    const { folder, configure, as } = await project('ownsource');
+    await configure();
+    const text = readFileSync(folder.file(CONFIG), 'utf8').replace(
+      "env('STRANDLINE_DATABASE_URL')",
+      'process.env.DATABASE_URL',
+    );
+    writeFileSync(folder.file(CONFIG), text);
+    const setup = await folder.ask(['setup'], { DATABASE_URL: server.url('ownsource') });
+    expect(setup.code, setup.stdout + setup.stderr).toBe(0);
+    expect(await as(undefined, "select rolreplication from pg_roles where rolname = 'app'")).toEqual([
+      { rolreplication: false },
+    ]);
+  });
+
   test("setup says when it takes an address from another database's file", async () => {
     const { folder, init } = await project('lender');
     await init();

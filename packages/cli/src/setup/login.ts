@@ -59,7 +59,8 @@ export async function findLogins(
   const isOfOther = admin !== null && saved !== undefined && relationTo(admin, saved) !== 'same';
   const borrowed = isOfOther ? suppliedBy(variables, configFile).filter((name) => name !== variable) : [];
   for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
-  if (admin !== null && variable === ROLE_VARIABLE) await exportApplication(admin, envFile);
+  // In any other config, DATABASE_URL may be the source's, and its user would become the pipeline's role.
+  if (admin !== null && wordsOf(configFile).has(ROLE_VARIABLE)) await exportApplication(admin, envFile);
   const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false, borrowed };
   if (isSet) return logins;
   if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
