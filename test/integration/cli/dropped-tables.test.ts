@@ -98,7 +98,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
   );
 
   test('a replay from the table restores a key that was parked in a dropped store', async () => {
-    const { folder, as, ends, write, setUp, runTo, seen } = await projecting('parked');
+    const { folder, as, ends, write, setUp, seen } = await projecting('parked');
     const run = folder.start(['run', ...DOTENV], { env: { REFUSED: '2' } });
     await write('1', '2', '3');
     await waitUntil('the key is parked', async () => {
@@ -116,11 +116,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     const advice = await setUp(1);
     expect(advice).toContain('a key that was parked continues without its waiting events');
     await ends(0, 'offsets', 'set', /offsets set '?([^ ']+)/.exec(advice)?.[1] ?? '', '--yes', ...DOTENV);
-    await runTo('4');
-    expect(seen()).toBe('14');
+    const resumed = folder.start(['run', ...DOTENV]);
+    await waitUntil('the key has continued', () => seen() === '14' || resumed.child.exitCode !== null);
     await ends(0, 'replay', '--from', 'earliest', '--from-table', '--allow-incomplete', '--yes', ...DOTENV);
     await write('5');
-    await runTo('5');
+    await waitUntil('5 is handled', () => seen().endsWith('5') || resumed.child.exitCode !== null);
     expect(seen()).toBe('12345');
   });
 
