@@ -244,7 +244,7 @@ handle: { webhook: { url: \${HOOK}, secret: null } }`;
       urls: ["env('SHOP')"],
     });
     const { stderr } = await answer({ [CONFIG]: text, '.env': `DATABASE_URL=${APP}` }, { SHOP: OTHER });
-    expect(stderr).toContain('.env has the unset DATABASE_URL, but lacks the exported SHOP.');
+    expect(stderr).toContain('DATABASE_URL is not set, and .env lacks the exported SHOP.');
     expect(stderr).toContain('To keep the exported values, set DATABASE_URL too.');
   });
 

@@ -39,7 +39,7 @@ export function mixed(
     lacking.length > 0 ? `, and add ${lacking.join(', ')} to it unless the config loads that itself` : '';
   return new StrandlineError(
     'PIPELINE_CONFIG',
-    `${file.name} has the unset ${wanted}, but ${differences.join(' and ')}. Loading the file could mix two environments.`,
+    `${wanted} ${unset.length > 1 ? 'are' : 'is'} not set, and ${file.name} ${differences.join(' and ')}. Loading the file could mix two environments.`,
     `To keep the exported values, set ${wanted} too. ` +
       `To use ${file.name} alone, run ${unsetCommand(names, started)}${add}. ` +
       `If the exported values belong to the same environment, run ${withDotenv(file, started)}.`,
