@@ -236,6 +236,12 @@ export type { GroupOptions, Groups } from './groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { LinkedSet, type Linked } from './linked-set.js';
 export type { Progress } from './progress.js';
+export {
+  clearsOnRebuild,
+  REMOTE_CLEARING,
+  remoteClearingOf,
+  type RemoteClearing,
+} from './remote-clearing.js';
 export { SENDS_EVENTS, sendsEvents, type ReplayNotes } from './replay-notes.js';
 export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './inbox-needs.js';
 export {

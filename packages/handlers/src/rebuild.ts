@@ -5,6 +5,7 @@ import {
   warning,
   type HandlerContext,
   type RemedyLike,
+  type RemoteClearing,
 } from '@strandline/core';
 
 export type ReplayContext = Partial<Pick<HandlerContext, 'replay' | 'replayRun'>>;
@@ -22,22 +23,46 @@ export function rebuildRunOf({ replay, replayRun }: ReplayContext): string | und
     : undefined;
 }
 
-/** A destination acknowledges the messages that it drops as duplicates, so a rebuild cannot tell whether it had any effect. */
-export class RebuildWarnings {
-  readonly #problem: string;
-  readonly #remedy: string;
+/** The words for one kind of destination. */
+export interface Destination {
+  /** As in "the webhook". */
+  readonly name: string;
+  /** Who applies the events. */
+  readonly reader: 'receiver' | 'consumer';
+  /** The ids by which that reader recognizes a duplicate. */
+  readonly ids: string;
+  /** Where a message has the run id. */
+  readonly place: string;
+  readonly guide: string;
+}
+
+/**
+ * A destination acknowledges the messages that it drops as duplicates, so a rebuild cannot tell whether it had any effect. It warns of
+ * that, unless the user has declared with `clearsOnRebuild` that the destination follows the run ids.
+ */
+export class RemoteRebuilds implements RemoteClearing {
+  readonly isDeclared: boolean;
+  readonly remedy: string;
+  readonly #destination: Destination;
   readonly #logged = new Set<string>();
 
-  /** The texts are those of the warning at a rebuild's first event. */
-  constructor(problem: string, remedy: string) {
-    this.#problem = problem;
-    this.#remedy = remedy;
+  constructor(destination: Destination, isDeclared: boolean) {
+    const { reader, place, guide } = destination;
+    this.#destination = destination;
+    this.isDeclared = isDeclared;
+    this.remedy = `Have the ${reader} clear a key when the ${place} has a new run id (${guide}). Then add clearsOnRebuild: true to the options of the ${reader === 'receiver' ? 'webhook' : 'relay'}.`;
   }
 
   beforeSending(ctx: HandlerContext): void {
     const run = ctx.replayRun;
     if (run?.isRebuild === true) {
-      this.#warnOnce(ctx, this.#problem, this.#remedy);
+      if (this.isDeclared) return;
+      const { name, reader, ids, place, guide } = this.#destination;
+      this.#warnOnce(
+        ctx,
+        `This rebuild only reaches the ${name}. A ${reader} that deduplicates by ${ids} alone drops it, and its cleared keys stay empty.`,
+        `If the ${reader} ignores the ${place}, change it as ${guide} describes, and rebuild again.`,
+      );
     } else if (typeof run?.rebuilds === 'string') {
       this.#warnOnce(
         ctx,

@@ -56,7 +56,10 @@ export class Replays {
     this.#live = live;
     const resume = async (options: ReplayOptions, note: HoldNote): Promise<void> => {
       if (this.#mustLoad(options)) await this.#load();
-      const parsed = parseReplayOptions(options, config, { isStrict: note.strict });
+      const parsed = parseReplayOptions(options, config, {
+        isStrict: note.strict,
+        isClearedRemotely: note.remote,
+      });
       const request = note.several ? { ...parsed, keys: 'stored' as const } : parsed;
       // The replay logs its own failure.
       (await this.#start(request, true)).finished.then(

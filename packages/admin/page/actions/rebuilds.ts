@@ -67,13 +67,13 @@ function selectionText({ key, keysChangedSince }: RebuildRequest): string {
 }
 
 function planText(
-  { name, keyCounts, incompleteKeys = [], events, omissions, tableOrder, continues }: Plan,
+  { name, keyCounts, incompleteKeys = [], events, omissions, tableOrder, continues, warnings = [] }: Plan,
   { handler }: RebuildRequest,
 ): string[] {
   const keys = keyCounts ? `${count(keyCounts.replayed)} of ${amount(keyCounts.total, 'key')}` : 'all keys';
   const waits = keyCounts ? "wait during their key's turn" : 'wait until the rebuild has finished';
   return [
-    `onReplayStart clears ${keys}.`,
+    `The rebuild clears ${keys}.`,
     `The ${handler === undefined ? 'live handler' : `handler ${handler}`} then gets ${amount(events, 'event')}.`,
     ...(handler === undefined ? [`Live events ${waits}.`] : []),
     ...(keyCounts?.incomplete
@@ -82,6 +82,7 @@ function planText(
           ...[...new Set(incompleteKeys.map(({ reason }) => reason))].slice(0, 3),
         ]
       : []),
+    ...warnings,
     ...omissions,
     ...(tableOrder === null ? [] : [`Order of the rows from the table: ${tableOrder}`]),
     ...(continues

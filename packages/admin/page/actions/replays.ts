@@ -52,14 +52,14 @@ export async function startReplay(pipeline: string, request: ReplayRequest): Pro
     const note = await requestConfirmation({
       title: `Replay events of ${pipeline}${request.key === undefined ? '' : ` for key ${visible(request.key)}`}`,
       text: [
-        'The handler is called again for past events, with ctx.replay set.',
+        'The handler is called again for past events, which are marked as replayed.',
         request.handler === undefined
           ? `Live events of ${request.key === undefined ? 'all keys' : 'this key'} wait until the replay has finished.`
           : 'A separate handler runs beside live traffic.',
         ...(request.allowIncomplete === true
           ? ['The replay runs even if its range lacks events. A dry run shows which.']
           : []),
-        'The live offset does not move. Side effects are repeated unless the handler checks ctx.replay.',
+        'The live offset does not move. Side effects are repeated unless the handler or its destination checks that mark.',
       ],
       confirm: 'Replay',
       danger: true,

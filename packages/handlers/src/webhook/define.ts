@@ -7,7 +7,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
-import { RebuildWarnings } from '../rebuild.js';
+import { RemoteRebuilds } from '../rebuild.js';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
 import { givenBatchError } from './errors.js';
@@ -39,14 +39,14 @@ export type BatchWebhookHandler = ((events: readonly OutboxEvent[], ctx: Handler
 export function webhook(options: WebhookOptions): WebhookHandler {
   const valid = validate(options);
   const sender = new Sender(valid);
-  const warnings = warningsOf(valid);
+  const rebuilds = rebuildsOf(valid);
   const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     if (Array.isArray(event)) throw givenBatchError();
-    warnings.beforeSending(ctx);
+    rebuilds.beforeSending(ctx);
     warnOfChangedPayload(event, ctx);
     await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
   };
-  return Object.assign(sendingHandler(handle), lifecycleOf(valid, sender));
+  return Object.assign(sendingHandler(handle, rebuilds), lifecycleOf(valid, sender));
 }
 
 /**
@@ -56,21 +56,22 @@ export function webhook(options: WebhookOptions): WebhookHandler {
 export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler {
   const valid = validateBatch(options);
   const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
-  const warnings = warningsOf(valid);
+  const rebuilds = rebuildsOf(valid);
   const handle = (given: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
     const events = eventsIn(given);
-    warnings.beforeSending(ctx);
+    rebuilds.beforeSending(ctx);
     for (const event of events) warnOfChangedPayload(event, ctx);
     return new BatchDelivery(shared, ctx).send(events);
   };
-  return Object.assign(sendingHandler(handle), lifecycleOf(valid, shared.sender));
+  return Object.assign(sendingHandler(handle, rebuilds), lifecycleOf(valid, shared.sender));
 }
 
-function warningsOf({ body }: ValidOptions): RebuildWarnings {
+function rebuildsOf({ body, clearsOnRebuild }: ValidOptions): RemoteRebuilds {
   const place = body === 'envelope' ? "envelope's field rebuild" : 'header strandline-rebuild';
-  return new RebuildWarnings(
-    'This rebuild only reaches the webhook. A receiver that deduplicates by idempotencyKey or webhook-id alone drops it, and its cleared keys stay empty.',
-    `If the receiver ignores the ${place}, change it as docs/guides/webhooks.md describes, and rebuild again.`,
+  const guide = 'docs/guides/webhooks.md#rebuilds';
+  return new RemoteRebuilds(
+    { name: 'webhook', reader: 'receiver', ids: 'idempotencyKey or webhook-id', place, guide },
+    clearsOnRebuild,
   );
 }
 

@@ -55,6 +55,11 @@ interface CommonWebhookOptions {
   readonly permanent?: readonly number[] | ((status: number) => boolean);
   /** The longest delay that `Retry-After` can impose. Default 10 minutes. */
   readonly maxRetryAfter?: Duration;
+  /**
+   * Declares that the receiver clears a key when a request has a run id that is new for that key. `rebuild` then needs no
+   * `onReplayStart`. Nothing else changes. Default false.
+   */
+  readonly clearsOnRebuild?: boolean;
 }
 
 export interface WebhookOptions extends CommonWebhookOptions {
@@ -92,6 +97,7 @@ export interface ValidOptions {
   readonly timeout: number;
   readonly permanent: (status: number) => boolean;
   readonly maxRetryAfter: number;
+  readonly clearsOnRebuild: boolean;
   readonly max: number;
   readonly maxBytes: number;
 }
@@ -167,6 +173,7 @@ const commonFields = {
     ])
     .default(() => isPermanent),
   maxRetryAfter: duration(z.number().int().min(0).max(LONGEST_TIMEOUT)).default(600_000),
+  clearsOnRebuild: z.boolean().default(false),
 };
 
 const single = z.strictObject({

@@ -7,6 +7,7 @@ import {
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
+  type RemoteClearing,
 } from '@strandline/core';
 import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
 import { loadTracing, shouldLoadTracing } from './active-trace.js';
@@ -18,6 +19,12 @@ import type { ProducerStatus } from './producer/status.js';
 
 /** The default `concurrency`. An event that waits for the broker costs little, and fewer would make round trips the limit. */
 const DEFAULT_CONCURRENCY = 1_000;
+
+const NO_RUN_IDS: RemoteClearing = {
+  isDeclared: false,
+  remedy:
+    'Kafka records have no run id, so a consumer cannot recognize a rebuild. Rebuild in the consumer, from the topic (docs/guides/kafka.md#relaying-to-kafka).',
+};
 
 /** The state of one pipeline's producer. */
 export interface RelayStatus extends ProducerStatus {
@@ -124,7 +131,7 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     });
   };
 
-  return Object.assign(sendingHandler(handle), {
+  return Object.assign(sendingHandler(handle, NO_RUN_IDS), {
     concurrency: DEFAULT_CONCURRENCY,
     // Loads the client library at start-up, so that the first events do not wait for it.
     open: load,

@@ -67,7 +67,7 @@ const UNLOADED: Check<PipelineFacts> = {
 };
 
 const REBUILDS: Check<PipelineFacts> = {
-  /** Warns of `prune` together with `onReplayStart`, unless the history keeps payloads for ten years or more. */
+  /** Warns of `prune` together with `onReplayStart` or `clearsOnRebuild`, unless the history keeps payloads for ten years or more. */
   check: 'pipeline-rebuilds',
   why: 'An event whose row is deleted and whose history has expired cannot be read again.',
   judge: (): Verdict => warn(PRUNED_REBUILDS.problem, PRUNED_REBUILDS.remedy),

@@ -46,6 +46,8 @@ const noteSchema = z.object({
   group: z.string().optional(),
   /** Its mode is a strict one, which the config alone does not show for `rebuild`. */
   strict: z.literal(true).optional(),
+  /** The destination clears the keys. An owner that began before the config got `clearsOnRebuild` must finish it as a rebuild too. */
+  remote: z.literal(true).optional(),
   /**
    * The saved progress no longer matches the projection, so the next attempt starts over. It names the process that has
    * spoiled it: another replay that has cleared some of the keys, or an attempt that may not end cleanly.

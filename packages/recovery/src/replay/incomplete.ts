@@ -13,8 +13,7 @@ import {
 } from './advice.js';
 import { isStrict, type ReplayMode } from './mode.js';
 
-/** The hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs. */
-const ANYWAY = 'If the config has no onReplayStart, add --allow-incomplete to replay what there is.';
+const ANYWAY = 'add --allow-incomplete to replay what there is.';
 
 /** The replay that meets an omission. */
 export interface Asker {
@@ -22,8 +21,15 @@ export interface Asker {
   readonly name: string;
 }
 
+/**
+ * A hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs.
+ *
+ * @param asker undefined outside a replay, which alone has these flags
+ */
 function lastAdvice(asker: Asker | undefined, lenient = ANYWAY): RemedyLike {
-  return asker !== undefined && isStrict(asker.mode) ? lastResort(asker.name) : lenient;
+  if (asker === undefined) return '';
+  if (asker.mode === 'resend') return `Otherwise ${lenient}`;
+  return isStrict(asker.mode) ? lastResort(asker.name) : `If the config has no onReplayStart, ${lenient}`;
 }
 
 /** Whether the omission stands for missing events. A doubt does only in a strict mode, and is otherwise just reported. */
@@ -86,11 +92,15 @@ export function sentenceOf(omission: Omission): string {
 }
 
 export function gapError({ after, through }: Stretch, asker?: Asker): PipelineError {
-  const around = `If the config has no onReplayStart, use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
+  const around = `use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
-    advise`${REPAIR_FIRST} A range is also missing if it is past history.retention, history was off, or its rows were deleted. ${lastAdvice(asker, around)}`,
+    joined([
+      REPAIR_FIRST,
+      'A range is also missing if it is past history.retention, history was off, or its rows were deleted.',
+      lastAdvice(asker, around),
+    ]),
     { position: after },
   );
 }
@@ -141,7 +151,7 @@ export function partialRebuildError(
   const { problem, advice } = splitAdvice(omissions.join(' '));
   return new PipelineError(
     'REPLAY_INCOMPLETE',
-    `${problem} onReplayStart did not run, because the replay could not restore all that it clears.`,
+    `${problem} Nothing was cleared, because the replay could not restore all of it.`,
     joined([advice, table, lastResort(name)]),
   );
 }

@@ -92,7 +92,14 @@ export class LiveHold {
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
     const several = request.keys && { several: true, group: groupName(id) };
     const strict = isStrict(request.mode) || undefined;
-    const note = JSON.stringify({ ...range, ...several, strict, automatic: automatic && this.#isResumable });
+    const remote = request.isClearedRemotely === true || undefined;
+    const note = JSON.stringify({
+      ...range,
+      ...several,
+      strict,
+      remote,
+      automatic: automatic && this.#isResumable,
+    });
     const at = new Date().toISOString();
     for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
     this.#heartbeat = heartbeatOf(live, { replay: name, by }, log);

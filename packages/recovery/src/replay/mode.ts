@@ -11,6 +11,8 @@
  * | `strict resend`  | yes  | partial | no              | counts as a missing event    |
  * | `strict rebuild` | yes  | whole   | yes             | counts as a missing event    |
  *
+ * In `rebuild`, a handler with `clearsOnRebuild` stands in for the hook: its destination clears each key at the key's first event.
+ *
  * `strict resend` runs only with `allowIncomplete`. That option, `fromTable`, `dryRun` and the choice of the handler go with any mode.
  */
 export type ReplayMode = 'resend' | 'partial clear' | 'rebuild' | 'strict resend' | 'strict rebuild';

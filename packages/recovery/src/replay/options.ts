@@ -1,4 +1,4 @@
-import { advise, strandline, type Position, type SourceIdentity } from '@strandline/core';
+import { advise, remoteClearingOf, strandline, type Position, type SourceIdentity } from '@strandline/core';
 import { checked } from '@strandline/core/mistakes';
 import {
   PipelineError,
@@ -92,6 +92,8 @@ export interface ReplayRequest {
   readonly allowIncomplete: boolean;
   readonly fromTable: boolean;
   readonly mode: ReplayMode;
+  /** It is a rebuild without a hook, in which the handler's destination clears the keys. */
+  readonly isClearedRemotely?: boolean;
 }
 
 /** An operator's hold stops the live handler, unless the operator has named the key in the request. */
@@ -151,7 +153,11 @@ const schema = z.strictObject({
 export function parseReplayOptions(
   options: ReplayOptions,
   config: PipelineConfig,
-  known: { readonly hasHook?: true; readonly isStrict?: true | undefined } = {},
+  known: {
+    readonly hasHook?: true;
+    readonly isStrict?: true | undefined;
+    readonly isClearedRemotely?: boolean | undefined;
+  } = {},
 ): ReplayRequest {
   const remedy = 'Correct the replay options.';
   const parsed = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
@@ -172,16 +178,18 @@ export function parseReplayOptions(
     );
   }
   const isPartial = rest.from !== 'earliest' || rest.to !== 'now' || type !== undefined;
-  const hasHook = known.hasHook ?? config.code.current?.onReplayStart !== undefined;
-  const isStrict = known.isStrict ?? (hasHook && config.onPartialReplay === 'refuse');
-  if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
   const { current } = config.code;
   const chosen = typeof handler === 'string' ? current?.handlers[handler] : handler;
+  const isClearedRemotely = known.isClearedRemotely === true;
+  const hasHook = known.hasHook ?? (isClearedRemotely || current?.onReplayStart !== undefined);
+  const isStrict = known.isStrict ?? (hasHook && config.onPartialReplay === 'refuse');
+  if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
   return {
     ...rest,
     filter: { key, type },
     ...(keys && { keys }),
     mode: modeOf({ hasHook, isPartial, isStrict }),
+    isClearedRemotely,
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     userHandler: chosen,
@@ -205,7 +213,7 @@ const rebuildSchema = schema.pick({
 /** A rebuild is a strict replay of everything that the table, the history and the log have. Throws `REPLAY_CONFIG`. */
 export function parseRebuildOptions(options: RebuildOptions, config: PipelineConfig): ReplayRequest {
   const remedy = 'Correct the rebuild options.';
-  const { key, keys, keysChangedSince } = validated(
+  const { key, keys, keysChangedSince, handler } = validated(
     rebuildSchema,
     options,
     'rebuild',
@@ -219,12 +227,11 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
       'Use at most one of key, keys and keysChangedSince.',
     );
   const { current } = config.code;
-  if (current !== null && current.onReplayStart === undefined)
-    throw new PipelineError(
-      'REPLAY_CONFIG',
-      `The pipeline ${config.name} has no onReplayStart, so a rebuild could not clear its projection.`,
-      advise`Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined. To send all events again without clearing, run ${REPLAY_ALL}.`,
-    );
+  const isClearedRemotely = current !== null && current.onReplayStart === undefined;
+  if (isClearedRemotely) {
+    const chosen = typeof handler === 'string' ? namedHandler(current.handlers, handler) : handler;
+    refuseUncleared(config.name, chosen ?? current.handle, typeof handler === 'string' ? handler : undefined);
+  }
   if (config.partitioned !== undefined || listsOf(config) === undefined)
     throw new PipelineError(
       'REPLAY_CONFIG',
@@ -234,7 +241,29 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
   if (keys?.length === 0) throw noKeys();
   const selection = key === undefined ? {} : { key: undefined, keys: [key] };
   const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
-  return parseReplayOptions(replay, config, { hasHook: true, isStrict: true });
+  return parseReplayOptions(replay, config, { hasHook: true, isStrict: true, isClearedRemotely });
+}
+
+/** For a config without a hook. Throws `REPLAY_CONFIG`, unless the handler's destination clears the keys. */
+function refuseUncleared(pipeline: string, handler: object, name: string | undefined): void {
+  const remote = remoteClearingOf(handler);
+  if (remote?.isDeclared === true) return;
+  const resend = strandline(
+    'replay',
+    '--from',
+    'earliest',
+    ...(name === undefined ? [] : ['--handler', name]),
+  );
+  const clear =
+    remote?.remedy ??
+    'Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined.';
+  throw new PipelineError(
+    'REPLAY_CONFIG',
+    remote === undefined
+      ? `The pipeline ${pipeline} has no onReplayStart, so a rebuild could not clear its projection.`
+      : `Nothing in the config of ${pipeline} clears a key at the destination, so a rebuild would be dropped as duplicates or applied twice.`,
+    advise`${clear} To send all events again without clearing, run ${resend}.`,
+  );
 }
 
 function noKeys(): PipelineError {
@@ -270,15 +299,18 @@ function handlerFor(
   if (typeof chosen === 'function') return withOwnEvents(checked(chosen));
   // A dry run loads no handler, and calls none.
   if (current === null) return handle;
-  const { handlers } = current;
+  return withOwnEvents(checked(namedHandler(current.handlers, chosen)).bind(current.handlers));
+}
+
+function namedHandler(handlers: Readonly<Record<string, Handler>>, chosen: string): Handler {
   const handler = Object.hasOwn(handlers, chosen) ? handlers[chosen] : undefined;
-  if (handler !== undefined) return withOwnEvents(checked(handler).bind(handlers));
+  if (handler !== undefined) return handler;
   const names = Object.keys(handlers);
   throw new PipelineError(
     'REPLAY_CONFIG',
     `The pipeline has no handler named ${JSON.stringify(chosen)}.`,
     names.length === 0
-      ? 'Add it to the handlers of definePipeline({ … }).'
+      ? 'Add it to the option handlers in the config.'
       : `Use one of its named handlers: ${names.join(', ')}.`,
   );
 }

@@ -25,6 +25,9 @@ export async function resolveRange(request: ReplayRequest, config: PipelineConfi
     ...filter,
     ...(request.fromTable && { fromTable: true }),
     ...(handlerName === '' ? {} : { handler: handlerName }),
+    // The same config also makes plain replays of this range. If a rebuild resumed one, the destination would see its first run id in
+    // the middle of a key, clear the key, and get only the remaining events.
+    ...(request.isClearedRemotely === true && { rebuild: true }),
   });
   return { from, to, text };
 }

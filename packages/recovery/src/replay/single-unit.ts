@@ -162,7 +162,7 @@ async function hasEvents(replay: UnitsRequest): Promise<boolean> {
   await opened.work(tally).run();
   // An incomplete range has a refusal of its own.
   if (tally.events > 0 || (isStrict(request.mode) && opened.omissions.length > 0)) return true;
-  const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so onReplayStart did not run.`;
+  const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so nothing was cleared.`;
   const remedy = 'Write the key exactly as its events have it.';
   if (isStrict(request.mode)) throw new PipelineError('REPLAY_INCOMPLETE', problem, remedy, { key });
   log.warn({ key, ...warning('REPLAY_INCOMPLETE', remedy) }, problem);

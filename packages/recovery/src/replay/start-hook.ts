@@ -10,6 +10,9 @@ const PARTIAL = 'The range or the type leaves out events of the replayed keys';
 const NOT_CHECKED =
   "This dry run has not called load, so it has not checked the events against the handler's route. A rebuild does that before it clears.";
 
+const NOT_CLEARED =
+  'The destination clears a key when it gets one of its events again. Keys without events are not cleared, nor are those whose events are all filtered out.';
+
 function useRebuild({ handlerName, filter: { key } }: ReplayRequest): Remedy {
   const handler = handlerName === '' ? [] : ['--handler', handlerName];
   return key === undefined
@@ -29,7 +32,7 @@ export function refusePartial(request: ReplayRequest): void {
 }
 
 /** Sentences about a request that is allowed, but may not do what the operator expects. */
-export function warningsOf(request: ReplayRequest, { code }: PipelineConfig): ReplayWarning[] {
+export function warningsOf(request: ReplayRequest, { code, filter }: PipelineConfig): ReplayWarning[] {
   const {
     mode,
     keys,
@@ -47,6 +50,10 @@ export function warningsOf(request: ReplayRequest, { code }: PipelineConfig): Re
         ]
       : []),
     ...(Array.isArray(keys) && keys.length === 0 ? [{ problem: 'The list of keys is empty.' }] : []),
+    // A named key without events is refused or listed.
+    ...(request.isClearedRemotely === true && (!Array.isArray(keys) || filter !== undefined)
+      ? [{ problem: NOT_CLEARED }]
+      : []),
     ...(code.current === null && from === 'earliest' ? [{ problem: NOT_CHECKED }] : []),
   ];
 }

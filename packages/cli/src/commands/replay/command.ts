@@ -19,9 +19,12 @@ import {
 import { rebuild, replay, type ReplayOutcome } from './replay.js';
 
 const REBUILD_HELP = `
-Calls onReplayStart to clear all keys, or the selected ones, and gives the handler each key's whole sequence: the older
-rows of the outbox, the history and the log. A key is cleared only if all its events will follow, once and in order. Any
-other is left as it is, and listed with the reason. The live pipeline may be running or stopped.
+Clears all keys, or the selected ones, and gives the handler each key's whole sequence: the older rows of the outbox, the
+history and the log. A key is cleared only if all its events will follow, once and in order. Any other is left as it is,
+and listed with the reason. The live pipeline may be running or stopped.
+
+A webhook or relay needs the option clearsOnRebuild, which declares that its destination clears a key when a new run
+begins. For a handler of your own, the config's onReplayStart clears.
 
 The plan is shown first. If the rebuild fails or is interrupted, run the same command again: its keys stay held until then.
 --keys-changed-since takes a bookmark, a time such as 2h, or a position.
@@ -36,8 +39,8 @@ Exit codes:
 
 const HELP = `
 Delivers past events again, in order per key. The live pipeline may be running or stopped. A replay has its own name
-(<pipeline>-replay, or --as) and offset, and does not change the pipeline's offset or dead letters. Handlers see
-ctx.replay. The replay stops at the first event that fails permanently, unless the live pipeline skipped that event. To
+(<pipeline>-replay, or --as) and offset, and does not change the pipeline's offset or dead letters. Its events are
+marked as replayed. It stops at the first event that fails permanently, unless the live pipeline skipped that event. To
 restore a projection, use strandline rebuild.
 
 A destination that has lost events, and has accepted newer ones since, applies the lost ones last. To keep the order, run

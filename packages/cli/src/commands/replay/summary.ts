@@ -35,7 +35,7 @@ export function planText(plan: ReplaySummary, handler: string | undefined): stri
   const waits =
     keyCounts === undefined ? 'wait until the rebuild has finished' : "wait during their key's turn";
   return `Plan:\n${table([
-    ['clear', `${keys}, with onReplayStart`],
+    ['clear', keys],
     [
       'deliver',
       `${amount(events, 'event')}, to ${handler === undefined ? 'the live handler' : `the handler ${handler}`}`,

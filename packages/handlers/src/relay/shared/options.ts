@@ -16,6 +16,11 @@ export interface BrokerRelayOptions {
   readonly headers?: (event: OutboxEvent) => Readonly<Record<string, string | null>>;
   /** How long to wait for a connection, and for the acknowledgement of a message. Default 10 s. */
   readonly timeout?: Duration;
+  /**
+   * Declares that the consumer clears a key when a message has a run id that is new for that key. `rebuild` then needs no
+   * `onReplayStart`. Nothing else changes. Default false.
+   */
+  readonly clearsOnRebuild?: boolean;
 }
 
 /** Validated, with every default filled in. */
@@ -23,6 +28,7 @@ export interface CommonOptions {
   readonly copyHeaders: readonly string[];
   readonly headers?: BrokerRelayOptions['headers'] | undefined;
   readonly timeout: number;
+  readonly clearsOnRebuild: boolean;
   /** The user's own, in place of the installed package. */
   readonly client?: unknown;
 }
@@ -68,6 +74,7 @@ export const commonFields = {
     .default([]),
   headers: functionOption<NonNullable<BrokerRelayOptions['headers']>>().optional(),
   timeout: duration(z.number().int().min(10).max(3_600_000)).default(10_000),
+  clearsOnRebuild: z.boolean().default(false),
 };
 
 /** @throws BrokerError `BROKER_CONFIG`, which names the field and the rule but no secret. */

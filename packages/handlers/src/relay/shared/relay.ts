@@ -7,7 +7,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
-import { RebuildWarnings } from '../../rebuild.js';
+import { RemoteRebuilds, type Destination } from '../../rebuild.js';
 import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
 import { messageOf, type Message } from './message.js';
@@ -42,6 +42,14 @@ export interface Broker {
   diagnose(signal: AbortSignal): Promise<readonly Finding[]>;
 }
 
+const DESTINATION: Destination = {
+  name: 'broker',
+  reader: 'consumer',
+  ids: 'idempotencyKey',
+  place: 'header rebuild or replay',
+  guide: 'docs/guides/brokers.md#consuming-in-order',
+};
+
 /**
  * The handler of a broker. A broker can reject one message and store the next, so each key has at most one unacknowledged
  * message. The pipeline guarantees that between calls, and `publishKey` within a batch.
@@ -50,10 +58,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   let publisher: Publisher | null = null;
   let unacknowledged = 0;
   let isClosing = false;
-  const warnings = new RebuildWarnings(
-    'This rebuild only reaches the broker. A consumer that deduplicates by idempotencyKey alone drops it, and its cleared keys stay empty.',
-    'If the consumer ignores the headers rebuild and replay, change it as docs/guides/brokers.md describes, and rebuild again.',
-  );
+  const rebuilds = new RemoteRebuilds(DESTINATION, options.clearsOnRebuild);
 
   /** Pipelines can share a handler, and one that stops must not fail the messages of another. */
   const closeIfIdle = (): void => {
@@ -65,7 +70,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
 
   const publish = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     publisher ??= broker.createPublisher();
-    warnings.beforeSending(ctx);
+    rebuilds.beforeSending(ctx);
     warnOfChangedPayload(event, ctx);
     unacknowledged += 1;
     try {
@@ -104,7 +109,7 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   const handle = (given: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     'key' in given ? publish(given, ctx) : publishBatch(given, ctx);
 
-  return Object.assign(sendingHandler(handle), {
+  return Object.assign(sendingHandler(handle, rebuilds), {
     concurrency: broker.concurrency,
     // A missing client fails the start. An unreachable broker does not: it opens the circuit breaker.
     open: () =>

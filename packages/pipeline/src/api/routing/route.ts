@@ -4,6 +4,9 @@ import {
   inboxNeedsOf,
   keepingOrder,
   markAsRouter,
+  clearsOnRebuild,
+  REMOTE_CLEARING,
+  remoteClearingOf,
   SENDS_EVENTS,
   sendsEvents,
   setRouteCheck,
@@ -107,6 +110,8 @@ function combinedParts(handlers: readonly HandlerParts[]): HandlerParts {
     resources: (pipelines) => collect((parts) => parts.resources?.(pipelines)),
     ...{ [INBOX_NEEDS]: () => collect(inboxNeedsOf) },
     ...(all.some(sendsEvents) && { [SENDS_EVENTS]: true }),
+    // The effects of any other target would be applied twice.
+    ...(handlers.every(clearsOnRebuild) && { [REMOTE_CLEARING]: remoteClearingOf(all[0]) }),
     async close(): Promise<void> {
       const results = await Promise.allSettled(all.map(async (parts) => parts.close?.()));
       for (const result of results) if (result.status === 'rejected') throw result.reason;
