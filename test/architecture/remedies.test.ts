@@ -34,6 +34,7 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
 /** By file: why it may spell out a command. */
 const SPELLED_OUT: Readonly<Record<string, string>> = {
   'cli/src/config/dotenv.ts': 'The command must not get the --dotenv whose file is missing.',
+  'cli/src/init/config-text.ts': 'It is a comment in the config, which serves every environment.',
   'cli/src/init/other-environment.ts': 'The command is for each of the other environments.',
   'cli/src/init/variables.ts': 'The command is for another environment.',
   'cli/src/setup/text.ts': 'It is a comment in a migration, which serves every environment.',

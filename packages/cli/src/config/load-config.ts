@@ -4,6 +4,7 @@ import { importUserModule, reportLoaded } from '@strandline/delivery/modules';
 import { CliError } from '../errors.js';
 import type { Warn } from './find-config.js';
 import { pipelinesOf } from './pipelines-of.js';
+import { isYamlFile } from './yaml/file-name.js';
 import { firstLineOf, isStrandlineError } from '../output/print-error.js';
 
 /**
@@ -12,7 +13,7 @@ import { firstLineOf, isStrandlineError } from '../output/print-error.js';
  */
 export async function loadConfig(file: string, warn?: Warn): Promise<readonly Pipeline[]> {
   reportLoaded(file);
-  if (/\.ya?ml$/i.test(file)) {
+  if (isYamlFile(file)) {
     const { loadYaml } = await import('./yaml/load-yaml.js');
     return loadYaml(file, warn);
   }

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { SetupError } from '@strandline/source-kit/setup';
+import { isYamlFile } from '../config/yaml/file-name.js';
 import { configNames, isFile } from '../config/find-config.js';
 import { valueIn } from './env-text.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ENV_FILE, type InitOptions } from './options.js';
@@ -7,7 +7,8 @@ import { textOf } from './variables.js';
 
 export interface ConfigFile {
   readonly name: string;
-  /** False for an existing config in a format that `init` does not write. Even `--force` keeps it. */
+  readonly isYaml: boolean;
+  /** False for an existing CommonJS or YAML config that `--out` does not name. Even `--force` keeps it. */
   readonly isWritable: boolean;
 }
 
@@ -21,12 +22,7 @@ export function chooseConfigFile({ out, variables = DEFAULT_ENV_FILE }: InitOpti
     // Commands do not search for CommonJS configs, but --config can name one.
     const candidates = [named, ...configNames, 'strandline.config.cjs', 'strandline.config.cts'];
     const name = candidates.find((one) => isFile(path.resolve(one))) ?? DEFAULT_CONFIG_FILE;
-    return { name, isWritable: /\.m?[jt]s$/.test(name) };
+    return { name, isYaml: isYamlFile(name), isWritable: /\.m?[jt]s$/.test(name) };
   }
-  if (!/\.ya?ml$/i.test(out)) return { name: out, isWritable: true };
-  throw new SetupError(
-    'SETUP_CHOICE',
-    `init writes TypeScript or JavaScript, and ${out} would be read as YAML.`,
-    'Give --out a name that ends in .ts or .mjs. To keep an existing YAML config, leave out --out.',
-  );
+  return { name: out, isYaml: isYamlFile(out), isWritable: true };
 }

@@ -1,5 +1,21 @@
 import { formatJsonPath, formatTableName } from '@strandline/source-kit';
 import type { Choice, ServerKind, MappedField } from '@strandline/source-kit/setup';
+import {
+  BLANK,
+  block,
+  comment,
+  component,
+  inline,
+  offered,
+  option,
+  STUB,
+  variable,
+  type ConfigFormat,
+  type Line,
+  type Value,
+} from './config-formats/outline.js';
+import { TYPESCRIPT } from './config-formats/typescript.js';
+import { YAML } from './config-formats/yaml.js';
 import type { KeyChoice } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
 import { DEFAULT_KEEP, ROLE_VARIABLE } from './options.js';
@@ -8,6 +24,8 @@ import { BROKERS, expectedTopology, type RelayChoice } from './relay.js';
 export type OffsetsChoice = { readonly redis: string } | { readonly directory: string };
 
 export interface ConfigRequest {
+  /** Write YAML, which needs a webhook or a relay, instead of TypeScript. */
+  readonly isYaml?: boolean;
   readonly flavour: ServerKind;
   readonly choice: Choice;
   readonly offsets: OffsetsChoice;
@@ -31,68 +49,84 @@ export interface ConfigRequest {
   readonly createdAt?: string | null;
 }
 
-/** The text of `strandline.config.ts`. It holds no secret: those are read from the environment. */
+/** The first line of a YAML config, by which a later `init` recognizes it. */
+export const NAME_COMMENT = 'Identifies the saved offset';
+
+/**
+ * The pipeline's default of 32 suits a handler in its own process. A web server has a few workers, so most of 32 requests would wait in its
+ * queue, where they delay the application's own pages, time out and are sent again.
+ */
+const WEBHOOK_CONCURRENCY = 4;
+
+/** The text of `strandline.config.ts` or `strandline.yaml`. It holds no secret: those are read from the environment. */
 export function configText(request: ConfigRequest): string {
-  const { choice, flavour, relay = null, variable = ROLE_VARIABLE } = request;
+  const { choice, flavour, isYaml = false, variable: name = ROLE_VARIABLE } = request;
+  const format = isYaml ? YAML : TYPESCRIPT;
   const source = flavour === 'postgres' ? 'postgres' : 'mysql';
-  const store = 'redis' in request.offsets ? 'redisOffsets' : 'fileOffsets';
-  const names = [
-    ...(choice.deadLetters && request.isStoreShared === true ? ['deadLetters'] : []),
-    'definePipeline',
-    'env',
-    source,
-    store,
-    ...(request.webhook ? ['webhook'] : []),
-    ...(relay === null ? [] : [BROKERS[relay.broker].factory]),
-  ].toSorted();
-  const url = `env(${text(variable)})`;
-  const protections = choice.deadLetters
-    ? storeLines(request, `${source}: { url: ${url} }`)
-    : WITHOUT_DEFAULTS;
-  return `import { ${names.join(', ')} } from 'strandline';
-
-export default definePipeline({
-  // Identifies the saved offset${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.
-  name: ${text(choice.name)},${choice.deadLetters ? DEFAULTS : ''}
-
-  source: ${source}({
-    // For another environment, run strandline setup on its database, and set this variable or ${variable}_FILE.
-    url: ${url},
-${[outboxOption(request), ...startLines(request)].join('\n')}
-  }),
-
-${[offsetsLines(request.offsets), ...protections, pruneLines(request), ...gapLines(request)].join('\n')}
-${relay === null ? handleLines(request.webhook) : relayLines(relay)}
-});
-`;
+  const url = variable(name);
+  const sourceOptions = block([
+    comment(
+      `For another environment, run strandline setup on its database, and set this variable or ${name}_FILE.`,
+    ),
+    option('url', url),
+    outboxOption(request, format),
+    ...startLines(request),
+  ]);
+  return format.write([
+    comment(
+      `${NAME_COMMENT}${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.`,
+    ),
+    option('name', choice.name),
+    ...(choice.deadLetters ? DEFAULTS : []),
+    BLANK,
+    option('source', component(source, source, sourceOptions)),
+    BLANK,
+    ...offsetsLines(request),
+    ...(choice.deadLetters ? storeLines(request, source, url) : withoutDefaults(isYaml)),
+    ...pruneLines(request),
+    ...gapLines(request),
+    ...handleLines(request),
+  ]);
 }
 
-const DEFAULTS = `
-  // Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.
-  defaults: '0.7',`;
-
-const WITHOUT_DEFAULTS = [
-  '  // Without deadLetters, an event that keeps failing halts its key and holds back the log.',
-  '  // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.',
-  '  handlerTimeout: 60_000,',
-  '  // An event fails if its handler has plainly not done its work, as when it returns an error instead of throwing it.',
-  "  onMistake: 'fail',",
+const DEFAULTS = [
+  comment(
+    "Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.",
+  ),
+  option('defaults', '0.7'),
 ];
 
-function outboxOption(request: ConfigRequest): string {
+function withoutDefaults(isYaml: boolean): Line[] {
+  return [
+    comment('Without deadLetters, an event that keeps failing halts its key and holds back the log.'),
+    comment(
+      `After this many milliseconds ${isYaml ? 'a call is aborted, and' : 'ctx.signal aborts, and the call'} no longer counts against the concurrency limit.`,
+    ),
+    option('handlerTimeout', 60_000),
+    comment(
+      `An event fails if its handler has plainly not done its work${isYaml ? '' : ', as when it returns an error instead of throwing it'}.`,
+    ),
+    option('onMistake', 'fail'),
+  ];
+}
+
+function outboxOption(request: ConfigRequest, format: ConfigFormat): Line {
   const { create, table, several, snapshotWhere, snapshotOrder = ['created_at'] } = request.choice;
   const isOnPath = request.flavour !== 'postgres' || table.schema === 'public';
   if (create && isOnPath && snapshotWhere === undefined && snapshotOrder.join() === 'created_at')
-    return "    outbox: { preset: 'strandline' },";
-  return `    ${several === undefined ? 'outbox' : 'outboxes'}: {\n${outboxLines(request)}\n    },`;
+    return option('outbox', inline({ preset: 'strandline' }));
+  return option(several === undefined ? 'outbox' : 'outboxes', block(outboxLines(request, format)));
 }
 
 const PAYLOAD_FORMATS = {
-  json: '// event.payload is the parsed JSON in this column.',
-  auto: '// event.payload is parsed if the row holds JSON, and is the text or the bytes otherwise.',
+  json: 'is the parsed JSON in this column.',
+  auto: 'is parsed if the row holds JSON, and is the text or the bytes otherwise.',
 };
 
-function outboxLines({ flavour, database = '', choice, key, onGap }: ConfigRequest): string {
+function outboxLines(
+  { flavour, database = '', choice, key, onGap, isYaml }: ConfigRequest,
+  { valueText }: ConfigFormat,
+): Line[] {
   const { table, several, mapping, snapshotWhere, snapshotOrder = onGap?.snapshotOrder } = choice;
   const { type, payload, payloadFormat, headers } = mapping;
   // On MySQL, a table's schema is the database.
@@ -101,34 +135,39 @@ function outboxLines({ flavour, database = '', choice, key, onGap }: ConfigReque
     flavour !== 'postgres' && name.startsWith(own) ? name.slice(own.length) : name,
   );
   return [
-    `table: ${listText(tables)},`,
-    '// Stays the same when an event is redelivered, so handlers can deduplicate on it.',
-    `id: ${fieldText(mapping.id)},`,
-    '// Events with the same key are handled in order. Different keys run in parallel.',
-    `// This key ${comment(key.why)}.`,
-    ...key.alternatives.map(({ columns, why }) => `// Alternative: ${listText(columns)} ${comment(why)}.`),
-    `key: ${listText(mapping.key)},`,
-    ...(type === null ? [] : [`type: ${fieldText(type)},`]),
-    ...(payload === null ? [] : [`payload: ${fieldText(payload)},`]),
+    option('table', listOf(tables)),
+    comment('Stays the same when an event is redelivered, so handlers can deduplicate on it.'),
+    option('id', fieldOf(mapping.id)),
+    comment('Events with the same key are handled in order. Different keys run in parallel.'),
+    comment(`This key ${key.why}.`),
+    ...key.alternatives.map(({ columns, why }) =>
+      comment(`Alternative: ${valueText(listOf(columns))} ${why}.`),
+    ),
+    option('key', listOf(mapping.key)),
+    ...(type === null ? [] : [option('type', fieldOf(type))]),
+    ...(payload === null ? [] : [option('payload', fieldOf(payload))]),
     ...(payloadFormat === undefined
       ? []
-      : [PAYLOAD_FORMATS[payloadFormat], `payloadFormat: ${text(payloadFormat)},`]),
-    ...(headers === null ? [] : [`headers: ${fieldText(headers)},`]),
+      : [
+          comment(`${isYaml === true ? 'The payload' : 'event.payload'} ${PAYLOAD_FORMATS[payloadFormat]}`),
+          option('payloadFormat', payloadFormat),
+        ]),
+    ...(headers === null ? [] : [option('headers', fieldOf(headers))]),
     ...(snapshotWhere === undefined
       ? []
       : [
-          '// The first start delivers only the existing rows that match this condition.',
-          `snapshotWhere: ${text(snapshotWhere)},`,
+          comment('The first start delivers only the existing rows that match this condition.'),
+          option('snapshotWhere', snapshotWhere),
         ]),
     ...(snapshotOrder === undefined
       ? []
       : [
-          '// Rows that are read from the table are delivered in this order, because their commit order is unknown.',
-          `snapshotOrder: [${snapshotOrder.map(text).join(', ')}],`,
+          comment(
+            'Rows that are read from the table are delivered in this order, because their commit order is unknown.',
+          ),
+          option('snapshotOrder', snapshotOrder),
         ]),
-  ]
-    .map((line) => `      ${line}`)
-    .join('\n');
+  ];
 }
 
 const STARTS: Readonly<Record<Choice['start'], string>> = {
@@ -137,109 +176,116 @@ const STARTS: Readonly<Record<Choice['start'], string>> = {
   earliest: 'The first start begins at the oldest binlog that the server still has.',
 };
 
-function startLines({ flavour, hasStart = false, choice: { start, deadLetters } }: ConfigRequest): string[] {
+function startLines({ flavour, hasStart = false, choice: { start, deadLetters } }: ConfigRequest): Line[] {
   if (deadLetters && start === 'now' && !hasStart) return [];
   return [
-    `// ${STARTS[start]}`,
+    comment(STARTS[start]),
     ...(flavour === 'postgres'
-      ? [`start: ${text(start)},`]
+      ? [option('start', start)]
       : [
-          '// That start is recorded in the table strandline_starts. After it, a missing offset is an error.',
-          `firstStart: ${text(start)},`,
+          comment(
+            'That start is recorded in the table strandline_starts. After it, a missing offset is an error.',
+          ),
+          option('firstStart', start),
         ]),
-  ].map((line) => `    ${line}`);
+  ];
 }
 
-function offsetsLines(offsets: OffsetsChoice): string {
+function offsetsLines({ offsets, isYaml }: ConfigRequest): Line[] {
   if ('redis' in offsets)
-    return `  // Saves the pipeline's progress.\n  offsets: redisOffsets({ url: env('REDIS_URL') }),`;
-  return `  // Saves the pipeline's progress. The directory must be persistent; for several hosts, use redisOffsets.
-  offsets: fileOffsets({ directory: ${text(offsets.directory)} }),`;
+    return [
+      comment("Saves the pipeline's progress."),
+      option('offsets', component('redisOffsets', 'redis', inline({ url: variable('REDIS_URL') }))),
+    ];
+  return [
+    comment(
+      `Saves the pipeline's progress. The directory must be persistent; for several hosts, use ${isYaml === true ? 'redis' : 'redisOffsets'}.`,
+    ),
+    option('offsets', component('fileOffsets', 'file', inline({ directory: offsets.directory }))),
+  ];
 }
 
 /** The options in which this database differs from `defaults`. */
 function storeLines(
   { isStoreShared = false, deletesRows = false }: ConfigRequest,
-  connection: string,
-): string[] {
+  source: string,
+  url: Value,
+): Line[] {
   const shared = [
-    "  // Strandline's tables are in the application's database.",
-    `  deadLetters: deadLetters({ ${connection} }),`,
+    comment("Strandline's tables are in the application's database."),
+    option('deadLetters', component('deadLetters', null, inline({ [source]: inline({ url }) }))),
   ];
   const payloads = [
-    '  // The application deletes outbox rows, so a replay needs the payloads in the history.',
-    '  history: { payloads: true },',
+    comment('The application deletes outbox rows, so a replay needs the payloads in the history.'),
+    option('history', inline({ payloads: true })),
   ];
   return [...(isStoreShared ? shared : []), ...(deletesRows ? payloads : [])];
 }
 
-function pruneLines({ choice: { prune }, createdAt }: ConfigRequest): string {
-  const option = (keep: string, column: string): string =>
-    `prune: { keep: ${text(keep)}, createdAt: ${text(column)} },`;
+function pruneLines({ choice: { prune }, createdAt }: ConfigRequest): Line[] {
   if (prune !== undefined)
-    return `  // Deletes an outbox row once it is this old, every pipeline has settled it, and no replay needs it.
-  ${option(prune.keep, prune.createdAt)}`;
-  return `  // The pipeline deletes no outbox rows. This deletes old ones that are settled; init --prune sets up its grant and index.
-  // ${option(DEFAULT_KEEP, createdAt ?? '<column with the creation time>')}`;
-}
-
-function gapLines({ onGap }: ConfigRequest): string[] {
+    return [
+      comment(
+        'Deletes an outbox row once it is this old, every pipeline has settled it, and no replay needs it.',
+      ),
+      option('prune', inline({ keep: prune.keep, createdAt: prune.createdAt })),
+    ];
   return [
-    ...(onGap?.explanation ?? []).map((line) => `  // ${comment(line)}`),
-    ...(onGap?.action === 'repair' ? ["  onGap: 'repair',"] : []),
-  ];
-}
-
-function handleLines(webhook: boolean): string {
-  if (webhook)
-    return `  // Sends each event in a signed request, and retries failed requests.
-  handle: webhook({ url: env('WEBHOOK_URL'), secret: env('WEBHOOK_SECRET') }),`;
-  // The pipeline recognizes this function by its text, and warns while it runs: see `warnIfStub`.
-  return `  // Your code goes here. If it throws, the event is retried and later events of its key wait.
-  handle(event, ctx) {
-    ctx.log.info({ id: event.id, type: event.type }, 'handled');
-  },`;
-}
-
-function relayLines(relay: RelayChoice): string {
-  const { broker, options, packages } = relay;
-  const topology = expectedTopology(relay);
-  const { factory, option, variable, comment: explanation } = BROKERS[broker];
-  const fields = [
-    `${option}: env(${text(variable)})`,
-    ...Object.entries(options).map(
-      ([name, value]) => `${name}: ${typeof value === 'string' ? text(value) : String(value)}`,
+    comment(
+      'The pipeline deletes no outbox rows. This deletes old ones that are settled; init --prune sets up its grant and index.',
+    ),
+    offered(
+      'prune',
+      inline({ keep: DEFAULT_KEEP, createdAt: createdAt ?? '<column with the creation time>' }),
     ),
   ];
-  return `  // ${explanation}${topology === null ? '' : `\n  // ${comment(topology)}`}
-  // The relay needs the broker's client: npm install ${packages}
-  handle: ${factory}({ ${fields.join(', ')} }),`;
 }
 
-/** Writes a single field as is, and several as an array. */
-function listText(fields: readonly MappedField[]): string {
-  const items = fields.map(fieldText).join(', ');
-  return fields.length === 1 ? items : `[${items}]`;
+function gapLines({ onGap }: ConfigRequest): Line[] {
+  return [
+    ...(onGap?.explanation ?? []).map(comment),
+    ...(onGap?.action === 'repair' ? [option('onGap', 'repair')] : []),
+  ];
 }
 
-function fieldText(field: MappedField): string {
-  if (typeof field === 'string') return text(field);
-  const selector =
-    field.as === undefined ? `path: ${text(formatJsonPath(field.path ?? []))}` : `as: ${text(field.as)}`;
-  return `{ column: ${text(field.column)}, ${selector} }`;
+function handleLines({ webhook, relay = null }: ConfigRequest): Line[] {
+  if (relay !== null) return relayLines(relay);
+  if (!webhook)
+    return [
+      comment('Your code goes here. If it throws, the event is retried and later events of its key wait.'),
+      option('handle', STUB),
+    ];
+  const options = inline({ url: variable('WEBHOOK_URL'), secret: variable('WEBHOOK_SECRET') });
+  return [
+    comment(
+      "The most requests at once. Set it to the number of the receiver's workers that events may occupy.",
+    ),
+    option('concurrency', WEBHOOK_CONCURRENCY),
+    comment('Sends each event in a signed request, and retries failed requests.'),
+    option('handle', component('webhook', 'webhook', options)),
+  ];
 }
 
-/** A TypeScript string literal. */
-function text(value: string): string {
-  return `'${JSON.stringify(value)
-    .slice(1, -1)
-    .replaceAll('\\"', '"')
-    .replaceAll("'", "\\'")
-    .replaceAll('\u2028', '\\u2028')
-    .replaceAll('\u2029', '\\u2029')}'`;
+function relayLines(relay: RelayChoice): Line[] {
+  const { broker, options, packages } = relay;
+  const topology = expectedTopology(relay);
+  const { factory, option: address, variable: name, comment: explanation } = BROKERS[broker];
+  return [
+    comment(explanation),
+    ...(topology === null ? [] : [comment(topology)]),
+    comment(`The relay needs the broker's client: npm install ${packages}`),
+    option('handle', component(factory, factory, inline({ [address]: variable(name), ...options }))),
+  ];
 }
 
-/** Removes line breaks and controls, so that a column name cannot end the comment. */
-function comment(words: string): string {
-  return words.replaceAll(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, ' ');
+/** A single field as is, and several as a list. */
+function listOf(fields: readonly MappedField[]): Value {
+  const [first, ...others] = fields.map(fieldOf);
+  return first !== undefined && others.length === 0 ? first : fields.map(fieldOf);
+}
+
+function fieldOf(field: MappedField): Value {
+  if (typeof field === 'string') return field;
+  const { column, as, path = [] } = field;
+  return inline(as === undefined ? { column, path: formatJsonPath(path) } : { column, as });
 }

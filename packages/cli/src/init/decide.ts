@@ -6,6 +6,7 @@ import {
   type Survey,
   type TableFacts,
 } from '@strandline/source-kit/setup';
+import { CliError } from '../errors.js';
 import type { OffsetsChoice } from './config-text.js';
 import { checkSameColumns, decideMapping, mappedColumns, type DecidedMapping } from './decide-mapping.js';
 import { decidePrune } from './decide-prune.js';
@@ -169,9 +170,19 @@ type HandlerKind = BrokerName | 'webhook' | null;
 
 async function decideHandler(options: InitOptions, asker: Asker | null): Promise<HandlerKind> {
   const given = (['webhook', ...BROKER_NAMES] as const).find((flag) => options[flag] !== undefined);
-  if (given !== undefined || asker === null) return given ?? null;
+  if (given !== undefined) return given;
+  const isYaml = options.needsDestination === true;
+  if (asker === null && isYaml)
+    throw new CliError(
+      'CLI_INIT_MISSING',
+      'A YAML config sends events to a webhook or a broker, and none was given.',
+      `Run init again with --webhook <url>, or one of ${BROKER_NAMES.map((name) => `--${name}`).join(', ')}. For Kafka, write the config from docs/reference/yaml.md.`,
+    );
+  if (asker === null) return null;
   return asker.choose<HandlerKind>('How should events be handled?', [
-    { value: null, label: 'with my own code', hint: 'the config gets a handler to fill in' },
+    ...(isYaml
+      ? []
+      : [{ value: null, label: 'with my own code', hint: 'the config gets a handler to fill in' }]),
     { value: 'webhook', label: 'with a webhook', hint: 'signed, with retries' },
     ...BROKER_NAMES.map((value) => ({
       value,

@@ -63,7 +63,9 @@ async function readGenerated(
   variables: Readonly<Record<string, string>>,
 ): Promise<Reading | null> {
   if (!isGenerated(text)) return null;
-  const withoutHandler = text.replace(/^ {2}handle: .*\),$/m, '  handle() {},');
+  const withoutHandler = text
+    .replace(/^ {2}handle: .*\),$/m, '  handle() {},')
+    .replace(/^handle:(?:\n .*)+/m, 'handle: { webhook: { url: "http://unused.invalid", secret: null } }');
   await using pipeline = await generatedPipeline(withoutHandler, new Map(Object.entries(variables))).catch(
     () => null,
   );

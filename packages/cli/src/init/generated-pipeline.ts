@@ -2,6 +2,7 @@ import { compileFunction } from 'node:vm';
 import { invariant } from '@strandline/core';
 import { definePipeline, type Pipeline, type PipelineOptions } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
+import { NAME_COMMENT } from './config-text.js';
 
 const IMPORT = /^import \{ (.*) \} from 'strandline';$/m;
 const EXPORT = /^export default /m;
@@ -31,6 +32,7 @@ const PIECES = new RegExp(
   [
     /handle\(event, ctx\) \{\s+ctx\.log\.info\(\{ id: event\.id, type: event\.type \}, 'handled'\);\s+\}/
       .source,
+    /concurrency: \d+,\s+(?=handle: webhook\()/.source,
     /(?:url|secret|queueUrl|topicArn|topic): env\('\w+'\)/.source,
     `(?:${OPTIONS.split(/\s+/).join('|')}): \\[?`,
     `(?:${Object.keys(FACTORIES).join('|')})\\(\\{`,
@@ -42,19 +44,28 @@ const PIECES = new RegExp(
 const FRAME =
   /^import \{ [\w, ]+ \} from 'strandline';\s+(?:const url = env\('DATABASE_URL'\);\s+)?export default definePipeline\(\{([^]*)\}\);\s*$/;
 
+/** YAML never has code, so it only matters that the file has one pipeline, and that `init` has chosen its variables. */
+function isGeneratedYaml(text: string): boolean {
+  return text.startsWith(`# ${NAME_COMMENT}`) && /^name: /m.test(text);
+}
+
 /**
  * Whether a config is as the `init` of some release wrote it, apart from its comments and the values of its options. Such a config has
  * no code of the user's, so `generatedPipeline` may evaluate it in this process.
  */
 export function isGenerated(text: string): boolean {
+  if (isGeneratedYaml(text)) return true;
   const options = FRAME.exec(text.replaceAll(/^ *\/\/.*$/gm, ''))?.[1];
   return options?.replaceAll(PIECES, '') === '';
 }
 
 /** The variables that a generated config reads. */
 export function variablesIn(text: string): string[] {
-  return [...text.matchAll(/^(?! *\/\/).*/gm)].flatMap(([line]) =>
-    [...line.matchAll(/\benv\('(\w+)'\)/g)].map(([, name = '']) => name),
+  const [code, reference] = isGeneratedYaml(text)
+    ? [/^(?! *#).*/gm, /(?<!\$)\$\{(?!(?:key|type|partition)\})(\w+)/g]
+    : [/^(?! *\/\/).*/gm, /\benv\('(\w+)'\)/g];
+  return [...text.matchAll(code)].flatMap(([line]) =>
+    [...line.matchAll(reference)].map(([, name = '']) => name),
   );
 }
 
@@ -66,6 +77,15 @@ export async function generatedPipeline(
   text: string,
   variables: ReadonlyMap<string, string>,
 ): Promise<Pipeline> {
+  // Invalid text in a file that init has read is no fault of the generated config.
+  const quiet = { onMistake: 'warn', log: createLog('silent') } as const;
+  if (isGeneratedYaml(text)) {
+    const { loadYaml } = await import('../config/yaml/load-yaml.js');
+    const variable = (name: string, fallback = ''): string => variables.get(name) ?? fallback;
+    const [pipeline] = loadYaml('the config', undefined, { text, variable, overrides: quiet });
+    invariant(pipeline !== undefined, 'a YAML config has a pipeline');
+    return pipeline;
+  }
   const names = IMPORT.exec(text)?.[1]?.split(', ');
   invariant(
     names !== undefined && EXPORT.test(text),
@@ -73,9 +93,7 @@ export async function generatedPipeline(
   );
   const own: Readonly<Record<string, unknown>> = {
     env: (name: string): string | undefined => variables.get(name),
-    definePipeline: (options: PipelineOptions): Pipeline =>
-      // Invalid text in a file that init has read is no fault of the generated config.
-      definePipeline({ ...options, onMistake: 'warn', log: createLog('silent') }),
+    definePipeline: (options: PipelineOptions): Pipeline => definePipeline({ ...options, ...quiet }),
   };
   const values = await Promise.all(names.map(async (name) => own[name] ?? (await FACTORIES[name]?.())));
   const body = text.replace(IMPORT, '').replace(EXPORT, 'return ');

@@ -70,20 +70,17 @@ export async function init(
   const out = chooseConfigFile(flags);
   amendInvocation({ config: out.name === DEFAULT_CONFIG_FILE ? undefined : out.name });
   const connection = await withSuffix(await askTarget(flags.url, asker));
-  const options = { ...flags, role: roleAt(connection, flags.role) };
-  const database = await openDatabase(connection);
   const before = textOf(path.resolve(out.name));
+  const isKept = flags.force !== true || !out.isWritable;
+  const needsDestination = out.isYaml && (before === '' || !isKept);
+  const options = { ...flags, role: roleAt(connection, flags.role), needsDestination };
+  const database = await openDatabase(connection);
   const variable = roleVariableOf(
     before,
     textOf(path.resolve(options.variables ?? DEFAULT_ENV_FILE)),
     loginAt(connection, options.role),
   );
-  const existing = await readExistingConfig(
-    out.name,
-    connection,
-    options,
-    options.force !== true || !out.isWritable,
-  );
+  const existing = await readExistingConfig(out.name, connection, options, isKept);
   const plan = await planInit(database, connection, existing, before, asker);
   const { survey, decision, steps } = plan;
   const colors = colorsFor(streams.stdout);
@@ -115,7 +112,8 @@ export async function init(
   if (files.envFile !== null) amendInvocation({ dotenv: files.envFile.file });
   searchConfig(process.cwd(), (message) => streams.stderr.write(`strandline: ${message}\n`));
   const ignored = ignoredOffsets(decision, files);
-  const tsconfig = files.config === 'written' ? excludeFromBuild(path.resolve(out.name)) : null;
+  const tsconfig =
+    files.config === 'written' && !out.isYaml ? excludeFromBuild(path.resolve(out.name)) : null;
   if (tsconfig !== null)
     streams.stderr.write(
       `strandline: added ${path.basename(out.name)} to "exclude" in ${tsconfig}, so that your build keeps its layout\n`,
@@ -131,7 +129,7 @@ export async function init(
     const shown = runs ? report.steps.filter(({ by, done }) => by !== null || done) : report.steps;
     if (runs || runnable.length === 0) await print(stepsText(shown, colors));
     await print(
-      filesText(report, out.isWritable, ignored, colors) +
+      filesText(report, out, ignored, colors) +
         passwordText(report, variables.password !== null, envName, variable),
     );
   };
@@ -269,7 +267,9 @@ function reportOf({
     database: survey.database,
     hasStart: existing.options.hasStart === true,
     isStoreShared: store.schema === null,
-    webhook: webhook !== null,
+    isYaml: out.isYaml,
+    // Beside a YAML config that is kept, no handler was chosen, and the text is only an example.
+    webhook: webhook !== null || out.isYaml,
     relay,
     key,
     deletesRows,
@@ -336,7 +336,7 @@ function finished({ planned, files, variables, options, steps, checks, relay }: 
     next: [
       ...(relay === null || hasClient(checks) ? [] : [installCommand(relay.packages)]),
       ...(needsApply
-        ? [applyCommand(options, variables.shown)]
+        ? [applyCommand(options, variables.shown, planned.config.file)]
         : nextCommands(planned.config.file, files.envFile?.file ?? null, variables.shown)),
     ],
   };

@@ -1,4 +1,6 @@
 import path from 'node:path';
+import { programOf } from '../command-kit/invocation.js';
+import { isYamlFile } from '../config/yaml/file-name.js';
 import { needsNoFlag } from '../config/env-files/env-file.js';
 import { shownUrl } from './connection-url.js';
 import { shellText, valueIn, type Variable } from './env-text.js';
@@ -8,7 +10,12 @@ import { textOf } from './variables.js';
 
 /** Yarn's Plug'n'Play has no node_modules, so npx would look for the name in the registry, where we publish nothing. */
 const IS_PNP = process.versions['pnp'] !== undefined;
-const STRANDLINE = IS_PNP ? 'yarn strandline' : 'npx strandline';
+
+/** A config module imports the package, so its project has the command. A project with YAML may use a global one, or the image. */
+function programFor(config: string): string {
+  if (isYamlFile(config)) return programOf();
+  return IS_PNP ? 'yarn strandline' : 'npx strandline';
+}
 
 export function installCommand(packages: string): string {
   return `${IS_PNP ? 'yarn add' : 'npm install'} ${packages}`;
@@ -38,8 +45,8 @@ export function nextCommands(
   return [
     ...(toUnset.length === 0 ? [] : [`unset ${toUnset.join(' ')}`]),
     ...toSet.map(({ name, value }) => `export ${name}=${quoted(value)}`),
-    `${STRANDLINE} doctor${where}`,
-    `${STRANDLINE} run${where}`,
+    `${programFor(out)} doctor${where}`,
+    `${programFor(out)} run${where}`,
   ];
 }
 
@@ -57,7 +64,7 @@ function inTheWay(envText: string, variables: readonly Variable[]): string[] {
  *
  * @param shown the variables with placeholders for their secrets, which stand in for the URLs that were given
  */
-export function applyCommand(options: InitOptions, shown: readonly Variable[]): string {
+export function applyCommand(options: InitOptions, shown: readonly Variable[], config = ''): string {
   const redacted = (given: string | undefined, variable: string): string | undefined =>
     given && shown.find(({ name }) => name === variable)?.value;
   const unless = (value: string, usual: string): string | undefined => (value === usual ? undefined : value);
@@ -95,7 +102,7 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[]): 
     if (typeof value === 'boolean') return value ? [`--${flag}`] : [];
     return [value].flat().map((one) => `--${flag} ${shellText(one)}`);
   });
-  return `${STRANDLINE} init ${words.join(' ')}`;
+  return `${programFor(config)} init ${words.join(' ')}`;
 }
 
 /** Always quotes, because placeholders contain shell metacharacters. */

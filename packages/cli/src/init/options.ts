@@ -33,6 +33,8 @@ export interface InitOptions {
   readonly snapshotOrder?: readonly string[];
   readonly role: string;
   readonly out?: string;
+  /** A YAML config is to be written, so the handler cannot be the user's own code. It is not a flag. */
+  readonly needsDestination?: boolean;
   readonly force?: true;
   readonly variables?: string;
   readonly apply?: true;
@@ -130,7 +132,7 @@ export function withInitOptions(command: Command): Command {
     )
     .option(
       '--out <file>',
-      `config file to write, in TypeScript or JavaScript (default: the config that run would use, or ${DEFAULT_CONFIG_FILE})`,
+      `config file to write: TypeScript, JavaScript, or strandline.yaml for a webhook or relay (default: the config that run would use, or ${DEFAULT_CONFIG_FILE})`,
     )
     .option('--force', 'overwrite an existing config, and update the URLs in the env file')
     .option(

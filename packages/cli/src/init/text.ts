@@ -2,6 +2,7 @@ import { hasPassword, PASSWORD } from '@strandline/source-kit/setup';
 import type { Ansis } from 'ansis';
 import { examinationText, summaryText } from '../inspect/examination-text.js';
 import { amount, printable, printableLines, table } from '../output/text.js';
+import type { ConfigFile } from './config-file.js';
 import { DEFAULT_ENV_FILE } from './options.js';
 import type { Preview } from './preview.js';
 import { failuresOf, isOutstanding, type InitReport, type ReportedStep } from './report.js';
@@ -147,20 +148,18 @@ function envResultText(result: InitReport['config']['result']): string {
     : 'holds the secrets. It has mode 0600 and is listed in .gitignore.';
 }
 
-/**
- * @param isWritable whether `init` writes configs of this file's format
- * @param offsets their directory, if .gitignore lists it
- */
+/** @param offsets their directory, if .gitignore lists it */
 export function filesText(
   { config, envFile }: InitReport,
-  isWritable: boolean,
+  { isWritable, isYaml }: Pick<ConfigFile, 'isWritable' | 'isYaml'>,
   offsets: string | null,
   colors: Ansis,
 ): string {
   const dry = config.result === 'dry run' ? `\n${config.text}` : '';
-  const result = isWritable
-    ? `${RESULTS[config.result]}\n${dry}`
+  const kept = isYaml
+    ? 'is kept. To replace it, name it with --out, add --force, and give --name the name that its pipeline has now.\n'
     : 'is kept, because init does not write this format.\n';
+  const result = isWritable ? `${RESULTS[config.result]}\n${dry}` : kept;
   const env =
     envFile === null ? '' : `${colors.bold(printable(envFile.file))} ${envResultText(envFile.result)}\n`;
   const ignored =

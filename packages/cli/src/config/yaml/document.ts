@@ -1,7 +1,8 @@
 import { readTextFile } from '@strandline/core/files';
+import { env } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import { FieldErrors, fieldName } from './errors.js';
-import { References, type FieldPath } from './references.js';
+import { References, type FieldPath, type VariableReader } from './references.js';
 import { isUncheckedText, referencedValue } from './scalars.js';
 import { YamlTree } from './tree.js';
 
@@ -17,9 +18,17 @@ export interface YamlConfig {
   readonly warnings: readonly string[];
 }
 
+/** Replaces the file's content and the environment. */
+export interface YamlInput {
+  readonly text: string;
+  readonly variable: VariableReader;
+}
+
 /** Throws `CLI_CONFIG_FAILED`, `CLI_CONFIG_INVALID`, and `PIPELINE_CONFIG` for a variable that is not set. */
-export function readYaml(file: string): YamlConfig {
-  const references = new References(readText(file));
+export function readYaml(file: string, given?: YamlInput): YamlConfig {
+  // A tab on an otherwise empty line is not valid indentation.
+  const source = (given?.text ?? readText(file)).replaceAll(/^[^\S\n]+$/gm, '');
+  const references = new References(source, given?.variable ?? env);
   const secrets = references.expansions;
   const tree = new YamlTree(file, references.markedText);
   const errors = new FieldErrors(file, secrets, (path) => tree.lineOf(path));
@@ -53,8 +62,7 @@ export function readYaml(file: string): YamlConfig {
 
 function readText(file: string): string {
   try {
-    // A tab on an otherwise empty line is not valid indentation.
-    return readTextFile(file).replaceAll(/^[^\S\n]+$/gm, '');
+    return readTextFile(file);
   } catch (cause) {
     throw new CliError('CLI_CONFIG_FAILED', `${file} cannot be read.`, 'Let this user read the file.', {
       cause,

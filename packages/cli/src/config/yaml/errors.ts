@@ -1,5 +1,6 @@
 import { StrandlineError, withoutCredentials } from '@strandline/core';
 import { CliError } from '../../errors.js';
+import { withoutCode } from './code-options.js';
 import type { FieldPath } from './references.js';
 
 const YAML_REMEDY = 'Correct the file. Its fields are described in docs/reference/yaml.md.';
@@ -49,11 +50,11 @@ export class FieldErrors {
     } catch (error) {
       if (!(error instanceof StrandlineError)) throw error;
       const { code, message, remedy } = error as StrandlineError;
-      const problem = this.redact(message.slice(0, -remedy.length).trimEnd());
+      const problem = withoutCode(this.redact(message.slice(0, -remedy.length).trimEnd()));
       throw new StrandlineError(
         code,
         this.#relocate(problem, subject, path),
-        remedy.includes('({ … })') ? YAML_REMEDY : this.redact(remedy),
+        remedy.includes('({ ') ? YAML_REMEDY : this.redact(remedy),
       );
     }
   }

@@ -10,7 +10,8 @@ import { fileOffsets } from '@strandline/stores/local';
 import { redisOffsets } from '@strandline/stores/redis';
 import { deadLetters } from '@strandline/stores/sql';
 import type { Warn } from '../find-config.js';
-import { readYaml, type YamlConfig } from './document.js';
+import { readYaml, type YamlConfig, type YamlInput } from './document.js';
+import { CODE_OPTIONS } from './code-options.js';
 import type { FieldErrors } from './errors.js';
 import type { FieldPath } from './references.js';
 import { withScalarsConverted } from './scalars.js';
@@ -39,18 +40,28 @@ const HANDLERS: Choices = {
 };
 const BATCH_HANDLERS: Choices = { ...HANDLERS, webhook: ['webhook', webhookBatch] };
 
-/** Builds the pipeline that a YAML file describes, or those in its `pipelines` list. */
-export function loadYaml(file: string, warn?: Warn): readonly Pipeline[] {
-  const config = readYaml(file);
+/**
+ * Builds the pipeline that a YAML file describes, or those in its `pipelines` list.
+ *
+ * @param given for `init`. Its `overrides` replace options of each pipeline.
+ */
+export function loadYaml(
+  file: string,
+  warn?: Warn,
+  given?: YamlInput & { readonly overrides: Fields },
+): readonly Pipeline[] {
+  const config = readYaml(file, given);
   for (const warning of config.warnings) warn?.(warning);
-  return new PipelineBuilder(config).all(config.data);
+  return new PipelineBuilder(config, given?.overrides ?? {}).all(config.data);
 }
 
 class PipelineBuilder {
   readonly #errors: FieldErrors;
   readonly #textAt: YamlConfig['textAt'];
+  readonly #overrides: Fields;
 
-  constructor({ errors, textAt }: YamlConfig) {
+  constructor({ errors, textAt }: YamlConfig, overrides: Fields) {
+    this.#overrides = overrides;
     this.#errors = errors;
     this.#textAt = textAt;
   }
@@ -80,17 +91,15 @@ class PipelineBuilder {
 
   #pipeline(data: unknown, path: FieldPath): Pipeline {
     const fields = this.#mapping(data, path);
-    if ('threads' in fields)
-      throw this.#errors.invalid(
-        [...path, 'threads'],
-        'needs a handler module.',
-        'Remove it, or use strandline.config.ts.',
-      );
+    const needsCode = Object.keys(CODE_OPTIONS).find((name) => name in fields);
+    if (needsCode !== undefined)
+      throw this.#errors.invalid([...path, needsCode], 'is not an option in YAML.', CODE_OPTIONS[needsCode]);
     const missing = ['source', 'offsets', 'handle'].filter((name) => !(name in fields));
     this.#refuseMisspelled(fields, path, missing);
     const handlers = fields['batch'] === undefined ? HANDLERS : BATCH_HANDLERS;
     const options: Record<string, unknown> = {
       ...fields,
+      ...this.#overrides,
       source: this.#component(fields['source'], [...path, 'source'], SOURCES),
       offsets: this.#component(fields['offsets'], [...path, 'offsets'], OFFSETS),
       handle: this.#component(fields['handle'], [...path, 'handle'], handlers),

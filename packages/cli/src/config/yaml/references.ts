@@ -1,4 +1,3 @@
-import { env } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 
 const REFERENCE = /\$?\$\{[^}\n]*\}/g;
@@ -6,6 +5,9 @@ const VARIABLE = /^\$\{([A-Za-z_]\w*)(?::-(.*))?\}$/;
 /** Private-use characters, which YAML treats as letters. */
 const MARK = /\uE000(\d+)\uE001/g;
 const ADDRESS_FIELDS: readonly unknown[] = ['subject', 'routingKey'];
+
+/** Returns the value of a variable, as `env` does. */
+export type VariableReader = (name: string, fallback?: string) => string;
 
 export type FieldPath = readonly (string | number)[];
 
@@ -19,9 +21,11 @@ export class References {
   /** Each string that holds a variable's value, and the text that stands for it in the file. */
   readonly expansions = new Map<string, string>();
   readonly #found: readonly string[];
+  readonly #variable: VariableReader;
 
-  constructor(text: string) {
+  constructor(text: string, variable: VariableReader) {
     let index = 0;
+    this.#variable = variable;
     this.#found = text.match(REFERENCE) ?? [];
     this.markedText = text.replaceAll(REFERENCE, () => `\uE000${String(index++)}\uE001`);
   }
@@ -53,11 +57,11 @@ export class References {
       if (
         ADDRESS_FIELDS.includes(path.at(-1)) &&
         name === 'partition' &&
-        (hasPartitions || (fallback === undefined && env(name, '') === ''))
+        (hasPartitions || (fallback === undefined && this.#variable(name, '') === ''))
       )
         return reference;
       if (path.includes('topic') && (name === 'type' || name === 'aggregate')) return reference;
-      const value = env(name, fallback);
+      const value = this.#variable(name, fallback);
       this.expansions.set(value, reference);
       return value;
     });
