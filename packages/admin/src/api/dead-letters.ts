@@ -217,7 +217,7 @@ function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>, group?: s
   throw new AdminError(
     'ADMIN_NOT_FOUND',
     'The pipeline has no dead-letter store.',
-    'Add deadLetters to definePipeline({ … }).',
+    'Add deadLetters to the config.',
   );
 }
 

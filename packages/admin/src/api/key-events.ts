@@ -61,6 +61,6 @@ function noHistory(): AdminError {
   return new AdminError(
     'ADMIN_NOT_FOUND',
     'The pipeline records no history.',
-    'Add history: {} and deadLetters to definePipeline({ … }). Only later events will be recorded.',
+    'Add history: {} and deadLetters to the config. Only later events will be recorded.',
   );
 }

@@ -34,13 +34,13 @@ const MISSING = {
     new CliError(
       'CLI_NO_DEAD_LETTERS',
       `Pipeline ${name} has no dead-letter store.`,
-      'Add deadLetters: deadLetters({ postgres: { url } }), or { mysql: { url } }, to the config.',
+      'Add deadLetters to the config, with the options { postgres: { url } } or { mysql: { url } }.',
     ),
   history: (name) =>
     new CliError(
       'CLI_PIPELINE',
       `Pipeline ${name} has no history.`,
-      'Add history: {} to definePipeline({ … }). It requires deadLetters. Recording begins at the next start.',
+      'Add history: {} to the config. It requires deadLetters. Recording begins at the next start.',
     ),
 } satisfies Partial<Record<keyof Pipeline, (name: string) => CliError>>;
 

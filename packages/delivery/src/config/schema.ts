@@ -154,7 +154,7 @@ const schema = z
   })
   .refine(({ defaults, deadLetters }) => defaults === undefined || deadLetters !== undefined, {
     path: ['defaults'],
-    error: 'needs deadLetters: deadLetters({ … }), because this source has no database for the SQL store',
+    error: 'needs the option deadLetters, because this source has no database for the SQL store',
   })
   .refine(({ groups, batch }) => groups === undefined || batch?.across === undefined, {
     path: ['groups'],
@@ -171,7 +171,7 @@ const schema = z
   })
   .refine(({ history, deadLetters }) => history === undefined || hasMethods(deadLetters, ['history']), {
     path: ['history'],
-    error: 'needs deadLetters: deadLetters({ … }), whose database stores it',
+    error: 'needs the option deadLetters, whose database stores it',
   })
   .refine(
     ({ startFrom, history, source }) => !startFrom || (history && hasMethods(source, ['outbox', 'recovery'])),
@@ -194,15 +194,15 @@ const schema = z
   })
   .refine((config) => config.deadLetters !== undefined || (config.onFailure ?? 'halt') === 'halt', {
     path: ['onFailure'],
-    error: 'needs deadLetters: deadLetters({ … }) to store the events',
+    error: 'needs the option deadLetters to store the events',
   })
   .refine((config) => config.deadLetters !== undefined || config.overflow === 'pause', {
     path: ['overflow'],
-    error: 'needs deadLetters: deadLetters({ … }) to store the events',
+    error: 'needs the option deadLetters to store the events',
   })
   .refine((config) => config.deadLetters !== undefined || config.onUndeliverable === 'stop', {
     path: ['onUndeliverable'],
-    error: 'needs deadLetters: deadLetters({ … }) to store the events',
+    error: 'needs the option deadLetters to store the events',
   })
   .refine(({ handle, load }) => (handle ?? load) !== undefined, {
     path: ['handle'],

@@ -49,7 +49,7 @@ const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, r
   running: ['has a running handler', 'Wait for the handler to finish.'],
   stuck: [
     'has a handler that timed out and is still running',
-    'Wait for the handler to end, and make sure that it observes ctx.signal.',
+    'Wait for the handler to end. A handler of your own should observe ctx.signal.',
   ],
   exhausted: ['is being stored in the dead-letter table', 'Wait until it is stored.'],
   held: ['is held', 'Release the key, which retries its first event immediately.'],

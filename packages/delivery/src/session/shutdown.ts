@@ -209,7 +209,7 @@ export class Shutdown {
   #warn(message: string): void {
     const keys = this.#components.dispatcher.inFlight.keys().slice(0, 10);
     const remedy =
-      'Pass ctx.signal to the operations that the handler awaits. Restart the process if it does not return.';
+      'Restart the process if the handler does not return. In a handler of your own, pass ctx.signal to the operations that it awaits.';
     this.#context.log.warn({ keys, ...problemWarning('HANDLERS_HUNG', remedy) }, message);
   }
 }

@@ -191,7 +191,7 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
       'hung',
       why,
       null,
-      'Restart the process, unless the handler returns. Pass ctx.signal to its calls',
+      'Restart the process, unless the handler returns. A handler of your own should pass ctx.signal to its calls',
     );
   }
   if (held !== undefined) {

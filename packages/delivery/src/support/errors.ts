@@ -150,8 +150,8 @@ export class HandlerTimeoutError extends StrandlineError<'HANDLER_TIMEOUT'> {
     super(
       'HANDLER_TIMEOUT',
       `The handler did not finish within ${String(milliseconds)} ms.`,
-      'Pass ctx.signal to the operations that the handler awaits, ' +
-        'or raise handlerTimeout. The key waits until the call ends.',
+      'Raise handlerTimeout if the work needs longer. The key waits until the call ends, ' +
+        'so in a handler of your own, pass ctx.signal to the operations that it awaits.',
     );
   }
 }

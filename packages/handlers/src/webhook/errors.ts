@@ -27,7 +27,10 @@ export type WebhookErrorCode =
   | 'WEBHOOK_REPORT'
   /** The receiver answered with a redirect, which is neither followed nor retried. Set `url` to the final address. */
   | 'WEBHOOK_REDIRECT'
-  /** Connecting or the response took too long. Check the receiver, or raise `connectTimeout` or `timeout`. */
+  /**
+   * Connecting or the response took too long. Lower the pipeline's `concurrency` to the number of requests that the receiver serves at
+   * once. Otherwise check the receiver, or raise `connectTimeout` or `timeout`.
+   */
   | 'WEBHOOK_TIMEOUT'
   /** The connection failed, or broke before the response. Check that the receiver is up and reachable. */
   | 'WEBHOOK_CONNECT'

@@ -29,7 +29,7 @@ export function failureOf(error: unknown, url: URL, timeout: number, details: Er
     return new WebhookError(
       'WEBHOOK_TIMEOUT',
       `${origin} did not answer within ${String(timeout)} ms.`,
-      'Raise timeout, or have the receiver store the event and answer before it does the work.',
+      "Lower the pipeline's concurrency to the number of requests that the receiver serves at once, because the others wait in its queue. If a single request needs this long, raise timeout and handlerTimeout.",
       details,
     );
   }

@@ -40,7 +40,7 @@ export function httpHeadersOf({ headers, columns }: Forwarded, id: string): Reco
   throw new WebhookRefusedError(
     'WEBHOOK_FORWARD',
     `The forwarded headers of event ${JSON.stringify(id)} have ${String(size)} characters; the limit is ${String(MAX_FORWARDED_LENGTH)}.`,
-    'Remove the large value from forward, or use webhookBatch, which sends the values in the body only.',
+    'Remove the large value from forward, or send batches, which have the values in the body only (docs/guides/webhooks.md#batches).',
   );
 }
 

@@ -19,7 +19,8 @@ export interface WebhookTlsOptions {
   readonly insecure?: boolean;
 }
 
-const PEM = 'must be given as PEM text; to read a file, use env() with a variable whose name ends in _FILE';
+const PEM =
+  'must be given as PEM text; to read a file, take the value from a variable NAME, and put the path in NAME_FILE';
 const pem = z.string(PEM).includes('-----BEGIN ', PEM);
 
 const fields = z.strictObject({

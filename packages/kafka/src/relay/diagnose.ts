@@ -56,7 +56,7 @@ const OPTION_CHECKS: readonly Check<ValidOptions>[] = [
       const plain = sasl === null || sasl.mechanism.startsWith('SCRAM') ? '' : ', the password included';
       return warn(
         `nothing is encrypted${plain}`,
-        "Set relayKafka({ tls: true }), and use the port of the brokers' TLS listener.",
+        "Set tls: true in the relay's options, and use the port of the brokers' TLS listener.",
       );
     },
   },
@@ -134,7 +134,7 @@ const TOPIC_CHECKS: readonly Check<Topic>[] = [
       return maxMessageBytes < maxBatch.bytes
         ? warn(
             found,
-            `Set relayKafka({ maxBatch: { bytes: ${String(maxMessageBytes)} } }) to avoid rejected batches.`,
+            `Set maxBatch: { bytes: ${String(maxMessageBytes)} } in the relay's options to avoid rejected batches.`,
           )
         : pass(found);
     },

@@ -17,7 +17,7 @@ const AGGREGATE_COLUMN = 'aggregatetype';
 
 const TYPE = '${type}';
 const AGGREGATE = '${aggregate}';
-const REMEDY = 'Correct the topic option of relayKafka({ … }), or the application that writes the event.';
+const REMEDY = "Correct the relay's option topic, or the application that writes the event.";
 
 /** Returns the reason why a rule is invalid, or null if it is valid. */
 export function topicRuleProblem(rule: TopicRule): string | null {

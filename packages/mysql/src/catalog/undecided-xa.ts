@@ -50,7 +50,7 @@ function deniedError(cause: unknown): Error {
     `The user may not list prepared XA transactions (${cause instanceof Error ? cause.message : String(cause)}). ` +
       'If one commits after this first start, its rows are never delivered.',
     'Run: grant xa_recover_admin on *.* to <user>; You can revoke it once the pipeline has started. ' +
-      "Alternatively use start: 'earliest', or mysql({ undecidedXa: 'ignore' }) if no application uses XA.",
+      "Alternatively use start: 'earliest', or set undecidedXa: 'ignore' on the source if no application uses XA.",
     { cause },
   );
 }

@@ -59,7 +59,7 @@ const RDS_GROUP =
   'the DB parameter group of the instance, or the DB cluster parameter group of a cluster (not the default one)';
 
 /** The way out for a server on which binlog_row_metadata cannot be changed. */
-export const WAIVE_METADATA = "set metadata: 'minimal' in mysql({ … }), which reads a single outbox table";
+export const WAIVE_METADATA = "set metadata: 'minimal' on the source, which reads a single outbox table";
 
 /**
  * Azure is reported to keep binlog_row_metadata read-only, although its own documentation does not say so.

@@ -63,7 +63,7 @@ function serverIdInUse(message: string, position: string, cause: unknown): Error
   return new MysqlSourceError(
     'MYSQL_SERVER_ID',
     `Another reader of the binlog uses the same server id (${message}).`,
-    'Give this pipeline a unique id with mysql({ serverId: … }).',
+    "Give this pipeline a unique id in the source's option serverId.",
     { cause, position },
   );
 }

@@ -80,7 +80,7 @@ function startVerdict(facts: MysqlFacts): Verdict | null {
       ? warn(
           "the pipeline has an offset, but start: 'now' is still set: " +
             'if the offset is lost, events committed before the next start are skipped',
-          "Remove start: 'now' from mysql({ … }), or replace it with firstStart: 'now'.",
+          "Remove start: 'now' from the source, or replace it with firstStart: 'now'.",
         )
       : pass('the pipeline has an offset');
   }

@@ -111,7 +111,7 @@ function connections({ server: { session, user } }: MysqlFacts): Verdict {
 function serverIdVerdict({ table, server, replicas }: MysqlFacts): Verdict | null {
   if ('code' in table) return null;
   const { serverId } = answerOf(table);
-  const remedy = 'Give this pipeline a unique id from 1 to 4294967295 with mysql({ serverId: … }).';
+  const remedy = "Give this pipeline a unique id from 1 to 4294967295 in the source's option serverId.";
   if (Number(server.serverId) === serverId)
     return fail(`${String(serverId)} is the id of the server itself`, remedy);
   if (answerOf(replicas)?.includes(serverId) === true)

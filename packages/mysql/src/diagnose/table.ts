@@ -107,7 +107,7 @@ function keyVerdict({ nullable }: TableState, { config: { outbox, nullKey } }: M
     ? pass(`${names.join(', ')} not null`)
     : warn(
         `${missing.join(', ')} may be null`,
-        `Make it not null (alter table … modify … not null;), or set nullKey: 'unordered' in mysql({ … }).`,
+        `Make it not null (alter table … modify … not null;), or set nullKey: 'unordered' on the source.`,
       );
 }
 

@@ -100,8 +100,8 @@ export function missingColumnNames(label: string): Error {
   return new MysqlSourceError(
     'MYSQL_ROW_METADATA',
     `The binlog has no column names for ${label} (binlog_row_metadata = MINIMAL).`,
-    'Set binlog_row_metadata = FULL. To read rows logged before that, set mysql({ ' +
-      "metadata: 'minimal' }); this works if the table has not been altered since.",
+    'Set binlog_row_metadata = FULL. To read rows logged before that, set ' +
+      "metadata: 'minimal' on the source; this works if the table has not been altered since.",
   );
 }
 

@@ -39,7 +39,7 @@ export async function readPlacement(
   if (choice.storeSchema !== undefined) {
     const problem = await obstacleTo(sql, server, choice, name);
     const advice =
-      "To keep them in the application's database, add deadLetters: deadLetters({ mysql: { url } }) to the config.";
+      "To keep them in the application's database, add deadLetters to the config, with the options { mysql: { url } }.";
     return problem === null
       ? own
       : { ...own, note: `The config has Strandline's tables in ${name}, but ${problem}. ${advice}` };

@@ -111,7 +111,7 @@ export function offsetMissing(pipeline: string): Error {
       ['it ran before', DELIVER_BINLOG],
       [
         'it is new',
-        "set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'. start: 'now' needs no write access, but must be removed afterwards.",
+        "set the source's firstStart to 'now', 'earliest' or 'snapshot'. start: 'now' needs no write access, but must be removed afterwards.",
       ],
     ),
   );

@@ -71,7 +71,7 @@ interface BookmarkFacts {
   readonly isPartitioned: boolean;
 }
 
-const TURN_ON = 'Add history: {} to definePipeline({ … }). It needs deadLetters.';
+const TURN_ON = 'Add history: {} to the config. It needs deadLetters.';
 
 const CHECKS: readonly Check<BookmarkFacts>[] = [
   {

@@ -60,7 +60,7 @@ export async function planSkip(
     throw new PipelineError(
       'PIPELINE_CONFIG',
       `The pipeline ${context.name} has no dead-letter table.`,
-      'Add deadLetters: deadLetters({ … }) to its config, or skip the event without keeping it.',
+      'Add deadLetters to its config, or skip the event without keeping it.',
     );
   }
   const { name, source } = logOf(context, config, position);

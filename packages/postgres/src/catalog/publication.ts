@@ -178,7 +178,7 @@ export function publishGeneratedStatement(name: string): string {
 }
 
 export const ALTER_OR_RENAME =
-  "Alter the publication, or set an unused name in postgres({ publication: '…' }) to have Strandline create one.";
+  "Alter the publication, or set an unused name in the source's option publication to have Strandline create one.";
 
 function mismatch(name: string, problem: string, remedy = ALTER_OR_RENAME): Error {
   return new PostgresSourceError('PG_PUBLICATION_MISMATCH', `The publication ${name} ${problem}.`, remedy);

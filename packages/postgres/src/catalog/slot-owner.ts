@@ -79,6 +79,6 @@ function slotInUse(slot: string, holder: string): Error {
   return new PostgresSourceError(
     'PG_SLOT_IN_USE',
     `The replication slot ${slot} is being read by ${holder}.`,
-    "Stop that program, or give this pipeline its own slot with postgres({ slot: '…' }).",
+    "Stop that program, or give this pipeline its own slot in the source's option slot.",
   );
 }

@@ -87,7 +87,7 @@ export function usableSlot(slot: SlotFacts | null): SlotFacts | null {
   throw new PostgresSourceError(
     'PG_SLOT_MISMATCH',
     `The replication slot ${name} ${mismatch}.`,
-    `Name another slot in postgres({ slot: '…' })${mayBeAbandoned(slot) ? ', or drop this one if nothing needs it' : ''}.`,
+    `Name another slot in the source's option slot${mayBeAbandoned(slot) ? ', or drop this one if nothing needs it' : ''}.`,
   );
 }
 

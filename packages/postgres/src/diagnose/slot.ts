@@ -37,7 +37,7 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
         ? pass('a logical pgoutput slot in this database')
         : fail(
             `${slotName} ${problem}`,
-            `Name another slot in postgres({ slot: '…' })${mayBeAbandoned(slot) ? `; or, if nothing needs this one: select pg_drop_replication_slot('${slotName}');` : '.'}`,
+            `Name another slot in the source's option slot${mayBeAbandoned(slot) ? `; or, if nothing needs this one: select pg_drop_replication_slot('${slotName}');` : '.'}`,
           );
     }),
   },
@@ -54,7 +54,7 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
       return fail(
         `${name === null || name === '' ? 'an unnamed session' : name} (pid ${String(pid)}) ` +
           `is reading ${slotName}, and does not belong to this pipeline`,
-        "Stop that program, or give this pipeline its own slot with postgres({ slot: '…' }).",
+        "Stop that program, or give this pipeline its own slot in the source's option slot.",
       );
     }),
   },

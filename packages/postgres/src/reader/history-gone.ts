@@ -3,8 +3,8 @@ import { formatLsn, type Lsn } from '../position/lsn.js';
 
 const REMEDY =
   'Released WAL cannot be recovered. To replay such a range in future, add history: ' +
-  '{} to definePipeline({ … }), or retain WAL with postgres({ retention: ' +
-  '{ age, bytes } }). To deliver the rows that are still in the table, use a new pipeline ' +
+  "{} to the config, or retain WAL with the source's option retention: " +
+  '{ age, bytes }. To deliver the rows that are still in the table, use a new pipeline ' +
   "with start: 'snapshot'.";
 
 /** @param from a position or a time */

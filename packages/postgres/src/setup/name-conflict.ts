@@ -84,7 +84,7 @@ export async function formerSlotSteps(sql: pg.Client, server: SetupServer, choic
 /** After a restore with swapped names, the slot stays with the former database. A new pipeline name would skip the waiting events. */
 function slotTaken({ name, database, isInThisDatabase, reader }: SlotFacts, problem: string): Error {
   const remedies: RemedyLike[] = [
-    "If something else uses it, give the source another slot with postgres({ slot: '…' }).",
+    'If something else uses it, give the source another name in its option slot.',
   ];
   if (isInThisDatabase && reader !== null) remedies.unshift('If this pipeline reads it, stop it first.');
   if (!isInThisDatabase && database !== null && reader === null)

@@ -66,6 +66,6 @@ export async function pruneOnce(
 
 function merged(configured: PruneConfig | undefined, options: Partial<PruneOptions>): PruneConfig {
   const remedy =
-    'Set how long rows are kept, with prune: { keep } in definePipeline({ … }) or with keep (--keep) in this request.';
+    'Set how long rows are kept, with prune: { keep } in the config or with keep (--keep) in this request.';
   return validated(pruneSchema, { ...configured, ...options }, 'prune', 'PIPELINE_CONFIG', remedy);
 }

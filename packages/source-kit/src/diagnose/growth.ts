@@ -36,7 +36,7 @@ export async function growthVerdict({
   // Every pipeline gets the caveat: the hook may come from `load`, or belong to another pipeline on this outbox.
   return warn(
     `${size}, and no sign that anything deletes them: the outbox grows without limit`,
-    'If a pipeline on this outbox has onReplayStart, keep the rows: pruning ends its rebuilds for good (docs/guides/cleaning-up.md#pruning-and-rebuilds).\n' +
+    'If you rebuild from this outbox, keep the rows: pruning ends rebuilds for good (docs/guides/cleaning-up.md#pruning-and-rebuilds).\n' +
       "Otherwise add prune: { keep: '7d' } to the pipeline, with createdAt: '<column>' unless the rows have their time in created_at." +
       (grants === '' ? '' : `\n${grants}`),
   );

@@ -145,7 +145,7 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
     const orTls = mayLackTls ? ` The account may also require TLS. ${this.tlsRemedies.demanded}` : '';
     if (details.transient)
       return refused(
-        `Update the secret file or the password function; the next attempt reads it again.${orTls}`,
+        `Update the password where the config reads it, as in a secret file; the next attempt reads it again.${orTls}`,
       );
     if (!mayLackTls) return cause;
     return refused(

@@ -84,7 +84,7 @@ function fileSystemVerdict({ fileSystem }: DirectoryFacts): Verdict | null {
     case 'network':
       return warn(
         'a network file system, which may not honor fsync or show all machines the same files',
-        'Use a directory on a local disk, or redisOffsets({ … }) if the pipeline runs on several machines.',
+        'Use a directory on a local disk, or keep the offsets in Redis if the pipeline runs on several machines.',
       );
     case 'memory':
       return warn(

@@ -38,7 +38,7 @@ export function fileError(cause: unknown, path: string): OffsetsError {
       return new OffsetsError(
         'OFFSETS_CONFIG',
         `Cannot store offsets in ${path}: it is not a directory (${code}).`,
-        'Choose another `directory` for fileOffsets.',
+        'Choose another `directory` for the offsets.',
         details,
       );
     default:

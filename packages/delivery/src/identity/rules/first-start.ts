@@ -21,7 +21,7 @@ export function otherStore(_intent: Intent, facts: Facts): Objection | null {
     refuses: true,
     code: 'PIPELINE_STORE_BEHIND',
     problem: `The pipeline ${pipeline} has its dead letters and progress among the application's tables, and not where defaults looks for them.`,
-    remedy: `Keep deadLetters: deadLetters({ ${database}: { url } }) in the config, beside defaults.`,
+    remedy: `Keep deadLetters in the config, beside defaults, with the options { ${database}: { url } }.`,
   };
 }
 

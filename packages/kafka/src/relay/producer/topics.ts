@@ -135,7 +135,7 @@ function failureOf(topic: string, view: ClusterView): Error | null {
       return new RelayRefusedError(
         'RELAY_TOPIC',
         `The broker rejected ${JSON.stringify(topic)} as an invalid topic name.`,
-        'Correct the topic option of relayKafka({ … }).',
+        "Correct the relay's option topic.",
       );
     default:
       return null;

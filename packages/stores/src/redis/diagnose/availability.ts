@@ -31,7 +31,7 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
       const primary = `${info.get('master_host') ?? '?'}:${info.get('master_port') ?? '?'}`;
       return fail(
         `a replica of ${primary}: every commit fails with READONLY`,
-        `Use ${primary} in redisOffsets({ url }), or the sentinels in redisOffsets({ connection: { sentinels, name } }).`,
+        `Use ${primary} in the offset store's url, or name the sentinels in its option connection: { sentinels, name }.`,
       );
     }),
   },
@@ -44,7 +44,7 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
       if (options.cluster === undefined) {
         return fail(
           'the server is a cluster node, but the options specify a single server',
-          'redisOffsets({ cluster: { nodes: [{ host, port }] } })',
+          "In the offset store's options, replace url with cluster: { nodes: [{ host, port }] }.",
         );
       }
       const state = cluster?.get('cluster_state') ?? '?';
@@ -123,7 +123,7 @@ function replicas(info: ReadonlyMap<string, string>, { options, settings }: Redi
   const wanted = options.replicas?.count ?? 0;
   if (connected < wanted) {
     return fail(
-      `${found}, but redisOffsets({ replicas }) waits for ${String(wanted)}: every commit fails`,
+      `${found}, but the option replicas waits for ${String(wanted)}: every commit fails`,
       'Bring the replicas back, or lower replicas.count.',
     );
   }
@@ -131,6 +131,6 @@ function replicas(info: ReadonlyMap<string, string>, { options, settings }: Redi
   if (connected === 0) return pass('no replicas, so no failover');
   return warn(
     `${found}, but commits do not wait for any`,
-    'redisOffsets({ replicas: { count: 1, timeout: 100 } })',
+    "Add replicas: { count: 1, timeout: 100 } to the offset store's options.",
   );
 }

@@ -37,7 +37,7 @@ export function explain(
       return new LettersError(
         'LETTERS_CONFIG',
         `Cannot log in to the dead-letter database at ${name} (${reason}).`,
-        'Check the user, password, database and TLS settings in deadLetters({ … }).',
+        'Check the user, password, database and TLS settings of the SQL store, which are those of deadLetters or else of the source.',
         details,
       );
     case 'database-missing':

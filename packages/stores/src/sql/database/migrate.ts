@@ -160,7 +160,7 @@ async function checkDatabase(session: SqlSession, { dialect, name }: Namespace):
   throw new LettersError(
     'LETTERS_SCHEMA',
     `The database at ${name} cannot store dead letters: ${problem}.`,
-    'Use a UTF8 database in deadLetters({ … }).',
+    'Name a UTF8 database in the option deadLetters.',
   );
 }
 

@@ -56,7 +56,7 @@ export const WRITABLE_CHECK: Check<string | null> = {
       ? pass('the database accepts writes from this user')
       : fail(
           `the database is read-only for this user (${refusal})`,
-          'Give deadLetters({ … }) the address of the primary (the writer endpoint). If this is the primary, end its read-only mode.',
+          'Give the option deadLetters the address of the primary (the writer endpoint). If this is the primary, end its read-only mode.',
         ),
 };
 
@@ -69,7 +69,7 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
       const problem = answerOf(database);
       return problem === null
         ? pass('the database encoding supports all Unicode text')
-        : fail(problem, 'Use a UTF8 database in deadLetters({ … }).');
+        : fail(problem, 'Name a UTF8 database in the option deadLetters.');
     },
   },
   {
@@ -103,7 +103,7 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
         `${String(held.all)} of ${String(limits.inAll)} dead letters, ${String(held.ofKey)} of ` +
         `${String(limits.perKey)} for the largest key`;
       const share = Math.max(held.all / limits.inAll, held.ofKey / limits.perKey);
-      const remedy = advise`Run ${strandline('dead-letters', 'list')}, then retry, skip or discard. Or raise parking.limits in definePipeline({ … }).`;
+      const remedy = advise`Run ${strandline('dead-letters', 'list')}, then retry, skip or discard. Or raise parking.limits in the config.`;
       if (share >= 1) return fail(found, remedy);
       return share >= NEAR_LIMIT ? warn(found, remedy) : pass(found);
     },
