@@ -41,6 +41,7 @@ export { prepareGalera, startGalera, type GaleraCluster } from './mariadb/galera
 export { freePort } from './process/free-port.js';
 export { buildGoProgram } from './tools/go.js';
 export { nodeProgram, nodeVersions } from './tools/node.js';
+export { pythonEnvironment } from './tools/python-application.js';
 export { pythonTool } from './tools/python.js';
 export { pythonOrmsTool } from './tools/python-orms.js';
 export { startTool, type RunningTool } from './tools/running-tool.js';

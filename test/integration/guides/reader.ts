@@ -30,6 +30,8 @@ export interface ReaderOptions {
   readonly modules?: string;
   /** A MySQL database that gets the `sql` blocks instead. Their results are not shown. */
   readonly mysqlUrl?: string;
+  /** Exported before the first step. They stand for the guide's `pip install` and global installs. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** Gets each step and its output. */
   readonly trace?: (text: string) => void;
 }
@@ -53,6 +55,8 @@ export async function followExample(file: string, options: ReaderOptions = {}): 
     ...options.replace,
   });
   const reader = new Reader(project, options.mysqlUrl ?? url, options.trace);
+  for (const [name, value] of Object.entries(options.variables ?? {}))
+    await reader.follow('sh', `export ${name}="${value}"`);
   const example = [...(options.after ?? []), file].flatMap(exampleOf);
   for (const block of [...(options.afterFirstSteps === false ? [] : firstSteps()), ...example]) {
     const text = replace.reduce(
@@ -93,6 +97,7 @@ class Reader {
 
   async follow(language: string, text: string): Promise<void> {
     const file = FILE_NAME.exec(text)?.[1];
+    if (language === 'json') return;
     if (language === 'text') await this.#see(text);
     else if (language === 'sh') {
       this.#output = '';
@@ -110,7 +115,7 @@ class Reader {
   async #type(line: string): Promise<void> {
     const command = line.replace(/(^|\s)#.*/, '').trim();
     if (/^#.*Ctrl-C/.test(line)) await this.#stopPipeline();
-    if (command === '' || /^npm (i|install)\b/.test(command)) return;
+    if (command === '' || /^(npm|pip) (i|install)\b/.test(command)) return;
     this.#lookAgain = undefined;
     const exitCode = /# exits with (\d)/.exec(line)?.[1];
     if (command.endsWith('&')) this.#background.push(this.#shell.start(command.slice(0, -1)));

@@ -141,7 +141,13 @@ export async function expectRebuilds(
 async function expectStalledRefused(url: string, secret: string, effectsOf: EffectsOf): Promise<void> {
   const post = async (version: number, age: number, rebuild?: string): Promise<number> => {
     const [id, seconds] = [`stalled-${String(version)}`, Math.floor(Date.now() / 1_000) - age];
-    const body = JSON.stringify({ idempotencyKey: id, key: 'stalled', rebuild, data: { version } });
+    const body = JSON.stringify({
+      idempotencyKey: id,
+      key: 'stalled',
+      type: 'placed',
+      rebuild,
+      data: { version },
+    });
     const signature = new Webhook(secret).sign(id, new Date(seconds * 1_000), body);
     const headers = {
       'webhook-id': id,

@@ -1,12 +1,8 @@
-import { createHash } from 'node:crypto';
-import { rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { firstThatApplies } from '../origins/choose.js';
 import { installCondaPackages } from '../origins/conda-packages.js';
+import { installPypiPackages } from '../origins/pypi-packages.js';
 import { locatePostgres } from '../postgres/postgres-binaries.js';
-import { exclusively } from '../process/exclusive.js';
-import { runProgram } from '../process/run-program.js';
-import { exists, makeCacheDirectory } from '../project-paths.js';
 
 const condaPackages = ['etcd=3.4.16', 'python=3.12', 'pip'];
 
@@ -51,19 +47,7 @@ async function install(version: string): Promise<PatroniPrograms> {
     throw new Error('only Linux can keep hold of the Postgres that it starts');
   const packages = await installCondaPackages(condaPackages);
   const python = packages.path('bin/python');
-  const home = await makeCacheDirectory('pypi', `${process.platform}-${process.arch}`);
-  const pins = createHash('sha256')
-    .update([...condaPackages, ...pypiPackages].join())
-    .digest('hex');
-  const pythonPath = path.join(home, `patroni-${pins.slice(0, 8)}`);
-  await exclusively(`${pythonPath}.lock`, async () => {
-    if (await exists(pythonPath)) return;
-    const draft = `${pythonPath}.draft`;
-    await rm(draft, { recursive: true, force: true }); // of a run that was killed
-    const options = ['--quiet', '--no-deps', '--no-cache-dir', '--target', draft];
-    await runProgram({ file: python, args: ['-m', 'pip', 'install', ...options, ...pypiPackages] }, home);
-    await rename(draft, pythonPath);
-  });
+  const pythonPath = await installPypiPackages(python, ['--no-deps', ...pypiPackages]);
   const { postgres } = await locatePostgres(version);
   return { etcd: packages.path('bin/etcd'), python, pythonPath, postgresBin: path.dirname(postgres) };
 }

@@ -168,6 +168,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/brokers/webhook-receivers',
     tests: ['a receiver in python handles each event once and in order'],
   },
+  'a YAML config': {
+    file: 'integration/cli/yaml-path',
+    tests: ['on postgres, with the YAML that init writes, the short path'],
+  },
+  'an application in another language': {
+    file: 'integration/guides/django',
+    tests: ['the Django example applies each event once'],
+  },
   Kafka: {
     file: 'integration/kafka/kafka-pipeline',
     tests: [
@@ -240,12 +248,13 @@ export const PARTS: Readonly<Record<string, Part>> = {
     ],
   },
   guides: {
-    about: 'the example of each guide, as pasted',
+    about: 'the example of each guide, as pasted, and the Django example',
     files: ['integration/guides/*'],
     concerns: [
       'docs/guides/',
       'docs/first-steps.md',
       'test/integration/guides/',
+      'examples/django/',
       'packages/handlers/',
       ...CLI,
     ],
