@@ -100,7 +100,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.pipeline }} has {{ $value }} hung handlers, and none succeeds'
-          description: Fix the service that they wait for, and restart the process if they do not return. Pass ctx.signal to every call that can block.
+          description: Fix the service that they wait for, and restart the process if they do not return. In a handler of your own, pass ctx.signal to every call that can block.
 
       - alert: StrandlineHaltedKeys
         expr: max by (pipeline, cluster, namespace, job, environment, env) (strandline_keys{state=~"halted|full"}) > 0

@@ -235,7 +235,7 @@ test('a mounted console shows the plan of a rebuild, and clears nothing until it
   await page.keyboard.press('Enter');
   await page.getByLabel('Key to rebuild').fill('a');
   await button(page, 'Show the plan').click();
-  await dialog(page).getByText('onReplayStart clears 1 of 1 key.').waitFor(SOON);
+  await dialog(page).getByText('The rebuild clears 1 of 1 key.').waitFor(SOON);
   await dialog(page)
     .getByRole('heading', { name: 'Rebuild the projection of totals for key a', exact: true })
     .waitFor();

@@ -167,7 +167,7 @@ async function expectRotation(url: string, adminUrl: string, ...rotate: string[]
   await running.deliver(adminUrl);
   await run(adminUrl, ...rotate);
   await waitUntil('a login is refused', () =>
-    JSON.stringify(running.log.lines).includes('Update the secret file'),
+    JSON.stringify(running.log.lines).includes('Update the password where the config reads it'),
   );
   writeFileSync(file('secret'), url.replace(':one@', ':two@'));
   await running.deliver(adminUrl);

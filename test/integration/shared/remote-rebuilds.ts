@@ -50,8 +50,8 @@ export async function expectRebuilds(
   { isLateRunUnseen = false, interrupts = false } = {},
 ): Promise<void> {
   const config = readFileSync(folder.file(CONFIG), 'utf8').replace(
-    /^ {2}handle: (.*),$/m,
-    'handle: faulty($1), ...(process.env.PLAIN ? {} : { onReplayStart() {} }),',
+    /^ {2}handle: (.*) \}\),$/m,
+    'handle: faulty($1, clearsOnRebuild: !process.env.HOOK })), ...(process.env.HOOK && { onReplayStart() {} }),',
   );
   writeFileSync(folder.file(CONFIG), config + WRAPPER);
   const versions: number[] = [];
@@ -102,7 +102,8 @@ export async function expectRebuilds(
   await first.exitCode();
   await command(['dead-letters', 'retry', '--state', 'skipped', '--yes'], 0);
 
-  const output = await rebuild(0);
+  // The later rebuilds have clearsOnRebuild in place of the empty hook.
+  const output = await rebuild(0, { HOOK: 'true' });
   expect(output.match(/drops it/g)).toHaveLength(1);
   expect(output).toContain('sent 1 false');
   await expectOnce('a rebuild whose first event was skipped, and awaits its retry');
@@ -128,9 +129,9 @@ export async function expectRebuilds(
   expect(await rebuild(0)).toContain(`sent ${String(versions.length)} false`);
   await expectOnce('a rebuild that starts over after its pending event was applied');
 
-  expect(
-    await command(['replay', '--from', 'earliest', '--key', KEY, '--yes'], 0, { PLAIN: 'true' }),
-  ).toContain(`sent ${String(versions.length)} true`);
+  expect(await command(['replay', '--from', 'earliest', '--key', KEY, '--yes'], 0)).toContain(
+    `sent ${String(versions.length)} true`,
+  );
   await expectOnce('a plain replay', false);
 }
 

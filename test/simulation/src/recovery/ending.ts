@@ -93,7 +93,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
 }
 
 function wouldClearTooMuch(refusal: string): boolean {
-  return refusal.includes('onReplayStart did not run');
+  return refusal.includes('Nothing was cleared, because');
 }
 
 function replayAll(world: World, option: ReplayCommand['option']): Promise<Outcome<ReplaySummary>> {
