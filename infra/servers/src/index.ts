@@ -40,10 +40,14 @@ export { prepareMariadb, startMariadb, mariadbUrlVariable } from './mariadb/mari
 export { prepareGalera, startGalera, type GaleraCluster } from './mariadb/galera.js';
 export { freePort } from './process/free-port.js';
 export { buildGoProgram } from './tools/go.js';
+export { buildGoModule } from './tools/go-modules.js';
+export { buildJavaDatabaseProgram } from './tools/java-databases.js';
 export { nodeProgram, nodeVersions } from './tools/node.js';
 export { pythonEnvironment } from './tools/python-application.js';
+export { phpDatabasesTool } from './tools/php-databases.js';
 export { pythonTool } from './tools/python.js';
 export { pythonOrmsTool } from './tools/python-orms.js';
+export { activeRecordTool } from './tools/ruby-active-record.js';
 export { startTool, type RunningTool } from './tools/running-tool.js';
 export type { Tool } from './tools/tool.js';
 export { startPgBouncer, type PgBouncer, type PgBouncerOptions } from './pgbouncer/pgbouncer.js';
