@@ -1,3 +1,4 @@
+import { homedir } from 'node:os';
 import path from 'node:path';
 import { localTool } from '../origins/choose.js';
 import { installCondaPackages } from '../origins/conda-packages.js';
@@ -18,8 +19,8 @@ const OLDEST = 21;
 export async function buildGoModule(directory: string): Promise<Tool> {
   const remedy = `Install Go 1.${String(OLDEST)} or newer, or micromamba, and check that Go can download modules.`;
   const go = await localTool('Go with the modules of the program', remedy, async () => {
-    const file = await findGo();
-    const env = await environmentOf(file);
+    const env = await goEnvironment();
+    const file = await findGo(env);
     const run = (...args: string[]): Promise<string> => runProgram({ file, args }, directory, undefined, env);
     await run('mod', 'download');
     return run;
@@ -30,20 +31,29 @@ export async function buildGoModule(directory: string): Promise<Tool> {
   return { env: {}, program: (args) => ({ file, args }) };
 }
 
-async function findGo(): Promise<string> {
+async function findGo(env: Readonly<Record<string, string>>): Promise<string> {
   const file = await findOnPath('go');
   if (file !== undefined) {
-    const said = await runProgram({ file, args: ['version'] }, '/');
+    const said = await runProgram({ file, args: ['version'] }, '/', undefined, env);
     if (Number(/ go1\.(\d+)/.exec(said)?.[1]) >= OLDEST) return file;
   }
   return (await installCondaPackages(['go-nocgo'])).path('bin/go');
 }
 
-async function environmentOf(file: string): Promise<Record<string, string>> {
+/** The file that `go env -w` writes. Asking Go for it would leave counters in the user's home. */
+function settingsFile(): string {
+  const folder =
+    process.platform === 'darwin'
+      ? path.join(homedir(), 'Library', 'Application Support')
+      : (process.env['XDG_CONFIG_HOME'] ?? path.join(homedir(), '.config'));
+  return process.env['GOENV'] ?? path.join(folder, 'go', 'env');
+}
+
+async function goEnvironment(): Promise<Record<string, string>> {
   const home = await makeCacheDirectory('go');
   return {
     HOME: path.join(home, 'home'), // where it would keep counters
-    GOENV: (await runProgram({ file, args: ['env', 'GOENV'] }, '/')).trim(),
+    GOENV: settingsFile(),
     GOCACHE: path.join(home, 'build'),
     GOPATH: path.join(home, 'path'),
     GOMODCACHE: path.join(home, 'modules'),
