@@ -13,7 +13,8 @@ export interface RemoteClearing {
 
 /** Undefined for a handler of the user's own. */
 export function remoteClearingOf(handler: object | undefined): RemoteClearing | undefined {
-  return (handler as { readonly [REMOTE_CLEARING]?: RemoteClearing } | undefined)?.[REMOTE_CLEARING];
+  const parts: { readonly [REMOTE_CLEARING]?: RemoteClearing } | undefined = handler;
+  return parts?.[REMOTE_CLEARING];
 }
 
 export function clearsOnRebuild(handler: object | undefined): boolean {

@@ -49,7 +49,9 @@ describe('a replay over partitions', () => {
   });
 
   it('warns once that a destination has had live events, and only if it has', async () => {
-    const { pipeline } = harness.process([0, 1, 2], { handle: sendingHandler(() => Promise.resolve()) });
+    const { pipeline } = harness.process([0, 1, 2], {
+      handle: sendingHandler(() => Promise.resolve(), { isDeclared: false, remedy: '' }),
+    });
     const warnings = async (): Promise<unknown> =>
       (await (await pipeline.replay({ from: 'earliest' })).finished).warnings;
     expect(await warnings()).toBeUndefined();
