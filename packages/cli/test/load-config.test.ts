@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { configNames, findConfig } from '../src/config/find-config.js';
 import { loadConfig } from '../src/config/load-config.js';
 import { SAVED_AS } from './saved-as.js';
@@ -38,11 +38,31 @@ describe('finding the config', () => {
     );
   });
 
+  test.each(configNames)('finds %s in the directory that --config or STRANDLINE_CONFIG names', (name) => {
+    using temp = tempFolder({ 'strandline.config.ts': '', [`sub/${name}`]: '' });
+    expect(findConfig('sub', temp.folder, noWarning)).toBe(temp.file(`sub/${name}`));
+    vi.stubEnv('STRANDLINE_CONFIG', temp.file('sub'));
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(findConfig(undefined, temp.folder, noWarning)).toBe(temp.file(`sub/${name}`));
+  });
+
+  test('does not fall back to the working directory if the named one has no config', () => {
+    using temp = tempFolder({ 'strandline.config.ts': '', 'sub/other.ts': '' });
+    expect(() => findConfig('sub', temp.folder, noWarning)).toThrow(
+      `There is no config in ${temp.file('sub')}.`,
+    );
+  });
+
+  test('does not take an empty --config for the working directory', () => {
+    using temp = tempFolder({ 'strandline.config.ts': '' });
+    expect(() => findConfig('', temp.folder, noWarning)).toThrow('The path of the config is empty.');
+  });
+
   test('uses only the path in --config, relative to the working directory', () => {
     using temp = tempFolder({ 'strandline.config.ts': '', 'strandline.yaml': '', 'sub/other.ts': '' });
     expect(findConfig('sub/other.ts', temp.folder, noWarning)).toBe(temp.file('sub/other.ts'));
     expect(findConfig(temp.file('sub/other.ts'), '/', noWarning)).toBe(temp.file('sub/other.ts'));
-    for (const missing of ['other.ts', 'sub']) {
+    for (const missing of ['other.ts', 'none']) {
       expect(() => findConfig(missing, temp.folder, noWarning)).toThrow(
         expect.objectContaining({
           code: 'CLI_CONFIG_MISSING',

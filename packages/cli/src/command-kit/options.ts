@@ -14,7 +14,7 @@ export interface PipelineOptions {
 
 export function withPipeline(command: Command): Command {
   return command
-    .option('-c, --config <file>', 'the config file (default: as for strandline run)')
+    .option('-c, --config <file>', 'the config file or its directory (default: as for strandline run)')
     .option('-p, --pipeline <name>', 'the pipeline to use, if the config defines several')
     .option('--verbose', 'print stack traces with errors');
 }

@@ -16,28 +16,39 @@ export const configNames = [
 export type Warn = (message: string) => void;
 
 /**
- * The absolute path of the config file: the one named, the one in `STRANDLINE_CONFIG`, or the first found in the directory.
- * Throws `CLI_CONFIG_MISSING`.
+ * The absolute path of the config file. `named`, or else `STRANDLINE_CONFIG`, is that file or a directory to search. Without both, the
+ * working directory is searched. Throws `CLI_CONFIG_MISSING`.
  */
 export function findConfig(named: string | undefined, directory: string, warn: Warn): string {
   const variable = process.env['STRANDLINE_CONFIG'];
   const given = named ?? (variable === '' ? undefined : variable);
-  if (given !== undefined) {
-    const file = path.resolve(directory, given);
-    if (isFile(file)) return file;
+  const place = path.resolve(directory, given ?? '');
+  const correct = 'the path after --config, or in STRANDLINE_CONFIG.';
+  // A script's unset variable must not select the config of the working directory.
+  if (given === '')
+    throw new CliError('CLI_CONFIG_MISSING', 'The path of the config is empty.', `Correct ${correct}`);
+  const file = configAt(place, warn);
+  if (file !== undefined) return file;
+  if (!isDirectory(place))
     throw new CliError(
       'CLI_CONFIG_MISSING',
-      `The config file ${file} does not exist.`,
-      'Correct the path after --config, or in STRANDLINE_CONFIG.',
+      `The config file ${place} does not exist.`,
+      `Correct ${correct}`,
     );
-  }
-  const found = searchConfig(directory, warn);
-  if (found !== undefined) return path.join(directory, found);
   throw new CliError(
     'CLI_CONFIG_MISSING',
-    `There is no config in ${directory}. Looked for ${configNames.join(', ')}.`,
-    advise`Run the command in the config's directory, or name it with --config FILE. To create one, run ${strandline('init')}.`,
+    `There is no config in ${place}. Looked for ${configNames.join(', ')}.`,
+    given === undefined
+      ? advise`Run the command in the config's directory, or name it with --config FILE. To create one, run ${strandline('init')}.`
+      : `Put or mount the config there under one of these names, or correct ${correct}`,
   );
+}
+
+/** The config that a path names: the file itself, or the first config in the directory. */
+export function configAt(place: string, warn: Warn): string | undefined {
+  if (!isDirectory(place)) return isFile(place) ? place : undefined;
+  const name = searchConfig(place, warn);
+  return name === undefined ? undefined : path.join(place, name);
 }
 
 /** The name of the first config in the directory. Warns if there are several: the wrong one would settle the events. */
@@ -53,4 +64,8 @@ export function searchConfig(directory: string, warn: Warn): string | undefined 
 
 export function isFile(file: string): boolean {
   return statSync(file, { throwIfNoEntry: false })?.isFile() === true;
+}
+
+function isDirectory(place: string): boolean {
+  return statSync(place, { throwIfNoEntry: false })?.isDirectory() === true;
 }

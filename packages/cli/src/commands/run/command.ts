@@ -5,7 +5,8 @@ import { parseDuration } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 
 const HELP = `
-Without --config or STRANDLINE_CONFIG, the first of these files is used:
+--config and STRANDLINE_CONFIG name a file or a directory. In a directory, by default the working one, the first of
+these files is used:
   ${configNames.join('\n  ')}
 A config module must default-export the result of definePipeline({ … }), or a list of pipelines.
 
@@ -16,7 +17,7 @@ Exit codes:
   0    every pipeline stopped cleanly
   1    a pipeline failed to start, stopped with an error, or could not save its final offset
   2    invalid arguments or config; restarting will not help
-  130  forced exit by a second Ctrl-C during shutdown (143 for SIGTERM)
+  130  ended by Ctrl-C while loading, or by a second one during shutdown (143 for SIGTERM)
 `;
 
 interface RunCommandOptions {
@@ -36,7 +37,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
     .description('run the pipelines of a config until SIGTERM or Ctrl-C')
     .option(
       '-c, --config <file>',
-      `the config file (default: STRANDLINE_CONFIG, or ${configNames[0]}; see below)`,
+      `the config file or its directory (default: STRANDLINE_CONFIG, or ${configNames[0]}; see below)`,
     )
     .option('-p, --pipeline <name>', 'run only this pipeline; can be repeated', append)
     .addOption(
