@@ -39,6 +39,7 @@ export { startMysqlGroup, type MysqlGroup } from './mysql/group.js';
 export { prepareMariadb, startMariadb, mariadbUrlVariable } from './mariadb/mariadb.js';
 export { prepareGalera, startGalera, type GaleraCluster } from './mariadb/galera.js';
 export { freePort } from './process/free-port.js';
+export { bubblewrap, writeNodeImage } from './tools/container.js';
 export { buildGoProgram } from './tools/go.js';
 export { buildGoModule } from './tools/go-modules.js';
 export { buildJavaDatabaseProgram } from './tools/java-databases.js';

@@ -1,5 +1,6 @@
 import {
   binlogTool,
+  bubblewrap,
   chromium,
   mysqlServersOfRun,
   nodeProgram,
@@ -59,6 +60,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/console|browser/, () => [chromium()]],
   [/^(orm|outbox)-/, () => [ormPackages.install()]],
   [/^orm-releases/, () => Object.values(ormReleases).map((packages) => packages.install())],
+  [/^(image|first-process|unwritable-offsets)\./, () => [bubblewrap()]],
   [/alerts/, () => [promtool()]],
 ];
 
