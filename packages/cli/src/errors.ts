@@ -1,6 +1,8 @@
 import { StrandlineError } from '@strandline/core';
 
 export type CliErrorCode =
+  /** This version of Node cannot run the command. Install a [supported one](limits.md). */
+  | 'CLI_NODE_VERSION'
   /** No config file was found. Run `strandline init`, or pass `--config`. */
   | 'CLI_CONFIG_MISSING'
   /** The config file does not define a valid pipeline. Export a pipeline, or a list of them, as the default export. */

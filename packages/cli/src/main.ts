@@ -7,6 +7,7 @@ import { mayLoadEnvFile } from './command-kit/merely-reads.js';
 import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
+import { startExitingAtSignals } from './process/first-process.js';
 import { processStreams } from './output/process-streams.js';
 import type { Streams } from './output/streams.js';
 
@@ -60,7 +61,10 @@ contradicts.
 /** Runs the command with the arguments after its name; resolves with the exit code. */
 export async function main(args: readonly string[], given?: Streams): Promise<ExitCode> {
   // A caller that brings its own streams shares the process, and may run pipelines beside the command.
-  if (given === undefined) reserveForCommand('all');
+  if (given === undefined) {
+    reserveForCommand('all');
+    startExitingAtSignals();
+  }
   const streams = given ?? processStreams();
   // Commander does not wait for its writes, so the help and the version are printed afterwards.
   let answer = '';

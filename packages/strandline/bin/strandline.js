@@ -1,5 +1,39 @@
 #!/usr/bin/env node
-import { main } from '../dist/cli.js';
+// Node 10 must parse this file, to say that it is too old. So it has no static import, no top-level await and no newer syntax.
 
-// Ends the process outright: connections that a config has opened for its handlers would keep it up.
-process.exit(await main(process.argv.slice(2)));
+const [major, minor] = process.versions.node.split('.').map(Number);
+
+// Every pipeline needs zlib.crc32, which came with 20.15 and 22.2. From there on nothing is refused, even below `engines`.
+if (major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 15)) start();
+else {
+  console.error(
+    `strandline: CLI_NODE_VERSION: Node ${process.versions.node} cannot run Strandline. Install Node 20.19, or 22.2 or newer.`,
+  );
+  process.exitCode = 2;
+}
+
+function start() {
+  // Process 1 ignores a signal without a listener. These last until `main` has added its own (see cli/src/process/first-process.ts).
+  const signals = process.pid === 1 ? ['SIGTERM', 'SIGINT'] : [];
+  const exit = (signal) => process.exit(signal === 'SIGINT' ? 130 : 143);
+  for (const signal of signals) process.on(signal, exit);
+
+  // A config may await a promise that nothing can settle. This is Node's own code for that, which it sets only for a top-level await.
+  process.once('beforeExit', () => {
+    process.exitCode = 13;
+  });
+
+  import('../dist/cli.js')
+    .then(async ({ main }) => {
+      const code = main(process.argv.slice(2));
+      for (const signal of signals) process.off(signal, exit);
+      // Ends the process outright: connections that a config has opened for its handlers would keep it up.
+      process.exit(await code);
+    })
+    // A config's listener for unhandled rejections must not hide the command's own failure.
+    .catch((error) =>
+      process.nextTick(() => {
+        throw error;
+      }),
+    );
+}

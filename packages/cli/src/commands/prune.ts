@@ -41,12 +41,11 @@ export function addPrune(program: Command, runner: CommandRunner): void {
     .option('--dry-run', 'count the rows that would be deleted, and change nothing')
     .option('--once', 'prune once and exit')
     .addHelpText('after', HELP)
-    .action((options: PruneCommandOptions) => {
-      const stop = untilStopped();
-      return runner.run(options, { allPipelines: true }, async ({ streams }, pipelines) =>
-        (await prune(pipelines, options, streams, stop)) ? exitCodes.stopped : exitCodes.fault,
-      );
-    });
+    .action((options: PruneCommandOptions) =>
+      runner.run(options, { allPipelines: true }, async ({ streams }, pipelines) =>
+        (await prune(pipelines, options, streams, untilStopped())) ? exitCodes.stopped : exitCodes.fault,
+      ),
+    );
 }
 
 /** Milliseconds between rounds. */

@@ -1,6 +1,6 @@
 /**
- * The exit codes of `strandline`. A second signal during shutdown exits with 128 + the signal's number (130 for
- * SIGINT, 143 for SIGTERM), as shells report it.
+ * The exit codes of `strandline`. A signal while there is nothing to drain, or a second one during shutdown, exits with 128 + the
+ * signal's number (130 for SIGINT, 143 for SIGTERM), as shells report it.
  */
 export const exitCodes = Object.freeze({
   /** The command succeeded. For `run`, all handlers have finished and the offsets are saved. */
@@ -28,5 +28,5 @@ Exit codes:
   3    a replay, rebuild or repair was interrupted; run it again to resume
   4    verify found rows that were never delivered
   5    the result is incomplete, or the command cannot tell
-  130  forced exit by a second Ctrl-C during shutdown (143 for SIGTERM)
+  130  ended by Ctrl-C with nothing to drain, or by a second one during shutdown (143 for SIGTERM)
 `;

@@ -1,5 +1,7 @@
 import { createHook } from 'node:async_hooks';
+import type { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
+import { exitAtSignal } from './first-process.js';
 
 /** The timers, servers and connections that a config has started before it failed. */
 export interface Leftovers extends Disposable {
@@ -39,7 +41,10 @@ export function trackLeftovers(): Leftovers {
       disable(process.stdout, 'write');
       disable(process.stderr, 'write');
       disable(Socket.prototype, 'connect');
-      for (const event of PROCESS_EVENTS) process.removeAllListeners(event);
+      const events: EventEmitter = process;
+      for (const event of PROCESS_EVENTS)
+        for (const listener of events.listeners(event))
+          if (listener !== exitAtSignal) events.off(event, listener as () => void);
       process.on('uncaughtException', () => undefined);
       hook.disable();
       for (const resource of resources) resource.close();

@@ -3,6 +3,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { exitCodes } from './exit-codes.js';
+import { startExitingAtSignals, stopExitingAtSignals } from './first-process.js';
 import { npmGone } from './signals.js';
 import { WATCHED, WATCHER_PIPE } from './watched.js';
 
@@ -43,6 +44,7 @@ export async function relaunch(
     if (process.platform !== 'win32' || signal === 'SIGTERM') child.kill(signal);
   };
   for (const signal of SIGNALS) process.on(signal, stop);
+  stopExitingAtSignals();
   npmGone(exported)?.addEventListener('abort', () => {
     stop('SIGTERM');
   });
@@ -54,6 +56,7 @@ export async function relaunch(
 
   // The last message precedes the end of the channel. `close` would say the same, but does not follow a call of `disconnect()`.
   await Promise.all([once(child, 'exit'), once(child, 'disconnect')]);
+  startExitingAtSignals();
   for (const signal of SIGNALS) process.off(signal, stop);
   if (declined === undefined)
     return exit(child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL']);

@@ -1,8 +1,11 @@
 import type { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
+import { STOP_SIGNALS, stopExitingAtSignals } from './first-process.js';
 
 /** Milliseconds between checks of the parent process id. */
 const PARENT_POLL_INTERVAL = 500;
+/** Taken before a config loads, because the parent may exit meanwhile. */
+const FIRST_PARENT = process.ppid;
 
 /**
  * Aborts when the npm process that started this command exits. Undefined if npm did not start it. `npx` and `npm run`
@@ -12,9 +15,8 @@ const PARENT_POLL_INTERVAL = 500;
 export function npmGone(env: NodeJS.ProcessEnv = process.env): AbortSignal | undefined {
   if (env['npm_lifecycle_event'] === undefined) return undefined;
   const gone = new AbortController();
-  const parent = process.ppid;
   const timer = setInterval(() => {
-    if (process.ppid === parent) return;
+    if (process.ppid === FIRST_PARENT) return;
     clearInterval(timer);
     gone.abort('the parent npm process exited');
   }, PARENT_POLL_INTERVAL);
@@ -53,7 +55,7 @@ export function untilStopped(also?: AbortSignal): AbortSignal {
 export function stopSignal(host: Host = thisProcess): AbortSignal {
   const stop = new AbortController();
   let firstAt = 0;
-  for (const name of ['SIGTERM', 'SIGINT'] as const) {
+  for (const name of STOP_SIGNALS) {
     host.signals.on(name, () => {
       if (!stop.signal.aborted) {
         firstAt = host.now();
@@ -63,5 +65,6 @@ export function stopSignal(host: Host = thisProcess): AbortSignal {
       }
     });
   }
+  stopExitingAtSignals();
   return stop.signal;
 }

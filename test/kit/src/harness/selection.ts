@@ -164,6 +164,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     tests: ["postgres: with the config of init and groups one tenant's outage"],
   },
   'removing a tenant': { file: 'integration/cli/tenants-cli', tests: ['postgres a tenant is listed'] },
+  "a container's process 1": {
+    file: 'integration/cli/first-process',
+    tests: ['as process 1, a signal ends the command run at SIGTERM', 'with npm as process 1 run warns'],
+  },
   'a webhook': {
     file: 'integration/brokers/webhook-receivers',
     tests: ['a receiver in python handles each event once and in order'],
@@ -236,10 +240,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
     concerns: ['test/chaos/', 'packages/kafka/', ...SOURCES, ...RECOVERY],
   },
   packaging: {
-    about: 'Node versions, package managers, bundlers, a git install, and the demo',
+    about: 'Node versions, package managers, bundlers, a git install, the image, and the demo',
     files: ['integration/packaging/*'],
     concerns: [
       'infra/release/',
+      'infra/container/',
+      'infra/kubernetes/',
       'test/integration/packaging/',
       'test/surface/programs/',
       'examples/',

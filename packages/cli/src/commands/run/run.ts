@@ -14,8 +14,9 @@ import {
   type ReadConfig,
   type Report,
 } from '../../config/read-config.js';
-import { untilStopped } from '../../process/signals.js';
+import { npmGone, untilStopped } from '../../process/signals.js';
 import { supervise, type Failure } from '../../process/supervise.js';
+import { warnIfUnableToDrain } from './no-drain.js';
 import { asWatchedChild, watch } from './watch.js';
 
 export interface RunOptions {
@@ -50,7 +51,8 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   if (options.watch === true && drain === null) return watch(untilStopped(), log);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
-  const found = await readConfig(config, report, log.warn.bind(log), options.loader, log.info.bind(log));
+  const loader = exitingAt(AbortSignal.any([drain, npmGone()].filter((one) => one != null)), options.loader);
+  const found = await readConfig(config, report, log.warn.bind(log), loader, log.info.bind(log));
   if (found === null) return exitCodes.usage;
   let pipelines: readonly Pipeline[];
   let address: Address | undefined;
@@ -62,6 +64,7 @@ export async function run(options: RunOptions): Promise<ExitCode> {
     return exitCodes.usage;
   }
 
+  warnIfUnableToDrain(log);
   try {
     const failures = await serve(
       pipelines,
@@ -76,6 +79,21 @@ export async function run(options: RunOptions): Promise<ExitCode> {
     report(error);
     return exitCodes.fault;
   }
+}
+
+/** A watcher and npm ask for a stop without a signal. While the config's code runs there is nothing to drain, and it may never finish. */
+function exitingAt(stop: AbortSignal, loader: ConfigLoader = (_, load) => load()): ConfigLoader {
+  const exit = (): never => process.exit(exitCodes.stopped);
+  return (file, load, output) => {
+    const loadOrExit: typeof load = () => {
+      if (stop.aborted) exit();
+      stop.addEventListener('abort', exit);
+      return load().finally(() => {
+        stop.removeEventListener('abort', exit);
+      });
+    };
+    return loader(file, loadOrExit, output);
+  };
 }
 
 function chosenOf(found: ReadConfig, names: readonly string[]): readonly Pipeline[] {
