@@ -103,8 +103,13 @@ export interface OffsetStore {
   readonly bookmarks: BookmarkStore;
   readonly instances: InstanceStore;
   readonly controls: ControlStore;
-  /** Checks the store's server for settings that could lose the offset. */
-  diagnose?(): Promise<readonly Finding[]>;
+  /**
+   * Throws if an offset could not be saved under the name, and changes nothing. A start calls it before the source creates
+   * anything that would outlast a failed claim, such as a replication slot.
+   */
+  checkWritable?(pipeline: string): Promise<void>;
+  /** Checks the store's server for settings that could lose the offset. With a pipeline, it may also check what that one has stored. */
+  diagnose?(pipeline?: string): Promise<readonly Finding[]>;
   /** Idempotent. Commits in progress may fail. */
   close(): Promise<void>;
 }

@@ -10,8 +10,8 @@ import {
 /** The error codes of the offset stores. The first two are transient. */
 export type OffsetsErrorCode =
   /**
-   * The store is unreachable, out of space, or short of replicas. Fix the store. The pipeline retries, and pauses after one
-   * window of events.
+   * The store is unreachable, out of space or short of replicas, or its directory cannot be written. Fix the store. A running
+   * pipeline retries, and pauses after one window of events.
    */
   | 'OFFSETS_UNAVAILABLE'
   /** The Redis server is a replica. The store reconnects; if it persists, connect to the primary or use Sentinel. */

@@ -23,7 +23,7 @@ import { findLogins, type Logins } from '../setup/login.js';
 import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
 import { Setup } from '../setup/setup.js';
 import { recordRefusedCopies } from '../setup/refused-copies.js';
-import { examineStarts, stopsStart } from '../setup/start-checks.js';
+import { examineStarts, machineNotes, stopsStart } from '../setup/start-checks.js';
 import { reportText, scriptText } from '../setup/text.js';
 
 interface SetupFlags extends PipelineOptions {
@@ -181,7 +181,7 @@ async function run(
   const report = {
     ...applied,
     complete: succeeds && !awaitsRestart,
-    notes: [...loginNotes, ...applied.notes],
+    notes: [...loginNotes, ...applied.notes, ...machineNotes(failures)],
   };
   const names = stopped.map(({ name }) => name).join(', ');
   const text = [

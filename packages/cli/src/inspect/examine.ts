@@ -82,7 +82,7 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
         return (await (pipeline.diagnoseSource?.(request) ?? source.diagnose?.(request))) ?? [];
       },
     ],
-    ['offsets', async () => (await offsets.diagnose?.()) ?? []],
+    ['offsets', async () => (await offsets.diagnose?.(name)) ?? []],
     ['deadLetters', async () => (await (deadLetters as Older<DeadLetterClient> | null)?.diagnose?.()) ?? []],
     ...handlerParts.map((part): readonly [Component, Check] => [
       'handler',

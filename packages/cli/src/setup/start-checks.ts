@@ -28,6 +28,16 @@ export function stopsStart(finding: ComponentFinding): boolean {
   );
 }
 
+/** Of all that a start needs, only a directory depends on the machine, and a set-up often runs on another. */
+export function machineNotes(failures: readonly Examination[]): string[] {
+  return failures
+    .filter(({ findings }) => findings.some(({ check }) => check === 'file-directory'))
+    .map(
+      ({ pipeline }) =>
+        `The offsets directory of ${pipeline} was checked on this machine, and setup has not stopped for it. If the pipeline runs on another, run setup or doctor there.`,
+    );
+}
+
 /** What a start without a starting line would find, or its refusal. `unknown` if a store does not answer. */
 export async function judgeFirstStart(one: Configured): Promise<'first' | 'has run' | 'unknown' | Error> {
   try {

@@ -31,7 +31,7 @@ export function scopedOffsets(
   };
   const { bookmarks, instances, controls } = store;
   return overlay(store, {
-    ...scoped(store, ['replaced', 'remove'], ['commit', 'replace']),
+    ...scoped(store, ['replaced', 'remove', 'checkWritable'], ['commit', 'replace']),
     bookmarks: overlay(bookmarks, scoped(bookmarks, ['list', 'get', 'delete'], ['create'])),
     instances: overlay(instances, scoped(instances, ['report', 'leave', 'list'])),
     controls: overlay(controls, scoped(controls, ['load', 'newer'], ['change'])),

@@ -13,6 +13,7 @@ import { inOperation } from '../checkpoint/operation.js';
 import { checkpointsOf } from '../checkpoint/progress.js';
 import type { Stored } from '../checkpoint/url-database.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
+import { requireWritableOffsets } from '../checkpoint/writable-offsets.js';
 import { unknownLetters } from '../checkpoint/waiting-letters.js';
 import { storedAs } from '../config/config.js';
 import { isGuarded } from '../config/defaults.js';
@@ -172,6 +173,7 @@ export class LogRunner implements Runner {
     // Recovery may write before the source opens. The start has made the first check.
     if (lifecycle.hasWorked) await guard?.check('read');
     if (lifecycle.hasWorked && isGuarded(config)) await guard?.check('take over');
+    if (!lifecycle.hasWorked) await requireWritableOffsets(config, log);
     const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
     const claim = new OffsetClaim(config, isNewServer, guard?.approveClaim.bind(guard));

@@ -1,5 +1,4 @@
-import { constants } from 'node:fs';
-import { access, statfs } from 'node:fs/promises';
+import { statfs } from 'node:fs/promises';
 import path from 'node:path';
 import {
   bytesText,
@@ -11,12 +10,15 @@ import {
   type Finding,
   type Verdict,
 } from '@strandline/core';
+import { directoriesIn } from './atomic-files.js';
+import { directoryName } from './pipeline-name.js';
+import { nearestOf, obstacleIn, type Obstacle } from './writable.js';
 
 export interface DirectoryFacts {
   readonly directory: string;
   /** The directory, or its nearest existing ancestor. */
   readonly nearest: string;
-  readonly isWritable: boolean;
+  readonly obstacle: Pick<Obstacle, 'found' | 'remedy'> | null;
   /** Null on platforms other than Linux, or if statfs fails. */
   readonly fileSystem: FileSystem | null;
   /** Free bytes; null if statfs fails. */
@@ -47,16 +49,13 @@ const DURABILITY_REASON =
 
 export const FILE_CHECKS: readonly Check<DirectoryFacts>[] = [
   {
-    /** The directory exists or can be created, and is writable. */
+    /** The directory exists or can be created, and this user can write it and the pipeline's directory in it. */
     check: 'file-directory',
     why: 'Every commit writes a new file to this directory.',
-    judge: ({ directory, nearest, isWritable }: DirectoryFacts): Verdict | null => {
+    judge: ({ directory, nearest, obstacle }: DirectoryFacts): Verdict | null => {
       const exists = nearest === directory;
-      if (isWritable) return pass(exists ? directory : `${directory} (created on first use)`);
-      return fail(
-        `${nearest} is not writable by this user`,
-        `sudo install --directory --owner=$(id -un) ${directory}`,
-      );
+      if (obstacle === null) return pass(exists ? directory : `${directory} (created on first use)`);
+      return fail(`cannot store offsets in ${directory} on this machine: ${obstacle.found}`, obstacle.remedy);
     },
   },
   /** On Linux, it is on a local disk: not a network or memory file system, or a container's own layer. */
@@ -100,17 +99,16 @@ function fileSystemVerdict({ fileSystem }: DirectoryFacts): Verdict | null {
 }
 
 /** Checks the directory without creating it. */
-export async function diagnoseDirectory(directory: string): Promise<readonly Finding[]> {
+export async function diagnoseDirectory(directory: string, pipeline?: string): Promise<readonly Finding[]> {
   const nearest = await nearestOf(directory);
-  const isWritable = await access(nearest, constants.W_OK | constants.X_OK).then(
-    () => true,
-    () => false,
-  );
+  let obstacle = await obstacleIn(directory);
+  for (const own of pipeline === undefined ? [] : await directoriesOf(directory, pipeline))
+    obstacle ??= await obstacleIn(directory, own);
   const stats = await statfs(nearest).catch(() => null);
   return findingsOf(FILE_CHECKS, {
     directory,
     nearest,
-    isWritable,
+    obstacle,
     // Other platforms number their file systems in other ways.
     fileSystem:
       stats === null || process.platform !== 'linux' ? null : (KINDS.get(stats.type >>> 0) ?? 'local'),
@@ -118,13 +116,13 @@ export async function diagnoseDirectory(directory: string): Promise<readonly Fin
   });
 }
 
-async function nearestOf(directory: string): Promise<string> {
-  const exists = await access(directory).then(
-    () => true,
-    () => false,
-  );
-  const parent = path.dirname(directory);
-  return exists || parent === directory ? directory : nearestOf(parent);
+/** The directories that a pipeline already has, which may belong to a user who ran it before. Each environment appends `/` and a scope. */
+async function directoriesOf(directory: string, pipeline: string): Promise<string[]> {
+  const [plain, scoped] = [directoryName(pipeline), directoryName(`${pipeline}/`)];
+  const names = await directoriesIn(directory).catch(() => []);
+  return names
+    .filter((name) => name === plain || name.startsWith(scoped))
+    .map((name) => path.join(directory, name));
 }
 
 const MEMORY_CHECKS: readonly Check<null>[] = [

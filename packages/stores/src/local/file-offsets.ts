@@ -25,7 +25,11 @@ import { FileInstances } from './file-instances.js';
 import { claim, commit, newestOffset, registeredIn } from './ownership.js';
 import { directoryName } from './pipeline-name.js';
 import { readReplaced, replace } from './replace.js';
-import { directoriesIn } from './atomic-files.js';
+import { directoriesIn, hasCode } from './atomic-files.js';
+import { requireWritable } from './writable.js';
+
+/** The system errors of a directory that cannot be written. */
+const UNWRITABLE = ['EACCES', 'EPERM', 'EROFS', 'ENOENT'];
 
 export interface FileOffsetsOptions {
   /** A directory on a local disk, for pipelines that run on one machine. It is created if it is missing. */
@@ -106,8 +110,12 @@ class FileOffsets implements OffsetStore {
     return this.#serialized(pipeline, (files) => files.removeAll());
   }
 
-  diagnose(): Promise<readonly Finding[]> {
-    return diagnoseDirectory(this.#directory);
+  checkWritable(pipeline: string): Promise<void> {
+    return this.#serialized(pipeline, (files) => requireWritable(this.#directory, files.directory));
+  }
+
+  diagnose(pipeline?: string): Promise<readonly Finding[]> {
+    return diagnoseDirectory(this.#directory, pipeline);
   }
 
   async list(): Promise<readonly RegisteredPipeline[]> {
@@ -135,7 +143,14 @@ class FileOffsets implements OffsetStore {
   async #serialized<T>(pipeline: string, work: (files: EpochFiles) => Promise<T>): Promise<T> {
     if (this.#isClosed) throw closedError(this.name);
     const directory = path.join(this.#directory, directoryName(pipeline));
-    return this.#queue.run(directory, () => work(new EpochFiles(directory)));
+    return this.#queue.run(directory, () =>
+      work(new EpochFiles(directory)).catch(async (error: unknown) => {
+        // The system's error does not say which directory is in the way.
+        if (error instanceof OffsetsError && UNWRITABLE.some((code) => hasCode(error.cause, code)))
+          await requireWritable(this.#directory, directory);
+        throw error;
+      }),
+    );
   }
 }
 

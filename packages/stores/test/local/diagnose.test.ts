@@ -14,7 +14,7 @@ afterAll(() => {
 const good: DirectoryFacts = {
   directory: '/var/lib/offsets',
   nearest: '/var/lib/offsets',
-  isWritable: true,
+  obstacle: null,
   fileSystem: 'local',
   free: 1e9,
 };
@@ -22,7 +22,11 @@ const good: DirectoryFacts = {
 test.each<readonly [string, Finding['result'] | undefined, Partial<DirectoryFacts>]>([
   ['file-directory', 'pass', {}],
   ['file-directory', 'pass', { nearest: '/var/lib' }],
-  ['file-directory', 'fail', { nearest: '/var/lib', isWritable: false }],
+  [
+    'file-directory',
+    'fail',
+    { nearest: '/var/lib', obstacle: { found: 'read-only', remedy: 'Mount a volume.' } },
+  ],
   ['file-system', 'pass', {}],
   ['file-system', 'warn', { fileSystem: 'network' }],
   ['file-system', 'warn', { fileSystem: 'memory' }],

@@ -123,6 +123,27 @@ describe('an unusable directory', () => {
     expect(await store.claim('shop', seed)).toMatchObject({ epoch: 1 });
   });
 
+  it("fails the check and doctor if only the pipeline's directory is not writable, and leaves nothing behind", async () => {
+    await using store = fileOffsets({ directory });
+    await store.claim('shop/db.1', seed);
+    const own = path.join(directory, 'shop%2fdb%2e1');
+    await chmod(directory, 0o777);
+    await chmod(own, 0o555);
+    await withoutPrivileges(async () => {
+      const remedy = expect.stringContaining(`chown -R ${String(process.geteuid?.())} '${own}'`) as string;
+      await expect(store.checkWritable?.('shop/db.1')).rejects.toMatchObject({
+        code: 'OFFSETS_UNAVAILABLE',
+        remedy,
+      });
+      await expect(store.claim('shop/db.1', seed)).rejects.toMatchObject({ remedy });
+      expect((await store.diagnose?.('shop'))?.[0]).toMatchObject({ result: 'fail', remedy });
+      await store.checkWritable?.('sho');
+      expect((await store.diagnose?.('sho'))?.[0]).toMatchObject({ result: 'pass' });
+    });
+    await chmod(own, 0o700);
+    expect(await readdir(directory)).toEqual([path.basename(own)]);
+  });
+
   it.each([
     ['ENOSPC', 'OFFSETS_UNAVAILABLE', 'No space'],
     ['EDQUOT', 'OFFSETS_UNAVAILABLE', 'No space'],
