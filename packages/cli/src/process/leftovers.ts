@@ -1,5 +1,4 @@
 import { createHook } from 'node:async_hooks';
-import type { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import { exitAtSignal } from './first-process.js';
 
@@ -41,10 +40,9 @@ export function trackLeftovers(): Leftovers {
       disable(process.stdout, 'write');
       disable(process.stderr, 'write');
       disable(Socket.prototype, 'connect');
-      const events: EventEmitter = process;
       for (const event of PROCESS_EVENTS)
-        for (const listener of events.listeners(event))
-          if (listener !== exitAtSignal) events.off(event, listener as () => void);
+        for (const listener of process.listeners(event as NodeJS.Signals))
+          if (listener !== exitAtSignal) process.off(event, listener);
       process.on('uncaughtException', () => undefined);
       hook.disable();
       for (const resource of resources) resource.close();

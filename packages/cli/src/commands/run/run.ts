@@ -51,7 +51,10 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   if (options.watch === true && drain === null) return watch(untilStopped(), log);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
-  const loader = exitingAt(AbortSignal.any([drain, npmGone()].filter((one) => one != null)), options.loader);
+  const loader = exitingAt(
+    AbortSignal.any([drain, npmGone() ?? null].filter((one) => one !== null)),
+    options.loader,
+  );
   const found = await readConfig(config, report, log.warn.bind(log), loader, log.info.bind(log));
   if (found === null) return exitCodes.usage;
   let pipelines: readonly Pipeline[];
