@@ -18,7 +18,7 @@ jobs:
     # See long-suite.yml for why the job runs in this container, with these options.
     container:
       image: node:26-bookworm
-      options: --init --shm-size=2g
+      options: --init --privileged --shm-size=2g
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
@@ -30,6 +30,24 @@ jobs:
           apt-get install --yes --no-install-recommends debian-archive-keyring openjdk-17-jdk-headless maven
           npm install --global "$(node --print 'require("./package.json").packageManager')"
       - run: bash .ci/run
+
+  # The real image, which the tests only imitate. A release waits for it, and so pushes no image that cannot start.
+  image:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { platform: linux/amd64, runner: ubuntu-24.04 }
+          - { platform: linux/arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - run: docker build --platform ${{ matrix.platform }} --file infra/container/Dockerfile --tag strandline .
+      - name: Start the command as the entry point and by its name
+        run: |
+          docker run --rm --read-only strandline run --help
+          docker run --rm --read-only --entrypoint strandline strandline --version
 
   # The servers in containers, through testcontainers. It runs on the runner itself, which has a Docker engine.
   testcontainers:

@@ -30,10 +30,11 @@ jobs:
           - { node: 26, postgres: '', redis: 'valkey:9' }
           - { node: '20.19', postgres: '', redis: '' }
     # The version matrix takes MariaDB from Debian's packages. `--init` reaps the processes that tests kill, and
-    # Chromium needs more shared memory than Docker's default.
+    # Chromium needs more shared memory than Docker's default. The tests of the image and of process 1 create namespaces,
+    # which takes `--privileged`.
     container:
       image: node:${{ matrix.node }}-bookworm
-      options: --init --shm-size=2g
+      options: --init --privileged --shm-size=2g
     steps:
       - uses: actions/checkout@v4
       # The tests download the servers themselves, with micromamba, apt and Maven.

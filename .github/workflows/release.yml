@@ -44,6 +44,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >> "$GITHUB_ENV"
+      # Each platform runs the whole build, because the compiler of configs has a native binary.
+      - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
         with:
@@ -60,6 +62,7 @@ jobs:
         with:
           context: .
           file: infra/container/Dockerfile
+          platforms: linux/amd64,linux/arm64
           push: true
           provenance: mode=max
           tags: ${{ steps.names.outputs.tags }}
@@ -69,6 +72,12 @@ jobs:
           subject-name: ${{ env.IMAGE }}
           subject-digest: ${{ steps.push.outputs.digest }}
           push-to-registry: true
+      - name: Name the image in the Kubernetes manifest
+        run: sed "s|ghcr.io/OWNER/REPOSITORY|$IMAGE|" infra/kubernetes/strandline.yaml > kubernetes.yaml
+      - uses: actions/upload-artifact@v4
+        with:
+          name: kubernetes
+          path: kubernetes.yaml
 
   npm:
     needs: image

@@ -1,8 +1,20 @@
-# Two replicas: one owns the pipelines, and the standby takes over within two seconds after it exits.
-# See docs/guides/deploying.md. Create these first:
+# Two replicas: one owns the pipelines, and the standby takes over within two seconds after it exits. A Job sets the database up.
+# See docs/guides/deploying.md.
 #
-#   kubectl create secret generic strandline --from-literal=STRANDLINE_DATABASE_URL=… --from-literal=REDIS_URL=…
-#   kubectl create configmap strandline --from-file=strandline.config.ts
+# The release workflow pushes the image to the GitHub registry of its repository, and writes that name for OWNER/REPOSITORY into its
+# copy of this file. In a clone, replace both `image` lines with your own build. Create these first:
+#
+#   kubectl create configmap strandline --from-file=strandline.yaml    # your config, or strandline.config.ts
+#   kubectl create secret generic strandline --from-literal=STRANDLINE_DATABASE_URL=… --from-literal=REDIS_URL=… \
+#     --from-literal=STRANDLINE_ADMIN_TOKEN="$(openssl rand -hex 32)"
+#   kubectl create secret generic strandline-setup --from-literal=ADMINISTRATOR_URL=…
+#
+# The Job creates the role of STRANDLINE_DATABASE_URL, with the password in that URL. At each deployment, after your migrations:
+#
+#   kubectl delete job strandline-setup --ignore-not-found
+#   kubectl apply --filename MANIFEST --selector app.kubernetes.io/name=strandline-setup
+#   kubectl wait job/strandline-setup --for condition=complete --timeout 10m
+#   kubectl apply --filename MANIFEST
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -37,10 +49,15 @@ spec:
             matchLabels: { app.kubernetes.io/name: strandline }
       containers:
         - name: strandline
-          image: strandline:latest
+          image: ghcr.io/OWNER/REPOSITORY:0.7.0
           ports: [{ name: admin, containerPort: 9464 }]
           # env('STRANDLINE_DATABASE_URL') in the config reads that variable, or the file named by STRANDLINE_DATABASE_URL_FILE.
           envFrom: [{ secretRef: { name: strandline } }]
+          env:
+            # Without the token the pods deliver and serve probes and metrics, and their log says that the console is off.
+            - name: STRANDLINE_ADMIN_TOKEN
+              valueFrom:
+                secretKeyRef: { name: strandline, key: STRANDLINE_ADMIN_TOKEN, optional: true }
           volumeMounts:
             - { name: config, mountPath: /config, readOnly: true }
             # verify and automatic repair write temporary files: about 150 bytes for each outbox row.
@@ -86,3 +103,62 @@ spec:
   minAvailable: 1
   selector:
     matchLabels: { app.kubernetes.io/name: strandline }
+---
+# The console and the API, which either replica serves: kubectl port-forward service/strandline 9464
+# Probes and metrics need no token, so keep the Service inside the cluster.
+apiVersion: v1
+kind: Service
+metadata:
+  name: strandline
+  labels: { app.kubernetes.io/name: strandline }
+spec:
+  selector: { app.kubernetes.io/name: strandline }
+  ports: [{ name: admin, port: 9464, targetPort: admin }]
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: strandline-setup
+  labels: { app.kubernetes.io/name: strandline-setup }
+spec:
+  # setup is safe to repeat, but its usual failures need an operator: kubectl logs job/strandline-setup
+  backoffLimit: 2
+  template:
+    metadata:
+      # Not the Deployment's label, by which the Service and the disruption budget would count this pod.
+      labels: { app.kubernetes.io/name: strandline-setup }
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: setup
+          image: ghcr.io/OWNER/REPOSITORY:0.7.0
+          # Not as DATABASE_URL, which the config may read for its source or its handlers.
+          args: [setup, --url, $(ADMINISTRATOR_URL)]
+          envFrom: [{ secretRef: { name: strandline } }]
+          env:
+            # Only this pod gets the administrator. Without the secret it does not start, and the replicas are not affected.
+            - name: ADMINISTRATOR_URL
+              valueFrom:
+                secretKeyRef: { name: strandline-setup, key: ADMINISTRATOR_URL }
+          volumeMounts:
+            - { name: config, mountPath: /config, readOnly: true }
+            # setup rehearses a start, which may compare the outbox with the history.
+            - { name: tmp, mountPath: /tmp }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          resources:
+            requests: { cpu: 250m, memory: 256Mi, ephemeral-storage: 2Gi }
+            limits: { memory: 1Gi }
+      volumes:
+        - name: config
+          configMap: { name: strandline }
+        - name: tmp
+          emptyDir: {}
