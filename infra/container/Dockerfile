@@ -1,10 +1,12 @@
 # The image of `strandline run`. From the root of the repository:
 #
 #   docker build --file infra/container/Dockerfile --tag strandline .
-#   docker run --env-file .env --volume ./strandline.config.ts:/config/strandline.config.ts:ro strandline
+#   docker run --env-file .env --volume ./strandline.yaml:/config/strandline.yaml:ro strandline
 #
+# The config is any that the command finds in /config, such as strandline.yaml or strandline.config.ts.
 # Secrets come by variables, or by files: STRANDLINE_DATABASE_URL_FILE=/run/secrets/database-url with env('STRANDLINE_DATABASE_URL').
 # With --read-only, add --volume /tmp: verify and automatic repair write temporary files there.
+# File offsets belong in /var/lib/strandline, with --volume strandline-offsets:/var/lib/strandline.
 
 FROM node:26-bookworm-slim AS build
 WORKDIR /build
@@ -13,11 +15,17 @@ RUN npm ci --no-audit --no-fund && npx turbo run build --filter=strandline --out
 # What the image runs and nothing else: what its packages depend on, their code, and no tool.
 RUN rm -rf node_modules \
  && npm ci --no-audit --no-fund --omit=dev --workspace strandline --include-workspace-root=false \
- && node infra/container/stage.mjs /image
+ && node infra/container/stage.mjs /image \
+ && mkdir /empty
 
 FROM node:26-bookworm-slim
-ENV NODE_ENV=production STRANDLINE_CONFIG=/config/strandline.config.ts STRANDLINE_ADMIN=0.0.0.0:9464
+# The variable keeps the config in /config when a derived image changes WORKDIR.
+ENV NODE_ENV=production STRANDLINE_CONFIG=/config STRANDLINE_ADMIN=0.0.0.0:9464
 COPY --from=build /image /opt/strandline
+# Messages print commands as `strandline …`, which must work with docker exec and kubectl exec.
+RUN ln -s /opt/strandline/packages/strandline/bin/strandline.js /usr/local/bin/strandline
+# A new named volume gets the owner of the folder that it covers. Without one it would belong to root.
+COPY --from=build --chown=node:node /empty /var/lib/strandline
 USER node
 WORKDIR /config
 EXPOSE 9464

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { parseAllDocuments } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { describe, expect, test } from 'vitest';
+import { ignoring, parseDockerfile } from '../integration/shared/image/dockerfile.js';
 
 const infra = path.resolve(import.meta.dirname, '..', '..', 'infra');
 const read = (file: string): string => readFileSync(path.join(infra, file), 'utf8');
@@ -26,6 +27,10 @@ describe('the systemd unit', () => {
     expect(setting('Environment')).toContain('TMPDIR=/var/tmp');
   });
 
+  test('finds any config in its folder', () => {
+    expect(setting('Environment')).toContain('STRANDLINE_CONFIG=/etc/strandline');
+  });
+
   test('takes secrets from a file of its own, and runs as nobody in particular', () => {
     expect(setting('EnvironmentFile')).toEqual(['-/etc/strandline/strandline.env']);
     expect(setting('PrivateTmp')).toEqual(['yes']);
@@ -45,8 +50,27 @@ describe('the container image', () => {
   });
 
   test('is built without the secrets that lie about', () => {
-    const left = read('container/Dockerfile.dockerignore').split('\n');
-    expect(left).toEqual(expect.arrayContaining(['**/.env*', '**/*.env']));
+    const isIgnored = ignoring(read('container/Dockerfile.dockerignore'));
+    const files = ['.env', 'examples/orders/.env.strandline', 'infra/prod.env', 'infra/release/package.json'];
+    expect(files.filter((file) => !isIgnored(file))).toEqual(['infra/release/package.json']);
+  });
+
+  test('finds any config in /config', () => {
+    expect(last.join('\n')).toMatch(/^ENV .*\bSTRANDLINE_CONFIG=\/config /m);
+  });
+
+  test('has only steps that the test of the image can run', () => {
+    const source = read('container/Dockerfile');
+    expect(parseDockerfile(source).at(-1)).toMatchObject({ name: 'CMD' });
+    expect(() => parseDockerfile(`${source}VOLUME /tmp`)).toThrow('the instruction VOLUME');
+    expect(() => parseDockerfile(`${source}COPY --link a b`)).toThrow('COPY --link');
+  });
+
+  test('is built for amd64 and arm64 by the workflows', () => {
+    const platforms = ['linux/amd64', 'linux/arm64'];
+    const push = jobOf('release', 'image').steps.find(({ id }) => id === 'push');
+    expect(push?.with).toMatchObject({ file: 'infra/container/Dockerfile', platforms: platforms.join() });
+    expect(jobOf('ci', 'image').strategy?.matrix.include.map(({ platform }) => platform)).toEqual(platforms);
   });
 
   test('has a health check that asks where the process listens, and restarts nothing that answers', () => {
@@ -57,11 +81,54 @@ describe('the container image', () => {
 });
 
 describe('the Kubernetes manifest', () => {
-  const [deployment, budget] = parseAllDocuments(read('kubernetes/strandline.yaml')).map(
+  const [deployment, budget, service, job] = parseAllDocuments(read('kubernetes/strandline.yaml')).map(
     (document) => document.toJS() as Manifest,
   );
   const pod = deployment?.spec.template?.spec;
   const [container] = pod?.containers ?? [];
+
+  const setupPod = job?.spec.template?.spec;
+  const [setup] = setupPod?.containers ?? [];
+
+  test('names the image that the release pushes', () => {
+    const { version } = JSON.parse(read('../package.json')) as { version: string };
+    const name = 'ghcr.io/OWNER/REPOSITORY';
+    expect([container?.image, setup?.image]).toEqual([`${name}:${version}`, `${name}:${version}`]);
+    const { steps } = jobOf('release', 'image');
+    const scripts = steps.map(({ run }) => run).join('\n');
+    expect(scripts).toContain('IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}');
+    expect(scripts).toContain(`sed "s|${name}|$IMAGE|" infra/kubernetes/strandline.yaml`);
+    expect(steps.find(({ id }) => id === 'names')?.with).toEqual({
+      images: '${{ env.IMAGE }}',
+      tags: 'type=semver,pattern={{version}}',
+    });
+  });
+
+  test('serves the console of the replicas, which also start with a secret that has no token', () => {
+    expect(service).toMatchObject({
+      kind: 'Service',
+      spec: { ports: [{ port: 9464, targetPort: 'admin' }] },
+    });
+    expect(service?.spec.selector).toEqual(deployment?.spec.selector?.matchLabels);
+    const name = 'STRANDLINE_ADMIN_TOKEN';
+    expect(container?.env).toEqual([
+      { name, valueFrom: { secretKeyRef: { name: 'strandline', key: name, optional: true } } },
+    ]);
+  });
+
+  test('sets the database up with the same config and rights, and gives the administrator to that Job alone', () => {
+    expect(job?.kind).toBe('Job');
+    expect(job?.spec.template?.metadata.labels).not.toMatchObject(service?.spec.selector ?? {});
+    expect(setupPod).toMatchObject({ securityContext: pod?.securityContext, volumes: pod?.volumes });
+    const { envFrom, volumeMounts, securityContext } = container ?? {};
+    expect(setup).toMatchObject({ envFrom, volumeMounts, securityContext });
+    const name = 'ADMINISTRATOR_URL';
+    expect(setup?.args).toEqual(['setup', '--url', `$(${name})`]);
+    expect(setup?.env).toEqual([
+      { name, valueFrom: { secretKeyRef: { name: 'strandline-setup', key: name } } },
+    ]);
+    expect(JSON.stringify(deployment)).not.toContain('strandline-setup');
+  });
 
   test('has an owner and a standby, one of which stays', () => {
     expect(deployment?.kind).toBe('Deployment');
@@ -98,6 +165,16 @@ describe('the Kubernetes manifest', () => {
   });
 });
 
+function jobOf(workflow: string, name: string): Job {
+  const { jobs } = parse(read(`../.github/workflows/${workflow}.yml`)) as { jobs: Record<string, Job> };
+  return jobs[name] ?? expect.fail(`${workflow}.yml has no job ${name}.`);
+}
+
+interface Job {
+  readonly strategy?: { readonly matrix: { readonly include: readonly { readonly platform: string }[] } };
+  readonly steps: readonly { readonly id?: string; readonly run?: string; readonly with?: object }[];
+}
+
 interface Manifest {
   readonly kind: string;
   readonly spec: {
@@ -111,6 +188,10 @@ interface Manifest {
         readonly securityContext: object;
         readonly volumes: unknown;
         readonly containers: readonly {
+          readonly image: string;
+          readonly args?: unknown;
+          readonly env: unknown;
+          readonly envFrom: unknown;
           readonly ports: unknown;
           readonly volumeMounts: unknown;
           readonly securityContext: unknown;
