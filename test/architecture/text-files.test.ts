@@ -11,8 +11,9 @@ test('every source that reads a file decodes it with decodeTextFile', () => {
       const reads = /\b(readFile|readFileSync|createReadStream)\(/.test(code);
       return reads && (!code.includes('decodeTextFile(') || /\breadFile(Sync)?\(.*'utf-?8'/.test(code));
     });
-  // It reads our own package.json.
+  // They read our own package.json, and the kernel's /proc.
   expect(others.map((file) => path.relative(root, file))).toEqual([
     path.normalize('packages/cli/src/main.ts'),
+    path.normalize('packages/cli/src/process/ancestors.ts'),
   ]);
 });
