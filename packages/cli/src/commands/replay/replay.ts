@@ -4,6 +4,7 @@ import { confirm } from '../../command-kit/confirm.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
 import { commandHint, json, visible } from '../../output/text.js';
+import { refuseOverriddenFile } from './one-environment.js';
 import {
   commandOf,
   selectionOf,
@@ -71,6 +72,7 @@ export async function rebuild(
 ): Promise<ReplayOutcome> {
   const asked = await selectionOf(pipeline, options, streams);
   if (options.dryRun !== true) {
+    refuseOverriddenFile(pipeline, options.dotenv);
     const dryRun = await start(pipeline, () => pipeline.rebuild({ ...asked, dryRun: true }), {
       streams,
       stop,
@@ -80,7 +82,7 @@ export async function rebuild(
     streams.stderr.write(planText(plan, options.handler));
     if (options.restart !== true && (await pipeline.offsets.load(plan.name)) !== null)
       streams.stderr.write(
-        `Warning: ${plan.name} is unfinished. If it was for other keys, this command is refused: name it with --as. ` +
+        `Warning: ${plan.name} is unfinished. If it had other options, such as other keys, this command is refused. ` +
           'Otherwise this command continues it, and may not clear or deliver again what it has finished. ' +
           'If the handler has changed since, add --restart.\n',
       );
