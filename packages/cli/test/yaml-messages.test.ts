@@ -88,6 +88,15 @@ test.each([
   );
 });
 
+test.each([
+  ['clearsOnRebuild', { clearsOnRebuild: true }],
+  ['handle.clearsOnRebuild', { handle: { ...BASE.handle, clearsOnRebuild: true } }],
+])('a misplaced %s is shown its place', (field, fields) => {
+  expect(errorOf({ ...BASE, ...fields })).toContain(
+    ` ${field} is not an option here. If it is an option of handle.webhook, indent it`,
+  );
+});
+
 test.each(Object.entries({ ...BASE.handle, ...RELAYS }))(
   '%s needs clearsOnRebuild for a rebuild',
   async (name, options) => {

@@ -25,7 +25,7 @@ import { ReplayRecovery } from './replay/recovery.js';
 import { previewOf, type Replay, type ReplayPreview } from './replay/replay.js';
 import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
-import { refusePartial, warningsOf } from './replay/start-hook.js';
+import { notesOf, refusePartial, warningsOf } from './replay/start-hook.js';
 import { Tally } from './replay/tally.js';
 import type { UnitsRequest } from './replay/unit-loop.js';
 
@@ -204,7 +204,7 @@ export class Replays {
       isDeployment: (): boolean => this.#isStarted && this.#isClosing(),
     };
     const opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
-    const preview = previewOf(opened, this.#config, warnings);
+    const preview = previewOf(opened, this.#config, [...warnings, ...notesOf(request, this.#config)]);
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
     return new RunningReplay(replay, opened, preview);

@@ -22,6 +22,7 @@ class Receiver {
   readonly requests: Envelope[] = [];
   /** The version of its code, which each effect records. */
   version = 'old';
+  status = 204;
   afterEffect: (event: Envelope) => unknown = () => undefined;
   readonly #runs = new Map<string, string>();
   readonly #handled = new Set<string>();
@@ -30,7 +31,7 @@ class Receiver {
     const server = createServer((request, response) => {
       void json(request)
         .then((event) => this.#apply(event as Envelope))
-        .then(() => response.writeHead(204).end());
+        .then(() => response.writeHead(this.status).end());
     }).listen(0, '127.0.0.1');
     onTestFinished(() => {
       server.close().closeAllConnections();
@@ -42,6 +43,7 @@ class Receiver {
   #apply(event: Envelope): unknown {
     const { key, idempotencyKey, rebuild, data } = event;
     this.requests.push(event);
+    if (this.status !== 204) return undefined;
     if (rebuild !== undefined && rebuild !== this.#runs.get(key)) {
       this.#runs.set(key, rebuild);
       this.effects.delete(key);
@@ -141,6 +143,20 @@ describe.each(['postgres', 'mysql'] as const)('on %s, with the YAML that init wr
     await ends(0, 'replay', '--from', 'earliest', '--key', 'a', '--yes', ...DOTENV);
     await ends(0, 'replay', '--from', 'earliest', '--type', 'paid', '--yes', ...DOTENV);
     expect(receiver.requests.map(({ rebuild }) => rebuild)).toEqual(Array.from({ length: 7 }));
+
+    const elsewhere = new Receiver();
+    const env = { WEBHOOK_URL: await elsewhere.listen() };
+    const mixed = folder.start(['rebuild', '--key', 'a', '--yes', ...DOTENV], { env });
+    expect([await mixed.exitCode(), elsewhere.requests]).toEqual([1, []]);
+    expect(mixed.stderr).toContain('unset WEBHOOK_URL');
+
+    receiver.status = 401;
+    const refused = start('rebuild', '--key', 'a', '--yes', ...DOTENV);
+    expect([await refused.exitCode(), refused.message]).toEqual([
+      1,
+      expect.stringMatching(/WEBHOOK_STATUS: .*401/),
+    ]);
+    receiver.status = 204;
 
     const ofKey = await ends(0, 'rebuild', '--key', 'a', '--yes', ...DOTENV);
     expect(ofKey).not.toMatch(/not cleared|drops it/);

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { chooseConfigFile } from '../../src/init/config-file.js';
 import { configText, type ConfigRequest } from '../../src/init/config-text.js';
 import { parseTarget } from '../../src/init/connection-url.js';
 import { isGenerated } from '../../src/init/generated-pipeline.js';
@@ -16,6 +17,16 @@ function fileWith(name: string, text: string): string {
   writeFileSync(path.join(folder, name), text);
   return path.join(folder, name);
 }
+
+test('init finds the config in a directory that STRANDLINE_CONFIG names', () => {
+  const file = fileWith('strandline.yaml', 'name: shop');
+  vi.stubEnv('STRANDLINE_CONFIG', path.dirname(file));
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+  });
+  const chosen = chooseConfigFile({ deadLetters: true, start: 'now', role: 'strandline' });
+  expect(chosen).toEqual({ name: file, isYaml: true, isWritable: false });
+});
 
 describe("the administrator's login", () => {
   const URL = 'postgres://admin:p%40ss@db:5432/shop';

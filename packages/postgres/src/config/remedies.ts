@@ -46,6 +46,5 @@ export function recover(slot: string | null, ways: Omit<GapWays, 'reread'> = {})
 /** Continues from the slot. The reset discards completed ranges, which could cover new rows in a different history. */
 export const RESUME_AT_SLOT = advise`run ${RESET} and then ${strandline('offsets', 'set', 'earliest')}, which delivers everything that the slot holds, and can repeat events.`;
 
-/** A gap in a reader's range does not affect the pipeline's offset, so this remedy leaves it alone. */
-export const READ_LATER =
-  'The log cannot be read across this point. Read from a later position, or from now.';
+/** A gap in a reader's range does not affect the pipeline's offset, so this remedy does not reset it. */
+export const READ_LATER = advise`The log cannot be read across this point. Read from a later position, or from now. A rebuild needs every event, so for that, first run ${strandline('verify', '--repair')}.`;

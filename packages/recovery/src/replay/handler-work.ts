@@ -232,10 +232,13 @@ export class HandlerWork implements ReplayWork {
   }
 }
 
-/** Gives only the name of a handler's error. Its message may contain a payload, and is in the log. */
+/** Gives only the name of a handler's error. Its message may contain a payload, unless it is a webhook's or relay's, and is in the log. */
 function describe(error: unknown): string {
-  const { isError, name, code } = readThrown(error);
+  const { isError, name, code, message } = readThrown(error);
   if (!isError) return `the thrown value is not an Error (${typeof error})`;
+  const { remedy } = error as { readonly remedy?: unknown };
+  if (/^(WEBHOOK|BROKER|RELAY)_/.test(code ?? '') && typeof remedy === 'string')
+    return `${String(code)}: ${message.replace(remedy, '').replace(/[. ]+$/, '')}`;
   return code?.startsWith('HANDLER_') === true ? `${name} (${code})` : name;
 }
 

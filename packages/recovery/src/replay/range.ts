@@ -75,8 +75,8 @@ export function rangeOf(offset: Offset, { name }: ReplayRequest, asked: string):
     'REPLAY_UNFINISHED',
     `The replay ${name} was interrupted at ${offset.watermark} and had ` +
       `other options: ${range.asked}. This request is for ${asked}.`,
-    'Repeat the original request to resume it, name this replay differently with ' +
-      'as (--as), or discard the interrupted one with restart (--restart).',
+    'Repeat the original request to resume it, or discard it with restart (--restart). ' +
+      'You can also name this replay differently with as (--as), but the keys that the interrupted one holds then stay held.',
   );
 }
 

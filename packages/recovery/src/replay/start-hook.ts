@@ -32,7 +32,7 @@ export function refusePartial(request: ReplayRequest): void {
 }
 
 /** Sentences about a request that is allowed, but may not do what the operator expects. */
-export function warningsOf(request: ReplayRequest, { code, filter }: PipelineConfig): ReplayWarning[] {
+export function warningsOf(request: ReplayRequest, { code }: PipelineConfig): ReplayWarning[] {
   const {
     mode,
     keys,
@@ -50,12 +50,18 @@ export function warningsOf(request: ReplayRequest, { code, filter }: PipelineCon
         ]
       : []),
     ...(Array.isArray(keys) && keys.length === 0 ? [{ problem: 'The list of keys is empty.' }] : []),
-    // A named key without events is refused or listed.
-    ...(request.isClearedRemotely === true && (!Array.isArray(keys) || filter !== undefined)
-      ? [{ problem: NOT_CLEARED }]
-      : []),
     ...(code.current === null && from === 'earliest' ? [{ problem: NOT_CHECKED }] : []),
   ];
+}
+
+/** What the plan and the summary add to those. It is true of every such rebuild, so it is not logged. */
+export function notesOf(
+  { isClearedRemotely, keys }: ReplayRequest,
+  { filter }: PipelineConfig,
+): ReplayWarning[] {
+  // A named key without events is listed as incomplete.
+  const mayLeaveKeys = !Array.isArray(keys) || filter !== undefined;
+  return isClearedRemotely === true && mayLeaveKeys ? [{ problem: NOT_CLEARED }] : [];
 }
 
 /**

@@ -12,7 +12,7 @@ import { deadLetters } from '@strandline/stores/sql';
 import type { Warn } from '../find-config.js';
 import { readYaml, type YamlConfig, type YamlInput } from './document.js';
 import { CODE_OPTIONS } from './code-options.js';
-import type { FieldErrors } from './errors.js';
+import { fieldName, type FieldErrors } from './errors.js';
 import type { FieldPath } from './references.js';
 import { withScalarsConverted } from './scalars.js';
 
@@ -94,6 +94,12 @@ class PipelineBuilder {
     const needsCode = Object.keys(CODE_OPTIONS).find((name) => name in fields);
     if (needsCode !== undefined)
       throw this.#errors.invalid([...path, needsCode], 'is not an option in YAML.', CODE_OPTIONS[needsCode]);
+    const [handler = 'webhook'] = Object.keys(isMapping(fields['handle']) ? fields['handle'] : {}).filter(
+      (name) => name in HANDLERS,
+    );
+    // It stands in for an option of the pipeline, so this is where users put it.
+    if ('clearsOnRebuild' in fields)
+      throw this.#misplaced([...path, 'clearsOnRebuild'], [...path, 'handle', handler]);
     const missing = ['source', 'offsets', 'handle'].filter((name) => !(name in fields));
     this.#refuseMisspelled(fields, path, missing);
     const handlers = fields['batch'] === undefined ? HANDLERS : BATCH_HANDLERS;
@@ -129,9 +135,17 @@ class PipelineBuilder {
     if (choice !== undefined && others.length === 0)
       return this.#build(first?.[1], [...path, choice[0]], choice[1]);
     const names = Object.keys(choices);
+    const stray = others.find(([name]) => !names.includes(name) && /^\w+$/.test(name))?.[0];
+    if (choice !== undefined && stray !== undefined)
+      throw this.#misplaced([...path, stray], [...path, choice[0]]);
     const rule = `must have exactly one of these fields: ${names.join(', ')}.`;
     const nearest = choice === undefined ? nearestName(first?.[0] ?? '', names) : undefined;
     throw this.#errors.invalid(path, nearest === undefined ? rule : `${rule} Did you mean ${nearest}?`);
+  }
+
+  #misplaced(path: FieldPath, owner: FieldPath): Error {
+    const remedy = `If it is an option of ${fieldName(owner)}, indent it below that line.`;
+    return this.#errors.invalid(path, 'is not an option here.', remedy);
   }
 
   /** Reports a field that resembles one of those that are missing. */
