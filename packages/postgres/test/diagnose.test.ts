@@ -526,6 +526,6 @@ it.each<Partial<SlotFacts>>([
   { plugin: 'wal2json', reader: { pid: 5, isFunction: false, name: 'debezium' } },
 ])('no remedy drops or repairs a slot that has another owner: %j', (slot) => {
   const remedies = findingsOf(POSTGRES_CHECKS, facts({ slot })).flatMap(({ remedy }) => remedy ?? []);
-  expect(remedies).toContain("Name another slot in postgres({ slot: '…' }).");
+  expect(remedies).toContain("Name another slot in the source's option slot.");
   expect(remedies.join()).not.toMatch(/pg_drop_replication_slot|--repair/);
 });

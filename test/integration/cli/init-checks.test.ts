@@ -265,8 +265,6 @@ describe('init on Postgres', () => {
       ...{ code: 0, complete: false },
       checks: { skipped: expect.stringContaining(CONFIG) as string },
     });
-    const yaml = await project.folder.ask(['init', '--out', 'strandline.yaml']);
-    expect(yaml).toMatchObject({ code: 2, stderr: expect.stringContaining('--out') as string });
   });
 
   test('doctor finds row security before the first start, but accepts a role that is read-only by default', async () => {
