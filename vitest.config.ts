@@ -32,7 +32,7 @@ const alone = [
 
 /** Unit suites that play thousands of keys or schedules, start many processes or run a compiler. `npm test` has no time for them. */
 const longUnits = [
-  'packages/cli/test/tsconfig.test.ts',
+  'packages/cli/test/{tsconfig,yaml-messages}.test.ts',
   'packages/stores/test/local/file-offsets.test.ts',
   'packages/core/test/{executor,parking}-model.test.ts',
   'packages/delivery/test/batches/failures.test.ts',
