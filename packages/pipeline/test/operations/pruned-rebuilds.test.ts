@@ -1,3 +1,4 @@
+import { REMOTE_CLEARING } from '@strandline/core';
 import type { PipelineConfig } from '@strandline/delivery';
 import { definePipeline, memoryOffsets } from 'strandline';
 import { memorySource, testContext } from 'strandline/testing';
@@ -7,9 +8,11 @@ import { rebuildsNeedRows } from '../../src/operations/pruned-rebuilds.js';
 const handle = (): void => undefined;
 const projection = { handle, onReplayStart: handle };
 const prune = { keep: '7d' } as const;
+const clearing = Object.assign(() => undefined, { [REMOTE_CLEARING]: { isDeclared: true, remedy: '' } });
 
 test.each([
   ['prune and the hook', { prune, ...projection }, ['pipeline-rebuilds'], 1, 1],
+  ['prune and clearsOnRebuild', { prune, handle: clearing }, ['pipeline-rebuilds'], 1, 1],
   ['prune and a loaded hook', { prune, load: () => projection }, ['pipeline-load'], 1, 1],
   ['prune and load', { prune, load: () => ({ handle }) }, ['pipeline-load'], 0, 0],
   ['prune alone', { prune, handle }, [], 0, 0],
