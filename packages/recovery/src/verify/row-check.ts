@@ -39,6 +39,21 @@ interface LostLog {
   readonly unrepeated: ReadonlySet<string>;
 }
 
+/** The records that a check reads, if it does not read all. */
+export interface HistoryPart {
+  readonly stretches: readonly (Stretch & { readonly step: Step })[];
+  readonly hasExpiredIds: boolean;
+}
+
+export function wholeHistory({ steps }: Timeline): HistoryPart {
+  const stretches = steps.map((step) => ({
+    step,
+    after: step.isTable ? step.span.after : step.start,
+    through: step.end,
+  }));
+  return { stretches, hasExpiredIds: true };
+}
+
 /**
  * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads
  * the row of each recorded id, and so also learns whether the outbox deletes its rows.
@@ -72,10 +87,10 @@ export class RowCheck {
 
   /** The id of a row that counts as delivered and may be a new one: ids were reused, and its event expired without its key. */
   get unsure(): string | null {
-    return this.#showsReuse ? (this.counts.withoutKey ?? null) : null;
+    return this.showsReuse ? (this.counts.withoutKey ?? null) : null;
   }
 
-  get #showsReuse(): boolean {
+  get showsReuse(): boolean {
     return this.reused.size > 0 || this.#matcher.hasFoundReuse;
   }
 
@@ -109,15 +124,10 @@ export class RowCheck {
   async *settledIds(
     onRecorded: (ids: readonly string[]) => void,
     progress: CheckProgress | undefined,
+    { stretches, hasExpiredIds }: HistoryPart = wholeHistory(this.#timeline),
   ): AsyncGenerator<readonly string[]> {
     const { history, pipeline } = this.#context;
-    const timeline = this.#timeline;
     this.#unsettled = new Set(await history.pendingIds(pipeline));
-    const stretches = timeline.steps.map((step) => ({
-      step,
-      after: step.isTable ? step.span.after : step.start,
-      through: step.end,
-    }));
     const parts = stretches.map(({ step, after, through }) => [step.span.id, after, through]);
     const subject = JSON.stringify([
       this.#lost?.offset.watermark,
@@ -137,7 +147,7 @@ export class RowCheck {
       const found = await read();
       this.counts.entries = this.#passed;
       if (span < this.#firstGap) this.counts.keptBeforeGaps += found.length;
-      if (!this.#showsReuse) await progress?.saveIfDue(this.counts);
+      if (!this.showsReuse) await progress?.saveIfDue(this.counts);
       return found;
     };
     const settled = (records: readonly { readonly id: string }[]): string[] =>
@@ -152,6 +162,7 @@ export class RowCheck {
         yield settled(found.filter((entry) => !owed.has(entry)));
       }
     }
+    if (!hasExpiredIds) return;
     // The progress of an earlier release counts only up to here, because it did not compare the keys of expired ids.
     if (this.counts.withoutKey === undefined)
       this.counts = { ...this.counts, entries: this.#passed, withoutKey: null };
