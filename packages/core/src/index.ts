@@ -265,4 +265,5 @@ export {
 } from './source-database.js';
 export { isRouteRefusal, routeCheckOf, setRouteCheck, type RouteCheck } from './route-check.js';
 export { markAsSharing, MAX_SHARED, sharingOf, type SharedCall, type Sharing } from './sharing.js';
+export { addTallies, NO_ROWS, type HorizonOutbox, type RecentPage, type RowTally } from './horizon-outbox.js';
 export type { StampedOutbox, TableStamp } from './stamped-outbox.js';

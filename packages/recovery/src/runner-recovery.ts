@@ -39,6 +39,7 @@ import { StartPlan } from './repair/start-plan.js';
 import { warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
 import { isUnproven } from './verify/change-of-server.js';
+import { HorizonKeeper } from './verify/horizon-keeper.js';
 import { readBy } from './verify/lost-events.js';
 import { OnGap } from './verify/on-gap.js';
 
@@ -189,6 +190,10 @@ export class OwnerRecovery implements RunnerRecovery {
       start && ((signal) => start.follow(session, signal)),
       history &&
         ((signal) => new Expiry({ config, stream: session.stream, log }, history.owned, signal).run()),
+      history &&
+        this.#lists &&
+        this.#onGap &&
+        ((signal) => new HorizonKeeper(config, session, signal, log).run()),
     ];
     return work.flatMap((one) => one ?? []);
   }

@@ -1,12 +1,17 @@
 import {
+  addTallies,
   advise,
+  NO_ROWS,
   rowBytes,
   strandline,
+  type HorizonOutbox,
   type OrderedRows,
   type OutboxEvent,
   type Position,
+  type RecentPage,
   type RowReference,
   type RowSuccession,
+  type RowTally,
   type ScannedRows,
   type TableSize,
   type TableStamp,
@@ -41,6 +46,7 @@ import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { PostgresSourceError } from '../config/errors.js';
+import { readHorizon, readRowTerms, tallyOf, tallyTable } from './recent-rows.js';
 import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
@@ -171,15 +177,63 @@ export class PostgresOutboxSession implements OutboxSession {
     return this.scan('insertion');
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+  horizon(): ReturnType<HorizonOutbox['horizon']> {
+    // A large object changes without its row. An id inside a document has no index, so looking rows up would scan the table.
+    const isPossible = this.#mapper.indexes.length === 0 && !hasIdPath(this.#outbox);
+    return isPossible ? readHorizon(this.#sql, this.#facts) : Promise.resolve(null);
+  }
+
+  async *scanSince(horizon: bigint | null): AsyncGenerator<RecentPage> {
+    const [sql, id] = [this.#sql, quoteName(this.#outbox.id)];
+    await sql.query('begin isolation level repeatable read read only');
+    // The first query takes the snapshot. If the lock came later, a rewritten table could look empty.
+    await sql.query(`lock table ${this.#facts.sqlName} in access share mode`);
+    const terms = await readRowTerms(sql, this.#facts, this.#outbox, horizon);
+    const from = await this.#fromRows();
+    const { all, first } = await tallyTable(sql, from, terms);
+    await checkRowsVisible(sql, this.#facts);
+    yield { ids: [], recent: horizon === null ? all : NO_ROWS, older: horizon === null ? NO_ROWS : all };
+    if (horizon === null) {
+      for await (const ids of this.#scan('all', true)) yield { ids, recent: NO_ROWS, older: NO_ROWS };
+    } else if (first !== null) {
+      // The first sort key keeps the planner from walking an index through the whole table.
+      const select = `select ${id}, ${terms.hash} ${from} and ctid >= ${postgresLiteral(first)}::tid and ${terms.isRecent}
+        order by tableoid is null, ${this.#orderBy}`;
+      for await (const page of this.#pages(select, (cells) => cells, ID_PAGE, true)) {
+        const recent = tallyOf(page.map(([, hash]) => hash));
+        yield {
+          ids: page.flatMap(([cell]) => this.#idOf(cell) ?? []),
+          recent,
+          older: addTallies(NO_ROWS, recent, -1),
+        };
+      }
+    }
+    await sql.query('commit');
+  }
+
+  async tally(ids: readonly string[], horizon: bigint | null): Promise<RowTally> {
+    const { hash, isRecent } = await readRowTerms(this.#sql, this.#facts, this.#outbox, horizon);
+    const term = `case when ${isRecent} and ${await this.#published()} then ${hash} end`;
+    return tallyOf(await this.#unchecked([this.#outbox.id], ids, (_, [, found = null]) => found, term));
+  }
+
+  scan(rows: ScannedRows): AsyncGenerator<string[]> {
+    return this.#scan(rows, this.#isInSnapshot);
+  }
+
+  async #fromRows(): Promise<string> {
+    return `from ${this.#facts.sqlName} where ${quoteName(this.#outbox.id)} is distinct from null and ${await this.#published()}`;
+  }
+
+  async *#scan(rows: ScannedRows, isInSnapshot: boolean): AsyncGenerator<string[]> {
     const id = quoteName(this.#outbox.id);
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
-    const from = `from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}`;
+    const from = `${await this.#fromRows()}${filter}`;
     const hasLists = this.#hasIntegerKey() && (order === '' || this.#orderBy === id);
     const pages = hasLists
-      ? this.#pages(idLists(id, from), ([list = null]) => list, 1)
-      : this.#pages(`select ${id} ${from}${order}`, ([cell]) => this.#idOf(cell));
+      ? this.#pages(idLists(id, from), ([list = null]) => list, 1, isInSnapshot)
+      : this.#pages(`select ${id} ${from}${order}`, ([cell]) => this.#idOf(cell), ID_PAGE, isInSnapshot);
     for await (const page of readAhead(pages))
       yield hasLists
         ? (page[0]?.split(',') ?? []).map((cell) => this.#idOf(cell)).filter((text) => text !== null)
@@ -205,14 +259,19 @@ export class PostgresOutboxSession implements OutboxSession {
     );
   }
 
-  async *#pages<T>(select: string, pick: (cells: Cells) => T | null, size = ID_PAGE): AsyncGenerator<T[]> {
+  async *#pages<T>(
+    select: string,
+    pick: (cells: Cells) => T | null,
+    size = ID_PAGE,
+    isInSnapshot = this.#isInSnapshot,
+  ): AsyncGenerator<T[]> {
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
-    if (!this.#isInSnapshot) await this.#sql.query('begin isolation level read committed read only');
+    if (!isInSnapshot) await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
     const fetch = withoutTimeout(`fetch ${String(size)} from strandline_scan`);
     for (let page; (page = await pickRows(this.#sql, fetch, pick)).count > 0;) yield page.rows;
-    await this.#sql.query(this.#isInSnapshot ? 'close strandline_scan' : 'commit');
+    await this.#sql.query(isInSnapshot ? 'close strandline_scan' : 'commit');
   }
 
   /** Throws what reading and scanning would throw. It reads one row, whatever the size of the table. */
@@ -313,11 +372,16 @@ export class PostgresOutboxSession implements OutboxSession {
     return rows;
   }
 
-  /** Holds only the results of `keep`. The caller must rule out that a policy has hidden rows. */
+  /**
+   * Holds only the results of `keep`. The caller must rule out that a policy has hidden rows.
+   *
+   * @param term an expression that follows the columns, unless the id has a path
+   */
   #unchecked<T>(
     columns: readonly string[],
     ids: readonly string[],
     keep: (id: string, cells: Cells) => T | null,
+    term?: string,
   ): Promise<T[]> {
     const wanted = hasIdPath(this.#outbox) ? new Set<string | null>(ids) : null;
     const index = columns.indexOf(this.#outbox.id);
@@ -334,7 +398,10 @@ export class PostgresOutboxSession implements OutboxSession {
       return digits === null ? id : `\\x${digits}`;
     });
     const select = async (operand: string): Promise<T[]> => {
-      const text = `select ${columns.map(quoteName).join(', ')} from ${this.#facts.sqlName} where ${operand} = any($1)`;
+      const text = `select ${columns
+        .map(quoteName)
+        .concat(term ?? [])
+        .join(', ')} from ${this.#facts.sqlName} where ${operand} = any($1)`;
       // Without an index on the id this reads the whole table.
       return (await pickRows(this.#sql, { ...withoutTimeout(text), values: [cells] }, pick)).rows;
     };

@@ -14,7 +14,12 @@ export class RecentEntries {
   add(entries: readonly HistoryEntry[]): void {
     for (const entry of entries)
       this.#entries.push(entry.content === null ? entry : { ...entry, content: null });
-    if (this.#entries.length > 2 * RECENT) this.#entries = this.#entries.slice(-RECENT);
+    if (this.#entries.length > 2 * RECENT) this.#entries = this.#entries.slice(-RECENT - 1);
+  }
+
+  /** The entry that precedes them. */
+  get before(): HistoryEntry | undefined {
+    return this.#entries.at(-RECENT - 1);
   }
 
   get entries(): readonly HistoryEntry[] {

@@ -16,7 +16,7 @@ interface Search<Log, Stored> {
  * pipeline: the table, the end of the log, the log after the saved offset, and then the SQL store. A row of the table lies before
  * that end. If it lies before the offset too, the history had it before the offset was saved.
  *
- * It reads every row. No value shows that a row is old enough to be left out, because applications write ids and times themselves,
+ * No value of a row shows that it is old enough to be left out of the scan, because applications write ids and times themselves,
  * also into columns that have a default: a row that commits now can have an id from a block that was taken yesterday.
  */
 export async function searchRows<Log, Stored>(

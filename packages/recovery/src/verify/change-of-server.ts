@@ -159,10 +159,9 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       log.warn(idsReused(RENUMBER), serverDoubt.problem.replace(RENUMBER.remedy, '').trim());
       await timeline.notes.setDoubt('reused ids', serverDoubt, { isAccepted: false });
     }
-    // `isBounded` is a released field.
     if (unexplained === 0)
       log.info(
-        { rows: report.rows, isBounded: false },
+        { rows: report.rows, isBounded: comparison.isBounded },
         'the server has changed, and its log has passed the check',
       );
     else

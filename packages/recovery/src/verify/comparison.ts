@@ -7,6 +7,7 @@ import {
   type HistoryEntry,
   type OffsetChange,
   type OutboxEvent,
+  type Position,
 } from '@strandline/core';
 import { deadLetterPages, inLog, isSameServer, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
@@ -23,13 +24,15 @@ import { rowsWithIds } from '../history/recorded-rows.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, unsureRows, type Findings } from './findings.js';
+import { NoShortcut, readSetting } from './horizon.js';
 import { IdTypes } from './id-types.js';
 import { LateRows } from './late-rows.js';
 import { waitingLetters } from './parked-keys.js';
+import { RecentRows } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { findRestartedId } from './restarted-ids.js';
-import { RowCheck } from './row-check.js';
+import { RowCheck, wholeHistory } from './row-check.js';
 import { unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
 
 const REPORTED_ROWS = 100;
@@ -83,6 +86,8 @@ export class Comparison {
   #join = new IdJoin();
   #knownTypes = new IdTypes();
   #check: RowCheck | null = null;
+  /** Null if all rows are compared. */
+  #recentRows: RecentRows | null = null;
   #firstIds: readonly string[] | undefined;
   #records = 0;
   #loggedAt = performance.now();
@@ -100,7 +105,7 @@ export class Comparison {
   async run(onMissing: VerifyOptions['onMissing'], restarted?: Restarted): Promise<Compared> {
     const { outbox, log } = this.#context;
     for (;;) {
-      const read = await this.#read(restarted);
+      const read = (await this.#readRecent(restarted)) ?? (await this.#read(restarted));
       const { replaceable, problem, dispute } = await this.#checkOrder(read);
       if (replaceable.length === 0 || outbox.avoid === undefined) {
         if (problem === null && dispute !== null)
@@ -121,9 +126,21 @@ export class Comparison {
         'these columns do not follow commit order; comparing again without them',
       );
       for (const { table, column } of replaceable) await outbox.avoid(table, column);
-      await this.#join.close();
-      [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
+      await this.#forget();
     }
+  }
+
+  /** After `run`: whether the horizon has spared it the older rows. */
+  get isBounded(): boolean {
+    return this.#recentRows !== null;
+  }
+
+  /** A new comparison like this one, which uses no horizon. The tests compare the two. */
+  whole(): Comparison {
+    return new Comparison(
+      { ...this.#context, isUrgent: false },
+      { isStrict: this.#options.isStrict === true },
+    );
   }
 
   /** After `run`: see `RowCheck`. Empty unless there is a gap. */
@@ -131,9 +148,30 @@ export class Comparison {
     return this.#check?.recent ?? [];
   }
 
-  /** The ids of the rows that are compared, in the order of a repair. */
+  /** The ids of all rows, in the order of a repair. */
   scan(): AsyncIterable<readonly string[]> {
     return this.#context.outbox.scan('insertion');
+  }
+
+  /** Null if all rows must be read. */
+  async #readRecent(restarted: Restarted | undefined): Promise<Read | null> {
+    const setting = this.#context.isUrgent === true ? await readSetting(this.#context) : null;
+    if (setting === null || typeof setting === 'string' || setting.stored === null) return null;
+    this.#recentRows = new RecentRows(setting.context, setting.stored);
+    try {
+      return await this.#read(restarted);
+    } catch (error) {
+      if (!(error instanceof NoShortcut)) throw error;
+      this.#context.log.info({ reason: error.message }, 'the recent rows are not enough; comparing all rows');
+      await this.#forget();
+      return null;
+    }
+  }
+
+  async #forget(): Promise<void> {
+    await this.close();
+    [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
+    [this.#recentRows, this.#firstIds] = [null, undefined];
   }
 
   async #read(restarted: Restarted | undefined): Promise<Read> {
@@ -144,7 +182,7 @@ export class Comparison {
     await loadOffset(context);
     const earlier = await loadBaseline(context);
     const { found, counts } = await searchRows(context, this.#join, {
-      rows: this.scan(),
+      rows: this.#recentRows?.scan() ?? this.scan(),
       onRows: (ids) => {
         this.#count(ids.length, 'table');
         rowTypes.add(ids);
@@ -156,6 +194,8 @@ export class Comparison {
       },
       stored: (log) => this.#addStored(log, earlier),
     });
+    // Those of the baseline among them count as delivered, which no caller of an urgent comparison reports.
+    counts.delivered += this.#recentRows?.older.rows ?? 0;
     return { ...found, counts, isRetyped: rowTypes.replaces(this.#knownTypes) };
   }
 
@@ -194,9 +234,11 @@ export class Comparison {
       isStrict && (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
     this.#check =
       timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
-    await this.#addSettled(isStrict);
+    if (this.#recentRows === null) await this.#addSettled();
+    else await this.#addRecent(this.#recentRows, timeline, gaps, log.offset.watermark);
+    if (!isStrict) await this.#addDeadLetters();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
-    const baseline = await this.#addBaseline();
+    const baseline = this.#recentRows === null ? await this.#addBaseline() : earlier;
     const late = new LateRows(context, gaps, gap !== null, timeline, log.offset.watermark);
     return { log, gaps, hasGap, isStrict, baseline, late };
   }
@@ -235,6 +277,7 @@ export class Comparison {
       : { ...listed, unknown: 0 };
     const notes = await HistoryNotes.read(lists, pipeline);
     const hidden = await outbox.hiddenTables();
+    const rows = this.#join.rows + (this.#recentRows?.older.rows ?? 0);
     const findings: Findings = {
       gap,
       isKept: log.kept !== undefined,
@@ -251,7 +294,7 @@ export class Comparison {
       // Pruning keeps the rows of a gap, unless it has relied on a part of the store that is gone.
       looksEmptied:
         log.offset.behind === 'SQL store' ||
-        (context.config.prune === undefined && (this.#join.rows === counts.pending || notes.hasDeletedRows)),
+        (context.config.prune === undefined && (rows === counts.pending || notes.hasDeletedRows)),
     };
     const isWhole = log.kept?.isComplete === true && gaps.length === 0 && listed.missing === 0;
     const ofGaps = isWhole ? [] : gapDoubts(findings);
@@ -285,6 +328,8 @@ export class Comparison {
   }
 
   async #serverDoubt(): Promise<Doubt | null> {
+    // The content of every recorded row has been compared, beforehand or now.
+    if (this.isBounded) return null;
     const id =
       this.#check === null ? await findRestartedId(this.#context, this.#firstIds ?? []) : this.#check.unsure;
     return id === null ? null : unsureRows(id);
@@ -321,8 +366,8 @@ export class Comparison {
     return acceptRows(this.#context.lists, this.#context.pipeline, this.#join.unmatched(20 * ROWS_PER_QUERY));
   }
 
-  close(): Promise<void> {
-    return this.#join.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#join.close(), this.#recentRows?.close()]);
   }
 
   /** Null if the gap keeps the source from describing its log, as a missing publication does. */
@@ -337,19 +382,41 @@ export class Comparison {
     }
   }
 
-  async #addSettled(isStrict: boolean): Promise<void> {
-    const { history, deadLetters, pipeline, signal } = this.#context;
-    const check = this.#check;
-    const onRecorded = (ids: readonly string[]): void => {
-      this.#knownTypes.add(ids);
-      this.#count(ids.length, 'history');
-    };
-    const checked = check?.settledIds(onRecorded, this.#options.progress);
+  readonly #onRecorded = (ids: readonly string[]): void => {
+    this.#knownTypes.add(ids);
+    this.#count(ids.length, 'history');
+  };
+
+  async #addSettled(): Promise<void> {
+    const { history, pipeline } = this.#context;
+    const checked = this.#check?.settledIds(this.#onRecorded, this.#options.progress);
     for await (const ids of checked ?? history.settledIds(pipeline)) {
-      if (checked === undefined) onRecorded(ids);
+      if (checked === undefined) this.#onRecorded(ids);
       await this.#join.addKnown('delivered', ids);
     }
-    if (isStrict) return;
+  }
+
+  #addRecent(
+    rows: RecentRows,
+    timeline: Timeline | null,
+    gaps: readonly OpenGap[],
+    watermark: Position,
+  ): Promise<void> {
+    if (timeline === null) throw new NoShortcut('the log cannot be inspected');
+    if (gaps.length > 0) throw new NoShortcut('an earlier gap is not repaired');
+    return rows.account({
+      timeline,
+      watermark,
+      check: this.#check ?? new RowCheck(this.#context, timeline, gaps, null),
+      history: wholeHistory(timeline),
+      onKnown: (reason, ids) => this.#join.addKnown(reason, ids),
+      onRecorded: this.#onRecorded,
+    });
+  }
+
+  async #addDeadLetters(): Promise<void> {
+    const { deadLetters, pipeline, signal } = this.#context;
+    const check = this.#check;
     for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
       await this.#join.addKnown(
         'deadLetters',

@@ -43,6 +43,8 @@ export interface VerifyContext {
   readonly outbox: CompleteOutbox;
   /** Called with the number of rows and history entries that a comparison has read so far. */
   readonly onRead?: (count: number) => void;
+  /** Delivery waits for the comparison, which may therefore leave out the rows that `horizon.ts` describes. */
+  readonly isUrgent?: boolean;
   /** Set if the table has shown that the log does not continue the offset, although the source accepts it. */
   readonly refuted?: LogGap | null;
 }

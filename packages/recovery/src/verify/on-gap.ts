@@ -181,7 +181,7 @@ export class OnGap {
     this.compared = 0;
     const context = await openContext(this.#config, this.#signal, this.#log);
     try {
-      return await work({ ...context, onRead: (count) => (this.compared = count) });
+      return await work({ ...context, isUrgent: true, onRead: (count) => (this.compared = count) });
     } finally {
       await context.outbox.close();
     }
@@ -212,7 +212,7 @@ export class OnGap {
     try {
       const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context, 'repair');
       const refuted = refutation && asGap(refutation, 'lost');
-      const { found, at, rows } = await planRepair(
+      const { found, at, rows, isBounded } = await planRepair(
         { ...context, refuted },
         {
           approve: async (compared) => {
@@ -226,9 +226,8 @@ export class OnGap {
         },
       );
       if (at === null || found.gap === null) throw new NoGap();
-      // `isBounded` is a released field.
       log.warn(
-        { code, rows, order: found.order, isBounded: false, position: at.log },
+        { code, rows, order: found.order, isBounded, position: at.log },
         'repairing the gap: the missing rows are delivered from the table, and then the log continues',
       );
       this.#attempts = 0;

@@ -31,6 +31,8 @@ export interface PlannedRepair {
   readonly rows: number;
   /** An unfinished repair was found, and nothing was planned. */
   readonly continued: boolean;
+  /** Whether the plan comes from a comparison of only the recent rows. */
+  readonly isBounded?: boolean;
 }
 
 export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'> {
@@ -81,7 +83,13 @@ export async function planRepair(context: LockedContext, request: PlanRequest): 
     const listed = await planner.list(log.offset, resume);
     await planner.note(log.offset, compared, listed);
     await planner.commit(log.offset, listed);
-    return { found, at: listed.at, rows: listed.rows, continued: false };
+    return {
+      found,
+      at: listed.at,
+      rows: listed.rows,
+      continued: false,
+      isBounded: planner.comparison.isBounded,
+    };
   } catch (error) {
     isInterrupted = context.signal.aborted || isRetryable(error);
     throw error;

@@ -105,6 +105,10 @@ export class RowCheck {
     return this.#recent.entries;
   }
 
+  get beforeRecent(): HistoryEntry | undefined {
+    return this.#recent.before;
+  }
+
   /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
   async checkUnsettled(): Promise<void> {
     const { outbox, history, pipeline } = this.#context;

@@ -1,14 +1,19 @@
-import type {
-  OrderedRows,
-  OutboxEvent,
-  Position,
-  RowReference,
-  RowSuccession,
-  ScannedRows,
-  TableSize,
-  TableStamp,
+import {
+  addTallies,
+  NO_ROWS,
+  type HorizonOutbox,
+  type OrderedRows,
+  type OutboxEvent,
+  type Position,
+  type RecentPage,
+  type RowReference,
+  type RowSuccession,
+  type RowTally,
+  type ScannedRows,
+  type TableSize,
+  type TableStamp,
 } from '@strandline/core';
-import type { KeepsRow, OutboxSession } from './sql-outbox-reader.js';
+import { withHorizon, type KeepsRow, type OutboxSession } from './sql-outbox-reader.js';
 
 /** The queries of one table. They take and return ids as the table stores them. */
 export type TableQueries = Pick<
@@ -23,6 +28,7 @@ export type TableQueries = Pick<
   | 'sizes'
   | 'stamps'
   | 'dates'
+  | keyof HorizonOutbox
 >;
 
 /**
@@ -115,6 +121,30 @@ export class CombinedSession implements OutboxSession {
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
     for (const [prefix, open] of await this.#options.tables())
       for await (const ids of open().scan(rows)) yield ids.map((id) => prefix + id);
+  }
+
+  /** The first one that is read, which is the oldest. */
+  async horizon(): ReturnType<HorizonOutbox['horizon']> {
+    let first = null;
+    for (const open of (await this.#options.tables()).values()) {
+      const found = (await open().horizon?.()) ?? null;
+      if (found === null) return null;
+      first ??= found;
+    }
+    return first;
+  }
+
+  async *scanSince(horizon: bigint | null): AsyncGenerator<RecentPage> {
+    for (const [prefix, open] of await this.#options.tables())
+      for await (const page of withHorizon(open()).scanSince(horizon))
+        yield { ...page, ids: page.ids.map((id) => prefix + id) };
+  }
+
+  async tally(ids: readonly string[], horizon: bigint | null): Promise<RowTally> {
+    let tally = NO_ROWS;
+    for await (const { queries, stored } of this.#byTable(ids))
+      tally = addTallies(tally, await withHorizon(queries).tally(stored, horizon));
+    return tally;
   }
 
   /** A scan reads one table after another, so the order of a key whose rows are in several tables is unknown. */

@@ -1,5 +1,10 @@
 import {
+  invariant,
+  NO_ROWS,
   StrandlineError,
+  type HorizonOutbox,
+  type RecentPage,
+  type RowTally,
   type OrderedRows,
   type StampedOutbox,
   type TableSize,
@@ -20,7 +25,7 @@ export type Avoided = ReadonlyMap<string, readonly string[]>;
 export type KeepsRow = (id: string, bytes: number) => boolean;
 
 /** The queries of one database on one connection. */
-export interface OutboxSession extends StampedOutbox {
+export interface OutboxSession extends StampedOutbox, Partial<HorizonOutbox> {
   readonly table: string;
   readonly order: string;
   readonly orderProblem?: OutboxReader['orderProblem'];
@@ -54,7 +59,7 @@ interface OutboxDriver {
 }
 
 /** An `OutboxReader` that replaces its connection after any failure. */
-export class SqlOutboxReader implements OutboxReader, StampedOutbox {
+export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutbox {
   readonly table: string;
   order: string;
   readonly #avoided = new Map<string, readonly string[]>();
@@ -144,9 +149,19 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox {
     return this.#pages((session) => session.snapshot());
   }
 
-  async *#pages(
-    scan: (session: OutboxSession) => AsyncIterable<readonly string[]>,
-  ): AsyncGenerator<readonly string[]> {
+  horizon(): ReturnType<HorizonOutbox['horizon']> {
+    return this.#query(async (session) => (await session.horizon?.()) ?? null);
+  }
+
+  scanSince(horizon: bigint | null): AsyncGenerator<RecentPage> {
+    return this.#pages((session) => withHorizon(session).scanSince(horizon));
+  }
+
+  async tally(ids: readonly string[], horizon: bigint | null): Promise<RowTally> {
+    return ids.length === 0 ? NO_ROWS : this.#query((session) => withHorizon(session).tally(ids, horizon));
+  }
+
+  async *#pages<Page>(scan: (session: OutboxSession) => AsyncIterable<Page>): AsyncGenerator<Page> {
     let isDone = false;
     this.#running += 1;
     try {
@@ -211,4 +226,10 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox {
   readonly #abort = (): void => {
     void this.#disconnect();
   };
+}
+
+/** For the queries that follow a `horizon`. */
+export function withHorizon(session: Partial<HorizonOutbox>): HorizonOutbox {
+  invariant(session.horizon !== undefined, 'this database has no horizon');
+  return session as HorizonOutbox;
 }

@@ -1,0 +1,175 @@
+import { addTallies, NO_ROWS, type Position, type RowTally } from '@strandline/core';
+import { isLogPosition, loadProgress, ROWS_PER_QUERY } from '@strandline/delivery';
+import { openGaps } from '../coverage/gaps.js';
+import { Timeline } from '../history/timeline.js';
+import type { Horizon } from '../ledger/horizon-record.js';
+import { idsOf } from '../repair/baseline.js';
+import { IdJoin } from '../support/id-join.js';
+import { loadBaseline, loadOffset } from './context.js';
+import { NoShortcut, type HorizonContext, type Setting } from './horizon.js';
+import { IdTypes } from './id-types.js';
+import { RecentRows, requireUnchanged } from './recent-rows.js';
+import { RowCheck, wholeHistory, type HistoryPart } from './row-check.js';
+
+/** The new horizon is not possible yet, and the stored one is as good as before. */
+export class NotYet extends NoShortcut {}
+
+/** What the table has shown about the rows that the history or the baseline accounts for. */
+type Found = Pick<Horizon, 'lacksOlderRows'> & { readonly all: RowTally };
+
+/**
+ * Compares the rows up to the checkpoint with the history, beside a running session, and returns the horizon that stands for them. It
+ * throws `NoShortcut` unless each of them is delivered or older than the history, and no recorded row is gone or has changed.
+ *
+ * The present horizon of the setting was read before any row is, so a later update shows. The caller waits until the checkpoint has passed
+ * the transactions below it. Nothing but the success depends on that wait.
+ */
+export class HorizonAdvance {
+  /** Milliseconds of the server's passes over whole tables. */
+  scanTime = 0;
+  readonly #setting: Setting;
+  readonly #end: Position;
+  readonly #join = new IdJoin();
+
+  /**
+   * @param setting without a stored horizon, all rows are compared
+   * @param end the end of the log just after the present horizon was read
+   */
+  constructor(setting: Setting, end: Position) {
+    [this.#setting, this.#end] = [setting, end];
+  }
+
+  async run(): Promise<Horizon> {
+    try {
+      return await this.#run();
+    } finally {
+      await this.#join.close();
+    }
+  }
+
+  async #run(): Promise<Horizon> {
+    const { context, present, subject, stored } = this.#setting;
+    const { config, source, outbox, pipeline, signal, log } = context;
+    const opening = { pipeline, signal, log };
+    const settled = await settledUpTo(context);
+    const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
+    // The rows after the end would be checked and still look recent.
+    const watermark = timeline.compare(settled, this.#end) < 0 ? settled : this.#end;
+    if (openGaps(timeline, await loadBaseline(context), settled, false).length > 0)
+      throw new NotYet('an earlier gap is not repaired');
+    const check = new RowCheck(context, timeline, [], null);
+    const history = upTo(timeline, watermark);
+    const { all, lacksOlderRows } =
+      stored === null
+        ? await this.#compareAll(check, history)
+        : await this.#compareRecent(stored, { timeline, watermark, check, history });
+    const checked = addTallies(all, await this.#laterRows(), -1);
+    return {
+      transaction: String(present),
+      rows: checked.rows,
+      sum: String(checked.sum),
+      watermark,
+      span: timeline.nextSpan - 1,
+      logEnd: { identity: timeline.state.identity, watermark: await outbox.logEnd() },
+      subject,
+      hasEvents: check.counts.kept > 0,
+      lacksOlderRows,
+      newest: (await newestOf(context, check)) ?? stored?.newest ?? null,
+    };
+  }
+
+  async #compareRecent(
+    stored: Horizon,
+    accounting: Omit<Parameters<RecentRows['account']>[0], 'onKnown'>,
+  ): Promise<Found> {
+    const rows = new RecentRows(this.#setting.context, stored);
+    try {
+      for await (const ids of this.#timed(rows.scan(), (page) => page)) await this.#join.addRows(ids);
+      await rows.account({ ...accounting, onKnown: (reason, ids) => this.#join.addKnown(reason, ids) });
+      return { all: addTallies(rows.older, rows.recent), lacksOlderRows: stored.lacksOlderRows };
+    } finally {
+      await rows.close();
+    }
+  }
+
+  async #compareAll(check: RowCheck, part: HistoryPart): Promise<Found> {
+    const { context } = this.#setting;
+    const { outbox, history, lists, pipeline } = context;
+    const [rowTypes, knownTypes] = [new IdTypes(), new IdTypes()];
+    let [all, lacksOlderRows] = [NO_ROWS, false];
+    for await (const { ids, recent } of this.#timed(outbox.scanSince(null), (page) => page.ids)) {
+      all = addTallies(all, recent);
+      rowTypes.add(ids);
+      await this.#join.addRows(ids);
+    }
+    for await (const ids of check.settledIds(knownTypes.add.bind(knownTypes), undefined, part)) {
+      requireUnchanged(check);
+      await this.#join.addKnown('delivered', ids);
+    }
+    requireUnchanged(check);
+    const unsettled = new Set(await history.pendingIds(pipeline));
+    for (const { list } of await loadBaseline(context))
+      for await (const ids of idsOf(lists, pipeline, list)) {
+        knownTypes.add(ids);
+        lacksOlderRows ||= (await outbox.existing(ids)).length < ids.length;
+        await this.#join.addKnown(
+          'preexisting',
+          ids.filter((id) => !unsettled.has(id)),
+        );
+      }
+    if (rowTypes.replaces(knownTypes)) throw new NoShortcut('the type of the id column has changed');
+    return { all, lacksOlderRows };
+  }
+
+  async *#timed<Page>(
+    pages: AsyncIterable<Page>,
+    idsIn: (page: Page) => readonly string[],
+  ): AsyncGenerator<Page> {
+    let began = performance.now();
+    for await (const page of pages) {
+      if (idsIn(page).length === 0) this.scanTime += performance.now() - began;
+      yield page;
+      began = performance.now();
+    }
+  }
+
+  /** The rows that follow the checkpoint. A later scan must list them, so they must be recent. */
+  async #laterRows(): Promise<RowTally> {
+    const { context, present } = this.#setting;
+    await this.#join.join(context.signal);
+    let [tally, rows] = [NO_ROWS, 0];
+    for await (const ids of this.#join.unmatched(ROWS_PER_QUERY)) {
+      tally = addTallies(tally, await context.outbox.tally(ids, present));
+      if (tally.rows !== (rows += ids.length))
+        throw new NotYet('the outbox has rows that were not delivered');
+    }
+    return tally;
+  }
+}
+
+/** The checkpoint's watermark. The offset can be newer, but a failover can leave only the checkpoint. */
+async function settledUpTo(context: HorizonContext): Promise<Position> {
+  await loadOffset(context);
+  const watermark = (await loadProgress(context.config)).owner?.checkpoint?.watermark;
+  if (watermark === undefined || !isLogPosition(watermark)) throw new NotYet('a repair is unfinished');
+  return watermark;
+}
+
+function upTo(timeline: Timeline, watermark: Position): HistoryPart {
+  const isLater = (position: Position): boolean => timeline.compare(position, watermark) > 0;
+  const stretches = wholeHistory(timeline).stretches.flatMap((stretch) => {
+    const { generation, start, end } = stretch.step;
+    if (generation < 0 || !isLater(end)) return stretch;
+    return isLater(start) ? [] : { ...stretch, through: watermark };
+  });
+  return { stretches, hasExpiredIds: true };
+}
+
+async function newestOf({ history, pipeline }: HorizonContext, check: RowCheck): Promise<Horizon['newest']> {
+  const entry = check.beforeRecent;
+  if (entry === undefined) return null;
+  const { entries = [] } =
+    (await history.lookUp(pipeline, [entry.id], { entries: true })).get(entry.id) ?? {};
+  const span = entries.find(({ position }) => position === entry.position)?.span;
+  return span === undefined ? null : { span, after: entry.position };
+}

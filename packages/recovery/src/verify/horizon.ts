@@ -1,0 +1,148 @@
+import { createHash } from 'node:crypto';
+import type { HorizonOutbox, Position, RecordedEntry } from '@strandline/core';
+import { isDiscarded, isLogPosition } from '@strandline/delivery';
+import { HistoryNotes } from '../history/notes.js';
+import type { Step } from '../history/sequence.js';
+import type { Timeline } from '../history/timeline.js';
+import { HORIZON, type Horizon } from '../ledger/horizon-record.js';
+import { loadBaseline, type VerifyContext } from './context.js';
+import type { HistoryPart } from './row-check.js';
+
+/*
+ * Delivery waits for the comparison after a failover, and an outbox that is never pruned makes that longer every year. So the owner
+ * compares the rows beforehand, while it delivers, and stores the result as a `Horizon`. The rows that it has compared are the _checked_
+ * ones: those of the baseline, and those that the history has up to a position. After a failover, one scan on the server shows that
+ * they are still the same, and only the others are compared.
+ *
+ * For example, the rows 1 to 1,000 are checked. The pipeline delivers 1,001, the slot is lost, and the application commits 1,002. The scan
+ * lists 1,001 and 1,002 as recent, and the tally of the other rows is the stored one. So only 1,001 is read, and 1,002 is missing.
+ *
+ * Every change to a checked row shows. An update makes the row recent, and it is compared again. If it is deleted, or if an attached
+ * partition brings old rows, the tally differs. The horizon never judges such a thing: the whole comparison does.
+ */
+
+/** The rows before the horizon cannot be left out. The message says why, and has no values of rows. */
+export class NoShortcut extends Error {}
+
+export type HorizonContext = VerifyContext & { readonly outbox: HorizonOutbox };
+
+/** What a horizon is stored with, and must still find. */
+export interface Setting {
+  readonly context: HorizonContext;
+  /** The server's horizon now, and its name. */
+  readonly present: bigint;
+  readonly server: string;
+  readonly subject: string;
+  readonly stored: Horizon | null;
+  /** Why `stored` is null. */
+  readonly problem: string;
+}
+
+/** Returns a reason if this pipeline can have no horizon at all, and null if its database has no such thing. */
+export async function readSetting(context: VerifyContext): Promise<Setting | string | null> {
+  const { config, source, deadLetters, lists, pipeline, signal, log } = context;
+  const found = await (context.outbox as Partial<HorizonOutbox>).horizon?.();
+  if (found === undefined || (found === null && source.name !== 'postgres')) return null;
+  if (found === null)
+    return 'the id is a field of a document, an event has a large object, or the role may select only some columns';
+  if (config.prune !== undefined) return 'prune deletes rows';
+  // A failover or restore then takes the horizon back together with the rows. New ones could otherwise get the same ids and `xmin`.
+  if (found.server !== (await deadLetters.checkpoints?.instance?.()))
+    return 'deadLetters is on another server than the outbox';
+  const notes = await HistoryNotes.read(lists, pipeline);
+  const subject = await subjectOf(context, notes);
+  const setting = {
+    context: context as HorizonContext,
+    present: found.horizon,
+    server: found.server,
+    subject,
+  };
+  const without = (problem: string): Setting => ({ ...setting, stored: null, problem });
+  const { horizon = null, problem = 'the pipeline has not checked them yet' } = notes.all.get(HORIZON) ?? {};
+  if (horizon === null) return without(problem);
+  if (horizon.subject !== subject)
+    return without('the mapping or the history has changed since they were checked');
+  // The connections of the owner that stored it may have led to both sides of a failover.
+  if (await isDiscarded(source, { pipeline, signal, log }, horizon.logEnd))
+    return without('they were checked on another server');
+  return { ...setting, stored: horizon, problem: '' };
+}
+
+/** The stored facts, apart from the history, by which a comparison judges a row. */
+async function subjectOf(context: VerifyContext, notes: HistoryNotes): Promise<string> {
+  const { keyMapping } = context.config.source;
+  const baseline = (await loadBaseline(context)).map(({ list, takenAt }) => `${list} ${takenAt ?? ''}`);
+  const facts = [
+    baseline.sort(),
+    keyMapping?.description,
+    notes.keysChangedAt,
+    notes.contentsChangedAt(keyMapping),
+  ];
+  return createHash('sha256').update(JSON.stringify(facts)).digest('base64url');
+}
+
+/** Divides a history at a horizon. */
+export class CheckedHistory {
+  readonly #timeline: Timeline;
+  readonly #horizon: Horizon;
+
+  /** Throws `NoShortcut` unless all checked events are still settled. */
+  constructor(timeline: Timeline, horizon: Horizon, watermark: Position) {
+    [this.#timeline, this.#horizon] = [timeline, horizon];
+    if (!isLogPosition(watermark)) throw new NoShortcut('a repair is unfinished');
+    const isRepeated = ({ span, generation, start }: Step): boolean =>
+      span.id > horizon.span && (generation < 0 || this.#isBefore(start));
+    if (this.#isBefore(watermark) || timeline.steps.some(isRepeated))
+      throw new NoShortcut('the offset has gone back');
+  }
+
+  has({ span: id, position }: RecordedEntry): boolean {
+    const step = this.#timeline.steps.find(({ span }) => span.id === id);
+    if (step === undefined || step.generation < 0) return id <= this.#horizon.span;
+    return step.isTable ? this.#hasTable(step) : !this.#isAfter(position);
+  }
+
+  /** The last checked entries of the log. The newest entries show whether a column gives the order of a repair. */
+  get newest(): HistoryPart {
+    const [{ steps, compare }, { newest, watermark }] = [this.#timeline, this.#horizon];
+    const ofLog = steps.filter(
+      (step) => !step.isTable && (step.generation < 0 || this.#isBefore(step.start)),
+    );
+    const first = ofLog.findIndex(
+      ({ span, end }) => span.id === newest?.span && compare(newest.after, end) <= 0,
+    );
+    const stretches = ofLog.slice(Math.max(0, first)).map((step, index) => ({
+      step,
+      after:
+        newest && first >= 0 && index === 0 && compare(step.start, newest.after) < 0
+          ? newest.after
+          : step.start,
+      through: step.generation === 0 && this.#isAfter(step.end) ? watermark : step.end,
+    }));
+    return { stretches, hasExpiredIds: false };
+  }
+
+  /** The entries of a part that are not checked. */
+  rest({ stretches }: HistoryPart): HistoryPart {
+    const { watermark } = this.#horizon;
+    const rest = stretches
+      .filter(
+        ({ step, through }) =>
+          step.generation === 0 && (step.isTable ? !this.#hasTable(step) : this.#isAfter(through)),
+      )
+      .map((one) => (!one.step.isTable && this.#isBefore(one.after) ? { ...one, after: watermark } : one));
+    return { stretches: rest, hasExpiredIds: false };
+  }
+
+  #hasTable({ span, start }: Step): boolean {
+    return span.id <= this.#horizon.span && !this.#isAfter(start);
+  }
+
+  #isBefore(position: Position): boolean {
+    return this.#timeline.compare(position, this.#horizon.watermark) < 0;
+  }
+
+  #isAfter(position: Position): boolean {
+    return this.#timeline.compare(position, this.#horizon.watermark) > 0;
+  }
+}

@@ -1,0 +1,176 @@
+import { addTallies, NO_ROWS, type Position, type RecordedId, type RowTally } from '@strandline/core';
+import { ROWS_PER_QUERY } from '@strandline/delivery';
+import { rowsWithIds } from '../history/recorded-rows.js';
+import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
+import type { Timeline } from '../history/timeline.js';
+import type { Horizon } from '../ledger/horizon-record.js';
+import { idsOf } from '../repair/baseline.js';
+import { IdJoin, type Reason } from '../support/id-join.js';
+import { loadBaseline } from './context.js';
+import { CheckedHistory, NoShortcut, type HorizonContext } from './horizon.js';
+import type { HistoryPart, RowCheck } from './row-check.js';
+
+/** Ids in one look-up. Each reads a good part of the history's index. */
+const LOOK_UP = 20_000;
+/** Checked rows that look recent are compared one by one. Beyond this number and this share of them, reading all is faster. */
+const MANY = { rows: 10_000, share: 0.1 };
+/** The most recent rows that are held in memory, to search the baseline for them. */
+const MAX_UNRECORDED = 200_000;
+
+const CHANGED = 'a delivered row was updated, or its id was reused';
+
+type OnKnown = (reason: Reason, ids: readonly string[]) => Promise<void>;
+
+interface Accounting {
+  readonly timeline: Timeline;
+  /** Where a start would resume. */
+  readonly watermark: Position;
+  readonly check: RowCheck;
+  /** What a whole comparison would read. */
+  readonly history: HistoryPart;
+  /** Gets the ids of the rows that are accounted for. */
+  readonly onKnown: OnKnown;
+  readonly onRecorded?: (ids: readonly string[]) => void;
+}
+
+/** Lists the rows that are recent for a horizon, and proves that the others are its checked rows. `horizon.ts` has the idea. */
+export class RecentRows {
+  /** After `scan`: of the rows that it has listed, and of the others. */
+  recent = NO_ROWS;
+  older = NO_ROWS;
+  readonly #context: HorizonContext;
+  readonly #horizon: Horizon;
+  readonly #transaction: bigint;
+  /** The recent rows against the entries that are not checked. */
+  readonly #join = new IdJoin();
+
+  constructor(context: HorizonContext, horizon: Horizon) {
+    [this.#context, this.#horizon, this.#transaction] = [context, horizon, BigInt(horizon.transaction)];
+  }
+
+  async *scan(): AsyncGenerator<readonly string[]> {
+    for await (const { ids, recent, older } of this.#context.outbox.scanSince(this.#transaction)) {
+      [this.recent, this.older] = [addTallies(this.recent, recent), addTallies(this.older, older)];
+      await this.#join.addRows(ids);
+      yield ids;
+    }
+  }
+
+  /**
+   * After `scan`, in place of reading the whole history and the baseline. It leaves `check` as that would, and throws `NoShortcut` if a
+   * recorded row is gone or has changed, because what that means depends on all the others.
+   */
+  async account(accounting: Accounting): Promise<void> {
+    const { timeline, watermark, check, onKnown } = accounting;
+    const checked = new CheckedHistory(timeline, this.#horizon, watermark);
+    for await (const ids of check.settledIds(() => undefined, undefined, checked.newest))
+      await onKnown('delivered', ids);
+    await this.#addUnchecked(accounting, checked.rest(accounting.history));
+    requireUnchanged(check);
+    await this.#proveOthers(timeline, checked, onKnown);
+    if (!this.#horizon.hasEvents) return;
+    // Only whether there are any matters.
+    check.counts.kept += 1;
+    check.counts.keptBeforeGaps += 1;
+  }
+
+  close(): Promise<void> {
+    return this.#join.close();
+  }
+
+  async #addUnchecked({ check, onKnown, onRecorded }: Accounting, part: HistoryPart): Promise<void> {
+    const { outbox, history, pipeline } = this.#context;
+    const owed = new Set(await history.pendingIds(pipeline));
+    const recorded: (readonly string[])[] = [];
+    const note = (ids: readonly string[]): void => {
+      onRecorded?.(ids);
+      recorded.push(ids);
+      for (const id of ids) owed.add(id);
+    };
+    const addRecorded = async (): Promise<void> => {
+      for (const ids of recorded.splice(0)) await this.#join.addKnown('delivered', ids);
+    };
+    for await (const ids of check.settledIds(note, undefined, part)) {
+      for (const id of ids) owed.delete(id);
+      await addRecorded();
+      await onKnown('delivered', ids);
+    }
+    await addRecorded();
+    // Only a row that is listed can be found missing.
+    for (const ids = [...owed]; ids.length > 0;) {
+      const some = ids.splice(0, ROWS_PER_QUERY);
+      if ((await outbox.tally(some, this.#transaction)).rows !== (await outbox.tally(some, null)).rows)
+        throw new NoShortcut('an event is due again');
+    }
+  }
+
+  /**
+   * A checked row is listed too if it was updated, if its transaction id has wrapped around, or if it committed while an older transaction
+   * was open. With those, the rows that are not listed must be exactly the checked ones.
+   */
+  async #proveOthers(timeline: Timeline, checked: CheckedHistory, onKnown: OnKnown): Promise<void> {
+    const { history, pipeline, signal } = this.#context;
+    const { rows, sum, lacksOlderRows } = this.#horizon;
+    const isProven = (tally: RowTally): boolean => tally.rows === rows && tally.sum === BigInt(sum);
+    if (rows - this.older.rows > Math.max(MANY.rows, MANY.share * rows))
+      throw new NoShortcut('many rows were updated, rewritten or deleted');
+    let tally = this.older;
+    const unrecorded = new Set<string>();
+    await this.#join.join(signal);
+    for await (const ids of this.#join.unmatched(LOOK_UP)) {
+      const known = await history.lookUp(pipeline, ids, { entries: true });
+      const own = [...known].filter(
+        ([, { entries = [], expiredChecksum }]) =>
+          expiredChecksum !== undefined || entries.some((entry) => checked.has(entry)),
+      );
+      tally = addTallies(tally, await this.#compareAgain(timeline, new Map(own), onKnown));
+      for (const id of ids) if (!known.has(id) && unrecorded.size <= MAX_UNRECORDED) unrecorded.add(id);
+    }
+    // A new row that has taken the id of a deleted one of the baseline fails the proof here, and is judged as it always is.
+    if (lacksOlderRows || !isProven(tally))
+      tally = addTallies(tally, await this.#inBaseline(unrecorded, onKnown));
+    if (!isProven(tally)) throw new NoShortcut('rows were deleted or attached, or the table was altered');
+  }
+
+  async #compareAgain(
+    { notes }: Timeline,
+    known: ReadonlyMap<string, RecordedId>,
+    onKnown: OnKnown,
+  ): Promise<RowTally> {
+    const { outbox, history: store, lists, pipeline, config } = this.#context;
+    const matcher = new RowMatcher({ store, lists, pipeline }, notes, config.source.keyMapping);
+    const ids = [...known.keys()];
+    let tally = NO_ROWS;
+    for await (const [rows, from] of rowsWithIds(outbox, ids)) {
+      const some = ids.slice(from, from + rows.length);
+      for (const [index, id] of some.entries()) {
+        const [row, recorded] = [rows[index], known.get(id)];
+        if (
+          !row ||
+          recorded?.pending !== false ||
+          !recordsOfId(id, recorded).every((one) => matcher.matches(one, row))
+        )
+          throw new NoShortcut(CHANGED);
+      }
+      tally = addTallies(tally, await outbox.tally(some, this.#transaction));
+      await onKnown('delivered', some);
+    }
+    return tally;
+  }
+
+  async #inBaseline(ids: ReadonlySet<string>, onKnown: OnKnown): Promise<RowTally> {
+    const { outbox, lists, pipeline } = this.#context;
+    if (ids.size > MAX_UNRECORDED) throw new NoShortcut('too many rows are recent');
+    const found = new Set<string>();
+    for (const { list } of ids.size === 0 ? [] : await loadBaseline(this.#context))
+      for await (const page of idsOf(lists, pipeline, list))
+        for (const id of page) if (ids.has(id)) found.add(id);
+    await onKnown('preexisting', [...found]);
+    return found.size === 0 ? NO_ROWS : outbox.tally([...found], this.#transaction);
+  }
+}
+
+export function requireUnchanged(check: RowCheck): void {
+  if (check.counts.gone > 0) throw new NoShortcut('a delivered row was deleted');
+  if (check.showsReuse) throw new NoShortcut(CHANGED);
+}
