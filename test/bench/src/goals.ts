@@ -14,6 +14,16 @@ export const GOALS = {
   sharedRebuild: { rule: '>=', bound: 0.8 },
 } as const satisfies Record<string, Goal>;
 
+/** The goals of the comparison after a failover on Postgres, at ten million rows. */
+export const FAILOVER_GOALS = {
+  /** The first event after a lost slot: times faster than 0.6.0. */
+  ofRelease: { rule: '>=', bound: 8 },
+  /** The time to the first event beyond that at 20,000 rows, in plain scans of the table. */
+  scans: { rule: '<=', bound: 4 },
+  /** Peak memory, of that at a million rows. */
+  memory: { rule: '<=', bound: 1.2 },
+} as const satisfies Record<string, Goal>;
+
 const atMost = (bound: number): Goal => ({ rule: '<=', bound, isLimit: true });
 
 /** Limits against regressions. They leave room above the measured figures, so staying within one is no achievement. */

@@ -1,42 +1,104 @@
 import { allowLargeTables } from '../databases/large-tables.js';
 import type { IdType } from '../databases/names.js';
+import { FAILOVER_GOALS } from '../goals.js';
+import { builtRelease } from '../peers/release.js';
 import { Shop, type Run } from '../repair/shop.js';
 import type { Figure } from '../report/figure.js';
 import type { Stage } from './stage.js';
 
 /** Of `--rows`. */
-const SHARES = { small: 5, large: 50 };
+const SHARES = [0.1, 5, 50];
+const NAMES = {
+  verify: '`verify`',
+  lost: 'first event after a lost log',
+  server: 'first event on a new server',
+} as const;
 
-/** The time of `verify`, and that until delivery resumes after a lost log. */
+/** What one round has measured at one size. Only Postgres at the largest size has the time of 0.6.0 after a lost log. */
+type Round = Record<keyof typeof NAMES, Run> & { readonly scan: number; readonly released: Run | null };
+
+/** The time of `verify`, and that until delivery resumes after a lost log or a change of server. */
 export async function repair(stage: Stage): Promise<Figure[]> {
   await allowLargeTables(stage.database);
+  const progress = (text: string): void => {
+    stage.progress(text);
+  };
+  const release = stage.database.name === 'postgres' ? await builtRelease('0.6.0', progress) : null;
   const figures: Figure[] = [];
-  for (const ids of stage.ids) figures.push(...(await measure(stage, ids)));
+  for (const ids of stage.ids) figures.push(...(await measure(stage, ids, release)));
   return figures;
 }
 
-async function measure(stage: Stage, ids: IdType): Promise<Figure[]> {
+async function measure(stage: Stage, ids: IdType, release: string | null): Promise<Figure[]> {
   await using shop = await Shop.open(stage, ids);
-  const figures: Figure[] = [];
-  const repeat = async (name: string, run: () => Promise<Run>): Promise<void> => {
-    const runs: Run[] = [];
-    for (let round = 0; round < stage.rounds; round += 1) {
-      stage.progress(`${ids} ids: ${name}, round ${String(round + 1)}`);
-      runs.push(await run());
-    }
-    const times = runs.map(({ time }) => time);
-    figures.push(
-      { name: `${ids} ids: ${name}`, unit: 'ms', rounds: times },
-      { name: '  CPU time of the process', unit: 'ms', rounds: runs.map(({ cpu }) => cpu), isDetail: true },
-      { name: '  peak memory', unit: 'MiB', rounds: runs.map(({ memory }) => memory) },
-    );
-  };
-  for (const share of [SHARES.small, SHARES.large]) {
-    const rows = stage.rows * share;
+  const [figures, sizes]: [Figure[], Round[][]] = [[], []];
+  for (const share of SHARES) {
+    const rows = Math.ceil(stage.rows * share);
+    const [title, rounds] = [`${ids} ids, ${rows.toLocaleString('en-US')} rows`, [] as Round[]];
     await shop.fill(rows);
-    await repeat(`\`verify\` of ${rows.toLocaleString('en-US')} rows`, () => shop.verify());
+    while (rounds.length < stage.rounds) {
+      stage.progress(`${title}, round ${String(rounds.length + 1)}`);
+      rounds.push({
+        verify: await shop.verify(),
+        scan: await shop.scan(),
+        lost: await shop.resume('lost log'),
+        server: await shop.resume('new server'),
+        released: release !== null && share === SHARES.at(-1) ? await shop.resume('lost log', release) : null,
+      });
+    }
+    sizes.push(rounds);
+    for (const [kind, name] of Object.entries(NAMES) as [keyof typeof NAMES, string][])
+      figures.push(
+        { name: `${title}: ${name}`, unit: 'ms', rounds: rounds.map((one) => one[kind].time) },
+        {
+          name: '  CPU time of the process',
+          unit: 'ms',
+          rounds: rounds.map((one) => one[kind].cpu),
+          isDetail: true,
+        },
+        {
+          name: '  peak memory',
+          unit: 'MiB',
+          rounds: rounds.map((one) => one[kind].memory),
+          isDetail: share !== SHARES.at(-1),
+        },
+      );
   }
-  await repeat('first event after a lost log', () => shop.resume('lost log'));
-  await repeat('first event on a new server', () => shop.resume('new server'));
-  return figures;
+  return release === null ? figures : [...figures, ...ratios(ids, sizes)];
+}
+
+/** A round at the largest size is compared with the same round at a smaller one. */
+function ratios(ids: IdType, [small = [], medium = [], large = []]: readonly Round[][]): Figure[] {
+  const each = (value: (round: Round, index: number) => number | undefined): number[] =>
+    large.map((round, index) => value(round, index) ?? NaN);
+  const growth = (kind: 'lost' | 'server'): Figure[] => [
+    {
+      name: `  ${NAMES[kind]}, beyond the smallest size, in plain scans`,
+      unit: 'ratio',
+      rounds: each((round, index) => (round[kind].time - (small[index]?.[kind].time ?? NaN)) / round.scan),
+      goal: FAILOVER_GOALS.scans,
+    },
+    {
+      name: '  its peak memory, of that at the middle size',
+      unit: 'ratio',
+      rounds: each((round, index) => round[kind].memory / (medium[index]?.[kind].memory ?? NaN)),
+      goal: FAILOVER_GOALS.memory,
+    },
+  ];
+  return [
+    {
+      name: `${ids} ids: 0.6.0 after a lost log, at the largest size`,
+      unit: 'ms',
+      rounds: each(({ released }) => released?.time),
+    },
+    {
+      name: '  times that of this version',
+      unit: 'ratio',
+      rounds: each(({ released, lost }) => (released?.time ?? NaN) / lost.time),
+      goal: FAILOVER_GOALS.ofRelease,
+    },
+    { name: `${ids} ids: a plain scan, at the largest size`, unit: 'ms', rounds: each(({ scan }) => scan) },
+    ...growth('lost'),
+    ...growth('server'),
+  ];
 }

@@ -5,12 +5,27 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 
 /** The commit of each version. */
-const RELEASES = { '0.4.0': 'eaeb910f', '0.5.0': '2775013d' } as const;
+const RELEASES = { '0.4.0': 'eaeb910f', '0.5.0': '2775013d', '0.6.0': '9cf288a1' } as const;
 /** Up from `src/peers` and from `dist/peers` alike. */
 const ROOT = path.resolve(import.meta.dirname, '..', '..', '..', '..');
 
-/** Builds a release from the repository's history, unless that was done. Returns the entry of its measuring processes. */
+/** The entry of a release's measuring processes. */
 export async function releasedJobs(
+  version: keyof typeof RELEASES,
+  progress: (text: string) => void,
+): Promise<string> {
+  return path.join(
+    await builtRelease(version, progress),
+    'test',
+    'bench',
+    'dist',
+    'processes',
+    'job-process.js',
+  );
+}
+
+/** Builds a release from the repository's history, unless that was done. Returns its folder. */
+export async function builtRelease(
   version: keyof typeof RELEASES,
   progress: (text: string) => void,
 ): Promise<string> {
@@ -24,5 +39,5 @@ export async function releasedJobs(
     await run('npm', ['run', 'build'], { cwd });
     await rename(cwd, folder);
   }
-  return path.join(folder, 'test', 'bench', 'dist', 'processes', 'job-process.js');
+  return folder;
 }

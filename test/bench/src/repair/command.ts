@@ -1,10 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { FaultError } from '../readers/check.js';
 
-const BIN = fileURLToPath(new URL('../bin/strandline.js', import.meta.resolve('strandline')));
 /** A process that needs more crashes, and the part fails. */
 const HEAP_LIMIT = '--max-old-space-size=256';
 
@@ -19,13 +18,15 @@ export interface Used {
   readonly memory: number;
 }
 
-/** Runs `strandline` with the config in a directory. `onLine` gets its output, and returns true to stop it. */
+/** Runs the `strandline` of a checkout with the config in a directory. `onLine` gets its output, and returns true to stop it. */
 export async function runCommand(
+  checkout: string,
   cwd: string,
   args: readonly string[],
   onLine: (line: string) => boolean,
 ): Promise<Used> {
-  const child = spawn(process.execPath, [HEAP_LIMIT, ...process.execArgv, BIN, ...args], { cwd });
+  const bin = path.join(checkout, 'packages', 'strandline', 'bin', 'strandline.js');
+  const child = spawn(process.execPath, [HEAP_LIMIT, ...process.execArgv, bin, ...args], { cwd });
   let errors = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => (errors += text));
   createInterface(child.stdout).on('line', (line) => onLine(line) && child.kill('SIGTERM'));

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { definePipeline, mysql, postgres, type VerifyReport } from 'strandline';
+import { definePipeline, mysql, postgres, type Logger, type VerifyReport } from 'strandline';
 import type { Stage } from '../benchmarks/stage.js';
 import { connectAdmin, type AdminSession } from '../databases/admin-session.js';
 import { createInitRole } from '../databases/init-role.js';
@@ -19,8 +19,9 @@ const KEYS = 1_000;
 /** Rows of one insert, and the most that are undelivered while the table is filled. */
 const CHUNK = 10_000;
 const BACKLOG = 200_000;
-/** Below the workspace, so that a config can import `strandline`. */
-const CONFIGS = path.join(import.meta.dirname, '..', '..', '..', '..', '.cache');
+/** On Postgres, the owner checks the new rows when there are this many, and this share of the checked ones. */
+const UNCHECKED = { rows: 10_000, share: 1 / 200 };
+const CHECKOUT = path.join(import.meta.dirname, '..', '..', '..', '..');
 
 /** An outbox in a database of its own, and a pipeline whose events are checked. Row `n` has the key `n % KEYS`. */
 export class Shop implements AsyncDisposable {
@@ -28,10 +29,10 @@ export class Shop implements AsyncDisposable {
   readonly #name: string;
   readonly #url: string;
   readonly #admin: AdminSession;
-  readonly #directory: string;
   readonly #last = new Float64Array(KEYS);
   #written = 0;
   #handled = 0;
+  #checked = 0;
   #fault: string | null = null;
 
   static async open(stage: Stage, ids: IdType): Promise<Shop> {
@@ -43,45 +44,57 @@ export class Shop implements AsyncDisposable {
     const url = Object.assign(new URL(stage.database.url), { pathname: name }).href;
     const admin = await connectAdmin(url);
     for (const statement of ddlOf(stage.database.name === 'postgres', ids)) await admin.query(statement);
-    await mkdir(CONFIGS, { recursive: true });
-    const directory = await mkdtemp(path.join(CONFIGS, 'bench-'));
-    return new Shop(stage, name, await createInitRole(url, { name, start: 'now' }), admin, directory);
+    return new Shop(stage, name, await createInitRole(url, { name, start: 'now' }), admin);
   }
 
-  private constructor(stage: Stage, name: string, url: string, admin: AdminSession, directory: string) {
-    [this.#stage, this.#name, this.#url, this.#admin, this.#directory] = [stage, name, url, admin, directory];
+  private constructor(stage: Stage, name: string, url: string, admin: AdminSession) {
+    [this.#stage, this.#name, this.#url, this.#admin] = [stage, name, url, admin];
   }
 
-  /** The server generates the rows, and a pipeline delivers them meanwhile, so that the history is what a real one writes. */
+  /**
+   * The server generates the rows, and a pipeline delivers them meanwhile, so that the history is what a real one writes. On Postgres it
+   * ends just before the owner's next check is due, which is the worst moment for a failover.
+   */
   async fill(rows: number): Promise<void> {
     this.#stage.progress(`${this.#name}: delivering ${rows.toLocaleString('en-US')} rows`);
+    const note = (fields: object, message: string): void => {
+      if (message.startsWith('checked the outbox')) this.#checked = (fields as { rows: number }).rows;
+    };
+    const log: Logger = { ...QUIET, debug: note, info: note, child: () => log };
     await using pipeline = definePipeline({
       name: this.#name,
       source: (this.#isPostgres ? postgres : mysql)(this.#sourceOptions),
       offsets: offsetsFor(this.#stage.offsets),
       ...generatedOptions(this.#url),
-      log: QUIET,
+      log,
       handle: ({ payloadText }) => {
         this.#handle(ordinalOf(payloadText ?? ''));
       },
     });
     await pipeline.start();
-    while (this.#handled < rows) {
-      if (this.#written < Math.min(rows, this.#handled + BACKLOG))
-        await this.#write(Math.min(CHUNK, rows - this.#written));
-      else await Promise.race([sleep(20), pipeline.finished]);
-      if (this.#fault !== null) throw new FaultError(`${this.#name}: ${this.#fault}.`);
-    }
+    const unchecked = this.#isPostgres ? Math.floor(UNCHECKED.share * rows * 0.98) : 0;
+    await this.#deliver(rows - unchecked, pipeline.finished);
     // Before the stop, so that the pipeline passes what this writes to the log.
     await this.#admin.query(this.#isPostgres ? 'vacuum analyze' : 'analyze table outbox');
+    if (!this.#isPostgres) return;
+    this.#stage.progress(`${this.#name}: waiting for the owner's check`);
+    const due = (): number => this.#checked + Math.max(UNCHECKED.rows, UNCHECKED.share * this.#checked);
+    while (this.#written >= due()) await Promise.race([sleep(100), pipeline.finished]);
+    await this.#deliver(Math.max(this.#written, this.#checked + unchecked), pipeline.finished);
+  }
+
+  /** Milliseconds that the server takes to read every row. */
+  async scan(): Promise<number> {
+    const began = performance.now();
+    await this.#admin.query("select count(*) from outbox where k = ''");
+    return performance.now() - began;
   }
 
   /** The time is that of the whole command. */
   async verify(): Promise<Run> {
-    await this.#writeConfig(false);
     const lines: string[] = [];
     const began = performance.now();
-    const used = await runCommand(this.#directory, ['verify', '--json'], (line) => lines.push(line) < 0);
+    const used = await this.#run(CHECKOUT, false, ['verify', '--json'], (line) => lines.push(line) < 0);
     const time = performance.now() - began;
     const { verdict, rows, delivered } = JSON.parse(lines.join('\n')) as VerifyReport;
     if (verdict !== 'complete' || rows !== this.#written || delivered !== rows)
@@ -90,13 +103,12 @@ export class Shop implements AsyncDisposable {
   }
 
   /** The time is from the start of a process that has missed some rows to its first event. It must deliver just those. */
-  async resume(after: 'lost log' | 'new server'): Promise<Run> {
+  async resume(after: 'lost log' | 'new server', checkout = CHECKOUT): Promise<Run> {
     await this.#write(MISSED);
     if (after === 'lost log') await this.#loseLog();
-    await this.#writeConfig(after === 'new server');
     const began = performance.now();
     let firstAt: number | undefined;
-    const used = await runCommand(this.#directory, ['run'], (line) => {
+    const used = await this.#run(checkout, after === 'new server', ['run'], (line) => {
       if (!line.startsWith(PAYLOAD_START)) return false;
       firstAt ??= performance.now();
       this.#handle(ordinalOf(line));
@@ -108,7 +120,6 @@ export class Shop implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await rm(this.#directory, { recursive: true });
     if (this.#isPostgres) await this.#loseLog();
     await this.#admin[Symbol.asyncDispose]();
     await using server = await connectAdmin(this.#stage.database.url);
@@ -125,15 +136,41 @@ export class Shop implements AsyncDisposable {
     return { url: this.#url, outbox, ...(!this.#isPostgres && { firstStart: 'now' }) };
   }
 
+  async #deliver(rows: number, finished: Promise<unknown>): Promise<void> {
+    while (this.#handled < rows) {
+      if (this.#written < Math.min(rows, this.#handled + BACKLOG))
+        await this.#write(Math.min(CHUNK, rows - this.#written));
+      else await Promise.race([sleep(20), finished]);
+      if (this.#fault !== null) throw new FaultError(`${this.#name}: ${this.#fault}.`);
+    }
+  }
+
+  /** The config lies below the checkout, so that it imports that `strandline`. */
+  async #run(
+    checkout: string,
+    isUnproven: boolean,
+    args: readonly string[],
+    onLine: (line: string) => boolean,
+  ): Promise<Used> {
+    await mkdir(path.join(checkout, '.cache'), { recursive: true });
+    const directory = await mkdtemp(path.join(checkout, '.cache', 'bench-'));
+    try {
+      await this.#writeConfig(directory, isUnproven);
+      return await runCommand(checkout, directory, args, onLine);
+    } finally {
+      await rm(directory, { recursive: true });
+    }
+  }
+
   /** @param isUnproven makes the source answer as after a failover that the server does not vouch for */
-  #writeConfig(isUnproven: boolean): Promise<void> {
+  #writeConfig(directory: string, isUnproven: boolean): Promise<void> {
     const { kind, ...offsets } = this.#stage.offsets;
     const source = this.#isPostgres ? 'postgres' : 'mysql';
     const open = '(request) => source.open({ ...request, claim: (seed) => request.claim(seed) })';
     const recovery =
       'async (request) => ({ ...(await source.recovery(request)), isUnproven: async () => true })';
     return writeFile(
-      path.join(this.#directory, 'strandline.config.ts'),
+      path.join(directory, 'strandline.config.ts'),
       `import { deadLetters, definePipeline, ${source}, ${kind}Offsets } from 'strandline';
       ${PRINT_USAGE}
       const source = ${source}(${JSON.stringify(this.#sourceOptions)});
