@@ -47,6 +47,7 @@ export { openContext, withRepairLock, type VerifyContext } from './verify/contex
 export { CHANGED_IDS, standingDoubts } from './verify/findings.js';
 export { adviseSetup, withSetupFirst } from './first-start/setup-advice.js';
 export { setRemedy } from './support/add-to-problem.js';
+export { HORIZON_SCHEDULE } from './verify/horizon-keeper.js';
 export { OnGap } from './verify/on-gap.js';
 export { planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
 export { acceptReformatted } from './verify/reformatted.js';

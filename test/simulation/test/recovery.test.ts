@@ -18,6 +18,7 @@ describe(`whichever of the log and the stores goes back in time (${String(RUNS)}
       'completeReplays',
       'pruned',
       'oldValues',
+      'bounded',
     ])
       expect(figures.seen[count], count).toBeGreaterThan(RUNS / 20);
   });

@@ -53,6 +53,7 @@ export class HorizonKeeper {
 
   /** Never rejects. */
   async run(): Promise<void> {
+    if (this.#config.deadLetters?.checkpoints?.instance === undefined) return;
     await this.#pause(HORIZON_SCHEDULE.settle);
     for (let isPossible = true; isPossible && (await this.#pause(HORIZON_SCHEDULE.tick));) {
       try {

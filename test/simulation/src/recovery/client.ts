@@ -3,6 +3,7 @@ import type { ReplayStart } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf, type Pipeline } from '@strandline/pipeline/parsed';
 import type { Row } from './database.js';
 import { isDamaged, rowNumberOf } from './events.js';
+import { withServerName } from './horizon.js';
 import { nameOf, PIPELINE } from './oracle.js';
 import type { Link, Process } from './process.js';
 import { SHORT_RETENTION } from './scenario.js';
@@ -53,7 +54,7 @@ export class Client {
     const replaced = (method: string): void => {
       if (method === 'replace' && name === PIPELINE) world.offsetReplaced();
     };
-    const store = world.store.store({ state: setup.stateTables });
+    const store = withServerName(world, world.store.store({ state: setup.stateTables }));
     const offsets = name === PIPELINE ? world.offsets : world.neighbourOffsets;
     const history = { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads };
     const onReplayStart = (start: ReplayStart): void => {

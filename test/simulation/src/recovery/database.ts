@@ -15,6 +15,8 @@ export interface Row extends PlannedRow {
   /** A reader has been given the row before it had a key. */
   wasReadKeyless?: true;
   readonly transaction: string;
+  /** The transaction's id as Postgres assigns it: when it begins, and again after a failover has lost it. */
+  readonly xmin: number;
   /** Unix milliseconds. */
   readonly time: number;
   /** Its column `created_at`, in microseconds. */
@@ -32,11 +34,13 @@ interface Contents {
   purged: number;
   lastCommit: number;
   nextId: number;
+  nextTransaction: number;
 }
 
 /** The values for a row that has not committed yet. */
 export interface Taken {
   readonly id?: number;
+  readonly xmin?: number;
   readonly createdAt: number;
 }
 
@@ -54,6 +58,7 @@ export class Database {
     purged: endOf(FIRST_COMMIT),
     lastCommit: FIRST_COMMIT,
     nextId: 1,
+    nextTransaction: 1,
   };
   /** Grows whenever connections to the server break. */
   incarnation = 0;
@@ -107,8 +112,17 @@ export class Database {
     return Math.min(...[...this.#forks].filter(([former]) => former >= timeline).map(([, point]) => point));
   }
 
+  /** Every transaction with a lower id has ended. */
+  get oldestTransaction(): number {
+    return Math.min(this.contents.nextTransaction, ...[...this.#open].flatMap(({ xmin }) => xmin ?? []));
+  }
+
   begin(time: number): Taken {
-    const taken = { id: this.contents.nextId++, createdAt: this.#now(time) };
+    const taken = {
+      id: this.contents.nextId++,
+      xmin: this.contents.nextTransaction++,
+      createdAt: this.#now(time),
+    };
     this.#open.add(taken);
     return taken;
   }
@@ -132,6 +146,7 @@ export class Database {
       begun !== undefined && (this.#open.delete(begun) || this.#kept.delete(begun)) ? begun : null;
     contents.lastCommit += 1;
     const transaction = String(1_000 + this.#rows);
+    const xmin = taken?.xmin ?? contents.nextTransaction++;
     const rows = planned.map((row, index): Row => {
       const point = contents.lastCommit * COMMIT + index + 1;
       const id = String(taken?.id ?? contents.nextId++);
@@ -145,6 +160,7 @@ export class Database {
         system,
         point,
         transaction,
+        xmin,
         time,
         createdAt: taken?.createdAt ?? this.#now(time),
       };

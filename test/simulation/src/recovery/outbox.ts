@@ -1,6 +1,7 @@
 import type { HeldBack, OrderedRows, OutboxPruner, OutboxReader, RegisteredPipeline } from '@strandline/core';
 import type { Database, Row } from './database.js';
 import { eventOf, rowNumberOf, TABLE } from './events.js';
+import { horizonQueries } from './horizon.js';
 import { pointOf, positionOf } from './positions.js';
 import type { World } from './world.js';
 
@@ -42,6 +43,7 @@ export function outboxReader(world: World): OutboxReader {
       ),
     existing: (ids) => Promise.resolve(ids.filter((id) => database.contents.table.has(id))),
     ...(scenario.setup.checks && { orderValues: (ids) => Promise.resolve([orderValues(world, ids)]) }),
+    ...(scenario.setup.horizon !== undefined && horizonQueries(world, () => sortedIds(world))),
     async *scan(rows) {
       const ids = await Promise.resolve(rows === 'filtered-out' ? [] : sortedIds(world));
       for (let from = 0; from < ids.length; from += PAGE) yield ids.slice(from, from + PAGE);

@@ -121,6 +121,11 @@ export interface Setup {
   readonly checks: boolean;
   /** The source offers its server with its claim, as the built-in ones do. An adapter need not. */
   readonly offersServer?: boolean;
+  /**
+   * The table stamps its rows with their transactions. With `wrapped`, some old rows always look recent. With `attached`, the rows
+   * that the log omits look old.
+   */
+  readonly horizon?: 'plain' | 'wrapped' | 'attached';
   /** The column by which the table sorts its rows. */
   readonly orderedBy: 'id' | 'created_at';
 }
@@ -203,7 +208,26 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     commands: inOrder([...commands, ...purge.commands]),
   };
   const drawn = withOldValues(values, setup.checks ? withChecks(checks, scenario) : scenario);
-  return withExpiredIds(new Random(seed ^ 0xe1d5), drawn);
+  return withHorizon(new Random(seed ^ 0x4021), withExpiredIds(new Random(seed ^ 0xe1d5), drawn));
+}
+
+/** Often adds a lost log that the owner may repair by itself, with rows on both sides of it. */
+function withHorizon(random: Random, scenario: RecoveryScenario): RecoveryScenario {
+  const { commits, faults } = scenario;
+  if (!random.chance(scenario.setup.sharedStore ? 0.6 : 0.2)) return scenario;
+  const setup = { ...scenario.setup, horizon: random.pick(['plain', 'wrapped', 'attached'] as const) };
+  if (random.chance(0.5)) return { ...scenario, setup };
+  const [at, down] = [random.between(SPAN / 2, SPAN), random.pick([0, 100, 400])];
+  const around = times(random.between(1, 4), (): Scheduled<Commit> => ({
+    at: at - random.between(0, 600),
+    rows: [{ key: random.pick(KEYS), fate: 'ok' }],
+  }));
+  return {
+    ...scenario,
+    setup: { ...setup, onGap: 'repair' },
+    commits: inOrder([...commits, ...around]),
+    faults: inOrder([...faults, { at, kind: 'lose log', down }]),
+  };
 }
 
 /** After the first events have expired, rows of other keys take their ids, and the pipeline misses them. */

@@ -58,6 +58,9 @@ export class World implements Facts {
     completeReplays: 0,
     pruned: 0,
     oldValues: 0,
+    /** Comparisons that read only the recent rows, and those that had to read all after that. */
+    bounded: 0,
+    unbounded: 0,
   };
   /** Every row that has committed, by its number, and those that a failover has discarded. */
   readonly rows: Row[] = [];
@@ -218,6 +221,8 @@ export class World implements Facts {
   loggerOf({ name }: Process): Logger {
     const write = (fields: object, message: string): void => {
       if (message.includes('those of an earlier gap')) this.faults.warnedOfEarlierGap();
+      this.seen.bounded += Number('isBounded' in fields && fields.isBounded === true);
+      this.seen.unbounded += Number(message.endsWith('comparing all rows'));
       this.say(() => `${name} logs: ${message} ${JSON.stringify(fields)}`);
     };
     const log: Logger = { debug: () => undefined, info: write, warn: write, error: write, child: () => log };
