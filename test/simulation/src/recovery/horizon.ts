@@ -12,7 +12,7 @@ import { isDamaged } from './events.js';
 import type { World } from './world.js';
 
 // A schedule has a few rows and lasts a few seconds.
-Object.assign(HORIZON_SCHEDULE, { rows: 1, age: 700, rest: 3, settle: 100, tick: 60, reload: 200 });
+Object.assign(HORIZON_SCHEDULE, { rows: 1, age: 700, rest: 3, settle: 400, tick: 60, reload: 200 });
 
 /** Ids in a page of a scan. */
 const PAGE = 3;

@@ -218,8 +218,8 @@ function withHorizon(random: Random, scenario: RecoveryScenario): RecoveryScenar
   const setup = { ...scenario.setup, horizon: random.pick(['plain', 'wrapped', 'attached'] as const) };
   if (random.chance(0.5)) return { ...scenario, setup };
   const [at, down] = [random.between(SPAN / 2, SPAN), random.pick([0, 100, 400])];
-  const around = times(random.between(1, 4), (): Scheduled<Commit> => ({
-    at: at - random.between(0, 600),
+  const around = times(random.between(2, 6), (): Scheduled<Commit> => ({
+    at: random.chance(0.4) ? random.between(0, 200) : at - random.between(0, 600),
     rows: [{ key: random.pick(KEYS), fate: 'ok' }],
   }));
   return {
