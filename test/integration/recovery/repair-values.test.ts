@@ -109,7 +109,11 @@ describe.each(databaseKinds)('a repair on %s', (kind) => {
     await app.sql(remedy ?? '');
     expect(await repairCost(app)).toMatchObject({
       result: 'pass',
-      found: expect.stringMatching(/whole outbox, which takes about 1 s at 0 rows.* prune/) as string,
+      found: expect.stringMatching(
+        app.isPostgres
+          ? /whole outbox, which takes about 1 s at 0 rows.* not got to that yet$/
+          : /whole outbox, which takes about 1 s at 0 rows.* prune/,
+      ) as string,
     });
   });
 });

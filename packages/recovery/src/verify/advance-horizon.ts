@@ -2,7 +2,7 @@ import { addTallies, NO_ROWS, type Position, type RowTally } from '@strandline/c
 import { isLogPosition, loadProgress, ROWS_PER_QUERY } from '@strandline/delivery';
 import { openGaps } from '../coverage/gaps.js';
 import { Timeline } from '../history/timeline.js';
-import type { Horizon } from '../ledger/horizon-record.js';
+import type { Horizon } from '../ledger/records.js';
 import { idsOf } from '../repair/baseline.js';
 import { IdJoin } from '../support/id-join.js';
 import { loadBaseline, loadOffset } from './context.js';
@@ -62,7 +62,7 @@ export class HorizonAdvance {
     const { all, lacksOlderRows } =
       stored === null
         ? await this.#compareAll(check, history)
-        : await this.#compareRecent(stored, { timeline, watermark, check, history });
+        : await this.#compareRecent(stored, { timeline, watermark, gaps: [], check, history });
     const checked = addTallies(all, await this.#laterRows(), -1);
     return {
       transaction: String(present),

@@ -130,6 +130,11 @@ export class Comparison {
     }
   }
 
+  /** Whether delivery waits for it, so that it may use the horizon. */
+  get isUrgent(): boolean {
+    return this.#context.isUrgent === true;
+  }
+
   /** After `run`: whether the horizon has spared it the older rows. */
   get isBounded(): boolean {
     return this.#recentRows !== null;
@@ -155,7 +160,7 @@ export class Comparison {
 
   /** Null if all rows must be read. */
   async #readRecent(restarted: Restarted | undefined): Promise<Read | null> {
-    const setting = this.#context.isUrgent === true ? await readSetting(this.#context) : null;
+    const setting = this.isUrgent ? await readSetting(this.#context) : null;
     if (setting === null || typeof setting === 'string' || setting.stored === null) return null;
     this.#recentRows = new RecentRows(setting.context, setting.stored);
     try {
@@ -403,10 +408,10 @@ export class Comparison {
     watermark: Position,
   ): Promise<void> {
     if (timeline === null) throw new NoShortcut('the log cannot be inspected');
-    if (gaps.length > 0) throw new NoShortcut('an earlier gap is not repaired');
     return rows.account({
       timeline,
       watermark,
+      gaps,
       check: this.#check ?? new RowCheck(this.#context, timeline, gaps, null),
       history: wholeHistory(timeline),
       onKnown: (reason, ids) => this.#join.addKnown(reason, ids),

@@ -1,7 +1,7 @@
 import type { Logger, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, isLogPosition, type PipelineConfig, type Session } from '@strandline/delivery';
-import { HORIZON, type HorizonState } from '../ledger/horizon-record.js';
+import { HORIZON, type HorizonState } from '../ledger/records.js';
 import { PagedList } from '../ledger/ledger.js';
 import { listsOf } from '../history/notes.js';
 import { HorizonAdvance, NotYet } from './advance-horizon.js';

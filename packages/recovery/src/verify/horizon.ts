@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import type { HorizonOutbox, Position, RecordedEntry } from '@strandline/core';
 import { isDiscarded, isLogPosition } from '@strandline/delivery';
+import type { OpenGap } from '../coverage/gaps.js';
 import { HistoryNotes } from '../history/notes.js';
 import type { Step } from '../history/sequence.js';
 import type { Timeline } from '../history/timeline.js';
-import { HORIZON, type Horizon } from '../ledger/horizon-record.js';
+import { HORIZON, type Horizon } from '../ledger/records.js';
 import { loadBaseline, type VerifyContext } from './context.js';
 import type { HistoryPart } from './row-check.js';
 
@@ -24,6 +25,8 @@ import type { HistoryPart } from './row-check.js';
 /** The rows before the horizon cannot be left out. The message says why, and has no values of rows. */
 export class NoShortcut extends Error {}
 
+export const UNCHECKED = 'the pipeline has not got to that yet';
+
 export type HorizonContext = VerifyContext & { readonly outbox: HorizonOutbox };
 
 /** What a horizon is stored with, and must still find. */
@@ -34,8 +37,9 @@ export interface Setting {
   readonly server: string;
   readonly subject: string;
   readonly stored: Horizon | null;
-  /** Why `stored` is null. */
+  /** Why `stored` is null, and whether that is what a check of the table has found. */
   readonly problem: string;
+  readonly hasFailed: boolean;
 }
 
 /** Returns a reason if this pipeline can have no horizon at all, and null if its database has no such thing. */
@@ -57,15 +61,20 @@ export async function readSetting(context: VerifyContext): Promise<Setting | str
     server: found.server,
     subject,
   };
-  const without = (problem: string): Setting => ({ ...setting, stored: null, problem });
-  const { horizon = null, problem = 'the pipeline has not checked them yet' } = notes.all.get(HORIZON) ?? {};
-  if (horizon === null) return without(problem);
+  const without = (problem: string, hasFailed = false): Setting => ({
+    ...setting,
+    stored: null,
+    problem,
+    hasFailed,
+  });
+  const { horizon = null, problem } = notes.all.get(HORIZON) ?? {};
+  if (horizon === null) return without(problem ?? UNCHECKED, problem !== undefined);
   if (horizon.subject !== subject)
-    return without('the mapping or the history has changed since they were checked');
+    return without('the mapping or the history has changed since the last check');
   // The connections of the owner that stored it may have led to both sides of a failover.
   if (await isDiscarded(source, { pipeline, signal, log }, horizon.logEnd))
-    return without('they were checked on another server');
-  return { ...setting, stored: horizon, problem: '' };
+    return without('the last check was on another server');
+  return { ...setting, stored: horizon, problem: '', hasFailed: false };
 }
 
 /** The stored facts, apart from the history, by which a comparison judges a row. */
@@ -86,14 +95,29 @@ export class CheckedHistory {
   readonly #timeline: Timeline;
   readonly #horizon: Horizon;
 
-  /** Throws `NoShortcut` unless all checked events are still settled. */
-  constructor(timeline: Timeline, horizon: Horizon, watermark: Position) {
-    [this.#timeline, this.#horizon] = [timeline, horizon];
+  /**
+   * Throws `NoShortcut` unless all checked events are still settled.
+   *
+   * @param watermark where a start would resume
+   */
+  static at(
+    horizon: Horizon,
+    timeline: Timeline,
+    watermark: Position,
+    gaps: readonly OpenGap[],
+  ): CheckedHistory {
     if (!isLogPosition(watermark)) throw new NoShortcut('a repair is unfinished');
+    if (gaps.length > 0) throw new NoShortcut('an earlier gap is not repaired');
+    const checked = new CheckedHistory(horizon, timeline);
     const isRepeated = ({ span, generation, start }: Step): boolean =>
-      span.id > horizon.span && (generation < 0 || this.#isBefore(start));
-    if (this.#isBefore(watermark) || timeline.steps.some(isRepeated))
+      span.id > horizon.span && (generation < 0 || checked.#isBefore(start));
+    if (checked.#isBefore(watermark) || timeline.steps.some(isRepeated))
       throw new NoShortcut('the offset has gone back');
+    return checked;
+  }
+
+  private constructor(horizon: Horizon, timeline: Timeline) {
+    [this.#horizon, this.#timeline] = [horizon, timeline];
   }
 
   has({ span: id, position }: RecordedEntry): boolean {

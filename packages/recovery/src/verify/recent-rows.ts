@@ -1,9 +1,10 @@
 import { addTallies, NO_ROWS, type Position, type RecordedId, type RowTally } from '@strandline/core';
 import { ROWS_PER_QUERY } from '@strandline/delivery';
+import type { OpenGap } from '../coverage/gaps.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
 import type { Timeline } from '../history/timeline.js';
-import type { Horizon } from '../ledger/horizon-record.js';
+import type { Horizon } from '../ledger/records.js';
 import { idsOf } from '../repair/baseline.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
 import { loadBaseline } from './context.js';
@@ -25,6 +26,7 @@ interface Accounting {
   readonly timeline: Timeline;
   /** Where a start would resume. */
   readonly watermark: Position;
+  readonly gaps: readonly OpenGap[];
   readonly check: RowCheck;
   /** What a whole comparison would read. */
   readonly history: HistoryPart;
@@ -61,8 +63,8 @@ export class RecentRows {
    * recorded row is gone or has changed, because what that means depends on all the others.
    */
   async account(accounting: Accounting): Promise<void> {
-    const { timeline, watermark, check, onKnown } = accounting;
-    const checked = new CheckedHistory(timeline, this.#horizon, watermark);
+    const { timeline, watermark, gaps, check, onKnown } = accounting;
+    const checked = CheckedHistory.at(this.#horizon, timeline, watermark, gaps);
     for await (const ids of check.settledIds(() => undefined, undefined, checked.newest))
       await onKnown('delivered', ids);
     await this.#addUnchecked(accounting, checked.rest(accounting.history));

@@ -139,7 +139,7 @@ describe('damage', () => {
   });
 
   test.each([
-    ...['check', 'repairs'].flatMap((name) => [
+    ...['check', 'repairs', 'horizon'].flatMap((name) => [
       [name, '{'],
       [name, '{}'],
     ]),
