@@ -80,6 +80,8 @@ const uncachedGlobalSetup: Plugin = {
 function project(name: string, options: ProjectConfig): TestProjectInlineConfiguration {
   // Loading the modules anew for each file takes as long as the tests, so most files share a process.
   const guards = options.isolate === false ? ['test/kit/src/leak-guard.ts'] : [];
+  if (options.globalSetup !== undefined && 'STRANDLINE_TEST_BOTH_WAYS' in process.env)
+    guards.push('test/kit/src/harness/both-ways-setup.ts');
   return {
     resolve: { alias },
     plugins: [uncachedGlobalSetup],

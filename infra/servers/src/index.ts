@@ -7,7 +7,12 @@ export {
   type PostgresServer,
 } from './postgres/postgres.js';
 export { createDatabase, dropDatabase } from './postgres/postgres-databases.js';
-export { dumpPostgres, runPostgresTool, upgradePostgres } from './postgres/postgres-tools.js';
+export {
+  dumpPostgres,
+  runPostgresTool,
+  setNextTransactionId,
+  upgradePostgres,
+} from './postgres/postgres-tools.js';
 export type { PostgresOptions } from './postgres/postgres-options.js';
 export { startRedis, redisUrlVariable, type RedisServer } from './redis/redis.js';
 export { prepareRedis } from './redis/redis-local.js';

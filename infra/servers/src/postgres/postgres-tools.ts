@@ -38,6 +38,22 @@ export async function upgradePostgres(from: PersistedCluster, to: PersistedClust
   await writeFile(path.join(to.persistTo, completeFile), '');
 }
 
+/** Runs `pg_resetwal` on a cluster that is stopped. All of its rows must be frozen, and it must have no replication slot. */
+export async function setNextTransactionId(
+  { version, persistTo }: PersistedCluster,
+  id: number,
+): Promise<void> {
+  const [file, data] = [path.join(await binOf(version), 'pg_resetwal'), path.join(persistTo, 'data')];
+  const identity = await unprivilegedIdentity(persistTo, { file, args: ['--version'] });
+  await runProgram({ file, args: ['-x', String(id), '-u', String(id), data] }, persistTo, identity);
+  // The server reads the status of that transaction, from a file that has four of them in each byte.
+  const segment = Math.floor(id / 2 ** 20)
+    .toString(16)
+    .toUpperCase()
+    .padStart(4, '0');
+  await writePrivateFile(identity, path.join(data, 'pg_xact', segment), '\0'.repeat(2 ** 18));
+}
+
 /** Copies the roles and one database to another server, with `pg_dumpall`, `pg_dump` and `pg_restore` of this version. */
 export async function dumpPostgres(
   version: string,

@@ -1,0 +1,77 @@
+import { deepStrictEqual } from 'node:assert';
+import { appendFileSync } from 'node:fs';
+import { Comparison, HORIZON_SCHEDULE } from '@strandline/recovery';
+
+/*
+ * The differential test of the horizon: each comparison that has read only the recent rows is repeated on all rows, and must have the same
+ * result. A difference is thrown, which stops the pipeline under test.
+ */
+
+/** Names a file. If it is set, every suite compares both ways, and each comparison adds its outcome to that file. */
+const bothWaysVariable = 'STRANDLINE_TEST_BOTH_WAYS';
+
+/** `whole` if the comparison has read all rows anyway. */
+export type Outcome = 'same' | 'whole' | 'different';
+
+type Compared = Awaited<ReturnType<Comparison['run']>>;
+
+/** A table with one row gets a horizon within a fraction of a second. */
+const EAGER = { rows: 1, share: 0, rest: 1, settle: 100, tick: 20, reload: 200 };
+
+/** Until it is disposed. */
+export function compareBothWays(onOutcome: (outcome: Outcome) => void): Disposable {
+  const schedule = { ...HORIZON_SCHEDULE };
+  const run = Reflect.get(Comparison.prototype, 'run');
+  Object.assign(HORIZON_SCHEDULE, EAGER);
+  Comparison.prototype.run = async function (this: Comparison, onMissing, restarted): Promise<Compared> {
+    // The application may be writing, and the second comparison would find more rows.
+    const earlier = new Set<string>();
+    if (this.isUrgent) for await (const ids of this.scan()) for (const id of ids) earlier.add(id);
+    const compared = await run.call(this, onMissing, restarted);
+    if (!this.isBounded) {
+      if (this.isUrgent) onOutcome('whole');
+      return compared;
+    }
+    const whole = this.whole();
+    try {
+      const expected = await resultOf(whole, await run.call(whole, undefined, restarted), earlier);
+      const found = await resultOf(this, compared, earlier);
+      onOutcome(JSON.stringify(found) === JSON.stringify(expected) ? 'same' : 'different');
+      deepStrictEqual(found, expected);
+    } finally {
+      await whole.close();
+    }
+    return compared;
+  };
+  return {
+    [Symbol.dispose]() {
+      Object.assign(HORIZON_SCHEDULE, schedule);
+      Comparison.prototype.run = run;
+    },
+  };
+}
+
+let isOn = false;
+
+export function compareBothWaysIfAsked(): void {
+  const file = process.env[bothWaysVariable];
+  if (file === undefined || isOn) return;
+  isOn = true;
+  compareBothWays((outcome) => {
+    appendFileSync(file, `${outcome}\n`);
+  });
+}
+
+/** All that a repair plans, and all by which it or the check of a new server is refused. */
+async function resultOf(
+  comparison: Comparison,
+  { report, gaps, gapDoubts, serverDoubt, orderProblem }: Compared,
+  among: ReadonlySet<string>,
+): Promise<object> {
+  const missing: unknown[] = [];
+  for await (const rows of comparison.missing()) missing.push(...rows.filter(({ id }) => among.has(id)));
+  const { doubts, risks, order, unknown } = report;
+  const gap = report.gap && [report.gap.kind, report.gap.code];
+  const open = gaps.map(({ name, isCovered }) => [name, isCovered]);
+  return { missing, order, unknown, gap, open, gapDoubts, serverDoubt, doubts, risks, orderProblem };
+}
