@@ -16,6 +16,11 @@ const COLUMNS = {
 
 export type Ids = keyof typeof COLUMNS;
 
+interface Checked {
+  readonly reason?: string;
+  readonly rows?: number;
+}
+
 /** A server that the sites of a suite use one after another. */
 export class Host implements AsyncDisposable {
   readonly #cluster = new Cluster(VERSION);
@@ -97,6 +102,7 @@ export class Site extends Deployment {
       offsets: memoryOffsets({ storage: this.storage }),
       deadLetters: deadLetters({ postgres: { url: this.admin } }),
       history: {},
+      commitInterval: 10,
       onGap: 'repair',
       log: this.log,
       handle: (event) => this.events.push(event),
@@ -156,9 +162,16 @@ export class Site extends Deployment {
 
   /** Adds a row, and waits for a check that follows it. The horizon then stays. Returns the rows that it has, or why there is none. */
   async check(): Promise<number | string> {
-    const last = (): { reason?: string; rows?: number } | undefined =>
-      this.log.lines.slice(from).findLast(({ message }) => message.endsWith('ahead of a failover'))?.fields;
-    const from = this.log.lines.length;
+    await this.resumes();
+    const [lacksRows, from] = [(await this.undelivered()).length > 0, this.log.lines.length];
+    // Otherwise the check has only come before the checkpoint, and is repeated.
+    const isFinal = ({ reason }: Checked): boolean => lacksRows || !reason?.endsWith('were not delivered');
+    const last = (): Checked | undefined =>
+      this.log.lines
+        .slice(from)
+        .filter(({ message }) => message.endsWith('ahead of a failover'))
+        .map(({ fields }): Checked => fields)
+        .findLast(isFinal);
     HORIZON_SCHEDULE.rows = 1;
     // A check needs a later transaction than the last one, and can miss the rows that follow its start.
     const found = await waitUntil('the owner has checked the outbox', async () => {

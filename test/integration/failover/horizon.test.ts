@@ -43,7 +43,7 @@ async function expectShortRepair(site: Site): Promise<void> {
 }
 
 async function repairCost(site: Site): Promise<unknown> {
-  return (await site.doctor()).find(({ check }) => check === 'repair cost')?.found;
+  return (await site.doctor()).find(({ check }) => check === 'pipeline-repair-cost')?.found;
 }
 
 describe.each(['serial', 'uuid'] as const)('with %s ids', (ids) => {
@@ -124,7 +124,7 @@ test('after an upgrade, all rows are compared until the first check', async () =
   await using site = await Site.on(host, 'serial');
   HORIZON_SCHEDULE.rows = Infinity;
   await site.release();
-  await site.sql("delete from strandline_id_lists where list = 'horizon'");
+  await site.sql("delete from strandline_id_lists where list_name = 'horizon'");
   expect(await repairCost(site)).toMatch(/whole outbox.*has not got to that yet/);
   expect(await afterLostSlot(site, () => site.insert())).toBeNull();
   expect(new Set(site.outcomes.splice(0))).toEqual(new Set(['whole']));
@@ -147,8 +147,11 @@ test('new rows that take the ids and the transaction ids of lost commits are not
   await site.dropSlot();
   await site.sql(site.row({ id: 100 }));
   await site.start();
-  expect(await site.resumes()).toBeNull();
-  expect(site.outcomes).toContain('same');
+  expect(await site.resumes()).toMatchObject({ code: 'PG_TIMELINE' });
+  expect(await site.define().repair({ review: () => undefined })).toMatchObject({ settled: 2 });
+  await site.start();
+  expect(await afterLostSlot(site, () => site.insert())).toBeNull();
+  expect(site.outcomes).not.toContain('different');
   expect(await site.undelivered()).toEqual([]);
 });
 

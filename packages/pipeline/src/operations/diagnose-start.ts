@@ -132,7 +132,7 @@ export async function diagnoseStores(
         judge: () => origin,
       },
       {
-        /** With `history`: how long the comparison of the outbox takes that precedes a repair. It warns above 10 seconds. */
+        /** With `history`: how long the comparison of the outbox takes that precedes an automatic repair, and on Postgres whether rows are checked beforehand. It warns above 10 seconds. */
         check: 'pipeline-repair-cost',
         why: 'After a lost log or a change of server, delivery waits while the outbox is compared with the history.',
         judge: () => cost,
