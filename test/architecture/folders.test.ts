@@ -46,7 +46,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/postgres/src': `* setup ${DATABASE}`,
 
   'packages/recovery/src':
-    '* first-start start-from key-replay verify replay coverage repair prune history ledger support',
+    '* erase first-start start-from key-replay verify replay coverage repair prune history ledger support',
 
   'packages/source-kit/src': 'setup diagnose stream snapshot prune table mapping options *',
 

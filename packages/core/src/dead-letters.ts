@@ -356,5 +356,10 @@ export interface DeadLetterStoreClient {
     ids: readonly string[],
     action: 'retry' | 'discard',
   ): Promise<{ readonly letters: number; readonly released: readonly string[] }>;
+  /**
+   * Discards these dead letters as `resolve` does, and deletes them at once, whatever their state. It changes nothing if one waits
+   * under a key that is `released`, because the owner may have read it. `erase` needs this method.
+   */
+  erase?(pipeline: string, ids: readonly string[]): Promise<'erased' | 'released'>;
   close(): Promise<void>;
 }

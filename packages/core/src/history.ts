@@ -129,6 +129,22 @@ export interface HistoryRead {
 /** Names an event whose dead letter was discarded. The key tells it from most events that reuse its id. */
 export type DiscardedEvent = Pick<HistoryEntry, 'id' | 'key'>;
 
+/** Names an event that was erased. Everything but the id serves to tell it from other events with that id. */
+export interface ErasureMark {
+  readonly id: string;
+  /** As in `KeyStamp` and `HistoryEntry`. Null if unknown. */
+  readonly keyChecksum: number | null;
+  readonly checksum: number | null;
+  /** The event has a time in this range of Unix milliseconds, both inclusive. */
+  readonly from: number;
+  readonly to: number;
+  /** Its row may still be in the outbox. */
+  readonly hasRow: boolean;
+}
+
+/** Names one entry. */
+export type EntryPlace = Pick<HistoryEntry, 'id' | 'position'> & { readonly span: number };
+
 export type IdChecksum = Pick<HistoryEntry, 'id' | 'checksum'>;
 
 /** The key of an expired entry, in a few bytes. It tells the entry's row from a new one with the same id, type and payload. */
@@ -228,6 +244,17 @@ export interface HistoryStore {
     pipeline: string,
     events: readonly Event[],
   ): Promise<readonly Event[]>;
+  /**
+   * Replaces the erasure marks of these ids, from any process. Neither `expire` nor `forget` deletes one. `erase` needs this method and
+   * the next two.
+   *
+   * @param name a pipeline that has recorded, or a name that begins with a slash, whose marks belong to no pipeline
+   */
+  markErased?(name: string, marks: readonly ErasureMark[]): Promise<void>;
+  /** All erasure marks of these ids. */
+  erased?(name: string, ids: readonly string[]): Promise<readonly ErasureMark[]>;
+  /** Deletes the content of these entries, from any process. */
+  removeContent?(pipeline: string, entries: readonly EntryPlace[]): Promise<void>;
   /** Stores a checksum for each row that an operator has accepted as reformatted, from any process. It lasts as long as the id is known. */
   accept?(pipeline: string, rows: readonly IdChecksum[]): Promise<void>;
   /** The checksum that was last accepted for each of the ids that has one. */

@@ -105,6 +105,8 @@ export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from 
 export { IS_GUARDED, type HandlerDiagnosisRequest, type HandlerParts } from './handler-parts.js';
 export type {
   DiscardedEvent,
+  EntryPlace,
+  ErasureMark,
   EventContent,
   ExpiredSegment,
   HistoryEntry,
@@ -170,6 +172,7 @@ export type {
   OutboxPruner,
   Relation,
   ReplicaLag,
+  RowErasure,
   RowKey,
   RowScan,
   RowTime,

@@ -77,6 +77,18 @@ export interface ServerLoad {
   readonly replicas: readonly ReplicaLag[];
 }
 
+/** Some rows as they were at one moment. A row that has changed since, or has taken the id of one, is never deleted. */
+export interface RowErasure {
+  /** Unix milliseconds. Every row that was visible has a commit time up to this one, and no later commit has. */
+  readonly committedBy: number;
+  /** One of the ids that several rows have; null if there is none. */
+  readonly sharedId: string | null;
+  /** Deletes the rows with these ids. It leaves those that the user may not delete. */
+  remove(ids: readonly string[]): Promise<void>;
+  /** The same as statements that any session can run, at any later time. */
+  statements(ids: readonly string[]): readonly string[];
+}
+
 /**
  * A session that holds the exclusive right to prune an outbox. The caller must keep this order: `look` for
  * rows, *then* get the `end` of the log, which follows every row seen, and `remove` the rows once `heldBack`
@@ -119,6 +131,8 @@ export interface OutboxPruner extends AsyncDisposable {
   ): Promise<readonly HeldBack[]>;
   /** Deletes rows in one short transaction. Returns `locked` and deletes none if one of them is locked. */
   remove(keys: readonly RowKey[]): Promise<number | 'locked'>;
+  /** Finds the rows with these event ids, for `erase`. It needs neither lock nor privilege, so a session with `dryRun` has it too. */
+  erasure?(ids: readonly string[]): Promise<RowErasure>;
   /** Lists the partitions whose rows are all old enough, oldest first. */
   partitions(): Promise<readonly OldPartition[]>;
   /**

@@ -87,6 +87,7 @@ export {
 } from './engine/handlers.js';
 export { idempotencyKey } from './engine/idempotency-key.js';
 export { reportsLostEffects } from './engine/lost-effects.js';
+export type { Erased } from './engine/session-context.js';
 export type { Rebuilt, Recorder, Recording } from './engine/recorder.js';
 export { SessionContext, sharedLimits, type SharedLimits } from './engine/session-context.js';
 export { LivePipeline } from './live-pipeline.js';

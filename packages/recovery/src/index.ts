@@ -1,5 +1,7 @@
 export { verdictOf } from './coverage/coverage.js';
 export { distinct, type OpenGap } from './coverage/gaps.js';
+export { erase, type ErasedPipeline, type EraseOptions, type EraseReport } from './erase/erase.js';
+export { erasedRecords } from './history/erasure-marks.js';
 export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
 export { recordedRows } from './history/recorded-rows.js';

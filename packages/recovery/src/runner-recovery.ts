@@ -23,6 +23,7 @@ import {
 import { FirstStart } from './first-start/first-start.js';
 import { warnOfInactivePipelines } from './first-start/inactive-pipelines.js';
 import { removeSetup } from './ledger/starting-line.js';
+import { Erasures } from './history/erasures.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
@@ -152,6 +153,7 @@ export class OwnerRecovery implements RunnerRecovery {
     return {
       historyMark: history.historyMark,
       rebuilt: this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b)),
+      erased: await new Erasures(config, stream.identity).forOwner(),
       recorderFor: (context) => new HistoryRecorder(context, history),
     };
   }

@@ -30,6 +30,7 @@ const MAY_LOAD: Readonly<Record<string, (flags: Flags) => boolean>> = {
   rebuild: isDryRun,
   replay: isDryRun,
   prune: isDryRun,
+  erase: isDryRun,
   destroy: isDryRun,
 };
 

@@ -30,6 +30,7 @@ const MISSING = {
   rebuild: unsupported('rebuild'),
   verify: unsupported('verify'),
   prune: unsupported('pruning'),
+  erase: unsupported('erase'),
   deadLetters: (name) =>
     new CliError(
       'CLI_NO_DEAD_LETTERS',

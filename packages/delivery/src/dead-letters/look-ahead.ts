@@ -128,7 +128,7 @@ export class LookAhead {
   }
 
   async #read(search: Search): Promise<void> {
-    const { config, stream, log } = this.#context;
+    const { config, stream, log, erased } = this.#context;
     const { signal } = search.abort;
     const from = { after: this.#parts.catchUp.position, identity: stream.identity };
     const reader = await config.source.reader({ pipeline: config.name, from, signal, log });
@@ -136,8 +136,11 @@ export class LookAhead {
     signal.addEventListener('abort', close);
     try {
       signal.throwIfAborted();
-      for await (const { events } of reader.read({ undeliverable: 'include' }))
-        if (!events.every((event) => this.#consider(search, parkable(event)))) return;
+      for await (const { events } of reader.read({ undeliverable: 'include' })) {
+        const left = erased?.mayBeAmong(events) === true ? await erased.among(events) : undefined;
+        if (!events.every((event) => left?.has(event) === true || this.#consider(search, parkable(event))))
+          return;
+      }
     } finally {
       signal.removeEventListener('abort', close);
       await reader.close();

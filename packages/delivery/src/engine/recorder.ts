@@ -1,7 +1,7 @@
 import type { OutboxEvent, Position } from '@strandline/core';
 import type { CommitPrerequisite } from './committer.js';
 import type { AnyHandler } from './handlers.js';
-import type { SessionContext } from './session-context.js';
+import type { Erased, SessionContext } from './session-context.js';
 
 /** The claimed event history, as a session sees it. `recovery` implements these interfaces. */
 export interface Recording {
@@ -9,6 +9,8 @@ export interface Recording {
   readonly historyMark: string;
   /** Only with an outbox table. */
   readonly rebuilt: Rebuilt | undefined;
+  /** Undefined unless something was erased before the claim. */
+  readonly erased: Erased | undefined;
   recorderFor(context: SessionContext): Recorder;
 }
 
@@ -18,7 +20,8 @@ export interface Recorder extends CommitPrerequisite {
   readonly isFull: boolean;
   /** Grows with each write. */
   readonly revision: number;
-  add(event: OutboxEvent, filtered: boolean): void;
+  /** @param isErased its content must not be stored */
+  add(event: OutboxEvent, filtered: boolean, isErased?: boolean): void;
   /** The log has no further event up to this position. */
   passed(position: Position): void;
 }

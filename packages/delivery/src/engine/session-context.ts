@@ -37,6 +37,14 @@ interface SessionSignals {
   readonly lost: (error: unknown) => void;
 }
 
+/** The events that an operator has erased. A log that is read again still has them. `recovery` implements this. */
+export interface Erased {
+  /** False for a batch that has none, without a query. */
+  mayBeAmong(events: readonly OutboxEvent[]): boolean;
+  /** Those of the events that were erased. Their entries count as erased from then on. Errors are those of the SQL store. */
+  among(events: readonly OutboxEvent[]): Promise<ReadonlySet<OutboxEvent>>;
+}
+
 export interface SharedLimits {
   readonly permits: Permits;
   readonly window: SharedWindow;
@@ -73,6 +81,7 @@ export interface ContextOptions {
   readonly replayOf?: string;
   /** In a replay, its handler as the user gave it. Default: the pipeline's own. */
   readonly userHandler?: object | undefined;
+  readonly erased?: Erased | undefined;
   /** Whether a failure of the event is expected. It then gets no retry, and is no sign of an outage. */
   readonly expectsFailure?: (event: OutboxEvent) => boolean;
 }
@@ -86,6 +95,7 @@ export class SessionContext {
   readonly happenings: Happenings;
   readonly shared: SharedLimits | undefined;
   readonly expectsFailure: ContextOptions['expectsFailure'];
+  readonly erased: Erased | undefined;
   /** Set if the handler is an inbox whose events share transactions. */
   readonly sharing: Sharing | null;
   readonly executor: Executor;
@@ -112,6 +122,7 @@ export class SessionContext {
     this.counters = options.counters ?? new Counters();
     this.happenings = options.happenings ?? new Happenings();
     this.shared = shared;
+    this.erased = options.erased;
     this.expectsFailure = options.expectsFailure;
     const waiter = { wake: signals.dispatch };
     const { storedConcurrency } = config.recovery;

@@ -11,6 +11,7 @@ import {
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
+import { isRetryable } from '../support/errors.js';
 import { yieldToEventLoop } from '../support/promises.js';
 import { parkable } from '../support/undeliverable.js';
 import { emit } from '../telemetry/channels.js';
@@ -80,11 +81,14 @@ export class Admission {
     let sinceYield = 0;
     while (!this.#backpressure.isStopped()) {
       const next = await batches.next();
+      const events = next.done === true ? [] : next.value.events;
+      const erased =
+        this.#context.erased?.mayBeAmong(events) === true ? await this.#erasedAmong(events) : undefined;
       this.#deadLetters?.probes.beforeAdmission();
       if (next.done === true || this.#backpressure.isStopped()) return;
-      await this.#admit(next.value);
+      await this.#admit(next.value, erased);
       if (this.#recorder?.isFull === true) await this.#waitForHistory(this.#recorder);
-      sinceYield += next.value.events.length;
+      sinceYield += events.length;
       if (sinceYield < YIELD_EVERY) continue;
       sinceYield = 0;
       await yieldToEventLoop();
@@ -102,11 +106,29 @@ export class Admission {
     this.#backpressure.publish(null);
   }
 
+  /** Waits while the SQL store is unreachable. Undefined if the session ends first. */
+  async #erasedAmong(events: readonly OutboxEvent[]): Promise<ReadonlySet<OutboxEvent> | undefined> {
+    try {
+      while (!this.#backpressure.isStopped()) {
+        try {
+          return await this.#context.erased?.among(events);
+        } catch (error) {
+          if (!isRetryable(error)) throw error;
+          this.#backpressure.publish('offsets');
+          await pause(HISTORY_RETRY);
+        }
+      }
+      return undefined;
+    } finally {
+      this.#backpressure.publish(null);
+    }
+  }
+
   #lookUp(event: OutboxEvent): ReturnType<AlreadySettled['lookUp']> {
     return this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
   }
 
-  async #admit({ events, passed }: SourceBatch): Promise<void> {
+  async #admit({ events, passed }: SourceBatch, erased: ReadonlySet<OutboxEvent> | undefined): Promise<void> {
     const { config, executor, counters, labels, signals } = this.#context;
     const catchUp = this.#deadLetters?.catchUp;
     let duplicates = 0;
@@ -117,13 +139,14 @@ export class Admission {
       const event = parks ? parkable(read) : read;
       catchUp?.reached(event);
       let known = this.#lookUp(event);
+      const isErased = erased?.has(read) === true;
       let isFiltered = false;
       if (known === 'new') {
-        if (!parks && isUndeliverable(event)) {
+        if (!parks && !isErased && isUndeliverable(event)) {
           signals.dispatch();
           throw stoppedAt(event, config);
         }
-        isFiltered = config.filter?.rejects(event) === true;
+        isFiltered = isErased || config.filter?.rejects(event) === true;
         // With groups no limit on ready keys interrupts a long batch, so this lets fast handlers keep up with it.
         if (config.groups !== undefined && index > 0 && index % YIELD_EVERY === 0) {
           signals.dispatch();
@@ -145,14 +168,14 @@ export class Admission {
           counters.types.of(event.type).filtered += 1;
           filtered += 1;
         } else (this.#deadLetters?.probes ?? executor).admit(event);
-        this.#recorder?.add(event, isFiltered);
+        this.#recorder?.add(event, isFiltered, isErased);
         this.newest = event;
       } else {
         if (known === 'settled') {
           executor.progress.pass(event.position);
           // Unless it is parked, an undeliverable event is settled only by an operator's skip, and is never delivered.
           if (parks || !isUndeliverable(event))
-            this.#recorder?.add(event, config.filter?.rejects(event) === true);
+            this.#recorder?.add(event, isErased || config.filter?.rejects(event) === true, isErased);
         }
         duplicates += 1;
       }

@@ -78,16 +78,19 @@ export class Session implements SessionView {
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
     const { background, onReplayHold } = options;
     const rebuilt = recording?.rebuilt;
-    const context = new SessionContext(options, {
-      dispatch: this.#dispatch,
-      settled: this.#settled,
-      failed: (error) => {
-        this.shutdown.begin(error);
+    const context = new SessionContext(
+      { ...options, erased: recording?.erased },
+      {
+        dispatch: this.#dispatch,
+        settled: this.#settled,
+        failed: (error) => {
+          this.shutdown.begin(error);
+        },
+        lost: (error) => {
+          this.shutdown.lose(error);
+        },
       },
-      lost: (error) => {
-        this.shutdown.lose(error);
-      },
-    });
+    );
     this.stream = context.stream;
     this.confirmed = context.stream.offset.watermark;
     this.executor = context.executor;

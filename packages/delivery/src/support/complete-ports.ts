@@ -35,7 +35,7 @@ const OUTBOX = {
   orderValues: empty,
   hiddenTables: none,
 };
-const HISTORY = { accepted: () => Promise.resolve(new Map<string, null>()), compact: no };
+const HISTORY = { accepted: () => Promise.resolve(new Map<string, null>()), erased: empty, compact: no };
 const RECOVERY = {
   isUnproven: no,
   findKeptLog: none,

@@ -13,6 +13,11 @@ export type PipelineErrorCode =
   | 'PIPELINE_RUNNING'
   /** `strandline destroy` could not remove a resource. Fix the cause and run it again. It continues with what is left. */
   | 'PIPELINE_DESTROY'
+  /**
+   * `strandline erase` cannot check a pipeline of the outbox, an event of the key is still on its way to a handler or a replay, or a
+   * step has failed. Follow the message, and run it again. It continues with what is left.
+   */
+  | 'PIPELINE_ERASE'
   /** There is no offset to reset or export, or no change to undo. Check the pipeline name with `strandline offsets show`. */
   | 'PIPELINE_NO_OFFSET'
   /** Another process changed the offset during the command. Stop all processes, check the offset, and run the command again. */

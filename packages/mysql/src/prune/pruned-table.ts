@@ -1,5 +1,5 @@
 import type { PrunerRequest } from '@strandline/core';
-import type { PrunedTable } from '@strandline/source-kit';
+import type { ErasableTable, PrunedTable } from '@strandline/source-kit';
 import { mysqlErrorKind, quoteTable, type MysqlClient } from '@strandline/sql';
 import { readIndexes } from '../catalog/definitions.js';
 import type { MappedTable, TableFacts } from '../catalog/table.js';
@@ -11,6 +11,7 @@ import { RowMapper } from '../protocol/row-mapper.js';
 import { Partitions } from './partitions.js';
 import { keyOf } from './row-key.js';
 import { ageTest } from './row-time.js';
+import { MysqlRowVersions } from './row-versions.js';
 import { Rows } from './rows.js';
 
 /** A pipeline's name cannot contain a slash, so this lock cannot collide with an owner's. */
@@ -21,7 +22,7 @@ export async function prunedTable(
   { table, outbox }: MappedTable,
   config: MysqlConfig,
   request: PrunerRequest,
-): Promise<PrunedTable> {
+): Promise<PrunedTable & ErasableTable> {
   const indexes = (await readIndexes(sql, [table])).flat().filter(({ isBtree }) => isBtree);
   const key = keyOf(indexes, table);
   const age = ageTest(request, table, key);
@@ -31,6 +32,7 @@ export async function prunedTable(
     label: table.label,
     idPrefix: outbox.idPrefix,
     rows: new Rows({ sql, table, key, id, fields, age, byAge }),
+    versions: new MysqlRowVersions(sql, table, key),
     partitions: new Partitions(sql, table, age, request.log),
   };
 }

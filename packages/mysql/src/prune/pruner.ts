@@ -9,14 +9,18 @@ import {
   type RegisteredPipeline,
   type Relation,
   type RemedyLike,
+  type RowErasure,
   type ServerLoad,
   type SourceIdentity,
 } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
 import {
   combinePruning,
+  findErasure,
   listTables,
   mapsOtherTables,
   SqlPruner,
+  type ErasableTable,
   type PrunableTable,
   type PrunedTable,
 } from '@strandline/source-kit';
@@ -55,7 +59,7 @@ export async function openPruner(
     const tables = await findSourceTables(sql, config);
     const all = tablesOf(tables, config);
     if (!request.dryRun) for (const statement of SESSION) await sql.run(statement);
-    const pruned: PrunedTable[] = [];
+    const pruned: (PrunedTable & ErasableTable)[] = [];
     for (const mapped of all) {
       if (!request.dryRun) await checkDeletePrivilege(sql, mapped.table);
       if (request.dryRun || (await tryLock(sql, mapped.table)))
@@ -74,6 +78,7 @@ export async function openPruner(
       tables,
       labels: pruned.map(({ label }) => label),
       ...combinePruning(pruned),
+      erasable: pruned,
       load: new LoadMonitor(sql, request.replicas, config, request.signal),
     });
   } catch (error) {
@@ -90,6 +95,7 @@ interface PrunerOptions extends PrunableTable {
   readonly facts: ServerFacts;
   readonly tables: SourceTables;
   readonly labels: readonly string[];
+  readonly erasable: readonly ErasableTable[];
   readonly load: LoadMonitor;
 }
 
@@ -159,6 +165,16 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     // Pruning a partition alters the table, and a binlog without column names cannot be decoded across that change.
     if (this.#options.config.metadata === 'minimal') return [];
     return super.partitions();
+  }
+
+  erasure(ids: readonly string[]): Promise<RowErasure> {
+    const { erasable, rows, request } = this.#options;
+    // Commit times are whole seconds, so the present one must end before any commit counts as later.
+    return findErasure(erasable, ids, async () => {
+      const now = await rows.now();
+      await pause(1_000 - (now % 1_000), request.signal);
+      return now - (now % 1_000) + 999;
+    });
   }
 
   load(): Promise<ServerLoad> {

@@ -19,6 +19,7 @@ import {
 import {
   checkFirstStart,
   countUnread,
+  erase,
   OnGap,
   openWork,
   partitionedOpener,
@@ -27,6 +28,8 @@ import {
   RECOVERY,
   Replays,
   tail,
+  type EraseOptions,
+  type EraseReport,
   type PruneReport,
   type PruneRequest,
   type RebuildOptions,
@@ -170,6 +173,13 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     await (request.dryRun === true ? identity.checkEnvironment('read') : identity.check());
     this.#warnOfPruning();
     return pruneOnce(request, this.#config, this.#context.signal, this.log);
+  }
+
+  erase(options: EraseOptions): Promise<EraseReport> {
+    const { identity, signal, log } = this.#context;
+    const checkIdentity = (dryRun: boolean): Promise<void> =>
+      dryRun ? identity.checkEnvironment('read') : identity.check();
+    return erase(options, { config: this.#config, signal, log, checkIdentity });
   }
 
   #warnOfPruning(): void {

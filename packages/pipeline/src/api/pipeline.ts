@@ -22,6 +22,8 @@ import type {
   Totals,
 } from '@strandline/delivery';
 import type {
+  EraseOptions,
+  EraseReport,
   PruneReport,
   PruneRequest,
   RebuildOptions,
@@ -128,6 +130,12 @@ export interface Pipeline extends AsyncDisposable {
    * pipeline need not run here. Throws `PIPELINE_CONFIG` and the errors of the source and offset store.
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
+  /**
+   * Gives up the events that one key has now in every pipeline of the outbox, and deletes their dead letters, stored payloads and outbox
+   * rows. Check `remainingRows` in the result. It works from any process, and can be repeated. Throws `PIPELINE_CONFIG` without `history`
+   * or an outbox table, and `PIPELINE_ERASE`.
+   */
+  erase(options: EraseOptions): Promise<EraseReport>;
   /**
    * Finds the committed outbox rows that were never delivered and that the stream will not deliver. Unless it accepts something, it changes
    * nothing. It works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.

@@ -21,7 +21,7 @@ import {
   type PayloadView,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { isLogSpan } from '@strandline/recovery';
+import { erasedRecords, isLogSpan } from '@strandline/recovery';
 import { z } from 'zod';
 import { RecordedContent, type MissingContent } from './recorded-content.js';
 
@@ -33,7 +33,7 @@ export interface RecordedEvent {
   readonly transaction: string;
   /**
    * `pending`: read, and not handled yet. `parked`: it waits in the dead-letter table. `skipped`: its dead letter was skipped
-   * or discarded. `filtered`: the pipeline's `filter` dropped it.
+   * or discarded, or it was erased. `filtered`: the pipeline's `filter` dropped it.
    */
   readonly state: 'delivered' | 'pending' | 'parked' | 'skipped' | 'filtered';
   /** With `describe`: its type and, with the option `groups`, its group. If they are unknown, `row` says why. */
@@ -145,10 +145,12 @@ export class HistoryOperations implements HistoryClient {
       }
       // Unknown counts as discarded, so that the list claims no delivery that it cannot show.
       const discarded = await discardedAmong(store, name, entries);
+      const erased = await erasedRecords(store, name, entries);
       const unknown = describe ? entries.filter((entry) => !described.has(entry)) : [];
       for await (const [entry, event] of this.#content.of(name, unknown))
         described.set(entry, this.#describe(event));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
+        if (erased.has(entry)) return 'skipped';
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';
         return stored.get(entry) ?? (pending.has(entry.id) ? 'pending' : 'delivered');

@@ -6,7 +6,7 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { HistoryNotes, listsOf, Restorer } from '@strandline/recovery';
+import { erasedRecords, HistoryNotes, listsOf, Restorer } from '@strandline/recovery';
 
 /**
  * Why the content of a recorded event is unknown. `deleted`: its row is gone, or the source has no table. `changed`: the row has
@@ -40,6 +40,8 @@ export class RecordedContent {
         store: this.#store,
         pipeline,
       });
+      for (const entry of await erasedRecords(this.#store, pipeline, entries))
+        if (left.delete(entry)) yield [entry, 'deleted'];
       for await (const [entry, kept] of this.#kept(pipeline, entries))
         for await (const [, event] of restore(restorer, [kept])) if (left.delete(entry)) yield [entry, event];
       for await (const found of restore(restorer, [...left])) if (left.delete(found[0])) yield found;

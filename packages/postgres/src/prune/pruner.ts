@@ -5,15 +5,18 @@ import type {
   PrunerRequest,
   RegisteredPipeline,
   Relation,
+  RowErasure,
   ServerLoad,
   SourceIdentity,
 } from '@strandline/core';
 import {
   combinePruning,
+  findErasure,
   listTables,
   mappingsOf,
   mapsOtherTables,
   SqlPruner,
+  type ErasableTable,
   type PrunableTable,
   type PrunedTable,
 } from '@strandline/source-kit';
@@ -45,6 +48,7 @@ import { Partitions } from './partitions.js';
 import { findKey, isIndexed } from './row-key.js';
 import { ageTest } from './row-time.js';
 import { RowMapper } from '../protocol/row-mapper.js';
+import { PostgresRowVersions } from './row-versions.js';
 import { Rows } from './rows.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
@@ -70,7 +74,7 @@ export async function openPruner(
     const user = rows[0]?.user ?? '';
     const all = await findAllTables(sql, config);
     const holder = request.dryRun ? null : await lockSessionOf(connector, sql);
-    const pruned: PrunedTable[] = [];
+    const pruned: (PrunedTable & ErasableTable)[] = [];
     const families: Family[] = [];
     for (const mapped of all) {
       await checkPrivileges(sql, mapped.table, user, request.dryRun);
@@ -92,6 +96,7 @@ export async function openPruner(
       table: listTables(pruned.map(({ label }) => label)),
       user,
       ...combinePruning(pruned),
+      erasable: pruned,
       request,
     });
   } catch (error) {
@@ -104,7 +109,7 @@ async function prunedTable(
   sql: pg.Client,
   { table, outbox }: MappedTable,
   request: PrunerRequest,
-): Promise<PrunedTable> {
+): Promise<PrunedTable & ErasableTable> {
   const key = await findKey(sql, table);
   const age = ageTest(request, table, key);
   const byAge = age.column !== null && (await isIndexed(sql, table, age.column));
@@ -114,6 +119,7 @@ async function prunedTable(
     label: table.name,
     idPrefix: outbox.idPrefix,
     rows: new Rows({ sql, table, key, id: outbox.id, idOf, age, byAge }),
+    versions: new PostgresRowVersions(sql, table, key),
     partitions: new Partitions(sql, table, age, request.log),
   };
 }
@@ -122,6 +128,7 @@ interface PrunerOptions extends PrunableTable {
   readonly identity: OutboxIdentity;
   readonly table: string;
   readonly user: string;
+  readonly erasable: readonly ErasableTable[];
   readonly request: PrunerRequest;
 }
 
@@ -165,6 +172,10 @@ class PostgresPruner extends SqlPruner implements OutboxPruner {
     const slots = await otherSlots(this.#sql, [...known, ...this.#options.request.ignoreSlots]);
     const readers = pipelines.filter(({ offset }) => this.relationOf(offset.identity) !== 'other');
     return [...pipelinesBehind(end, readers, now), ...slotsBehind(end, slots)];
+  }
+
+  erasure(ids: readonly string[]): Promise<RowErasure> {
+    return findErasure(this.#options.erasable, ids, () => this.#options.rows.now());
   }
 
   load(): Promise<ServerLoad> {

@@ -6,6 +6,7 @@ import {
   type RememberedId,
 } from '@strandline/core';
 import { recordedRows } from '../history/recorded-rows.js';
+import { withoutErased } from '../history/erasure-marks.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
 import { RowMatcher } from '../history/row-matcher.js';
 import { entriesOf } from '../history/stretches.js';
@@ -39,7 +40,10 @@ export async function stateOfOlderRows(
   let state: 'unseen' | 'kept' | 'changed' = 'unseen';
   const context = { outbox, history: request.history.store, pipeline: request.name };
   for await (const [page, isExpired] of olderRecords(timeline, position)) {
-    for await (const [record, row] of recordedRows(context, page)) {
+    for await (const [record, row] of recordedRows(
+      context,
+      await withoutErased(context.history, request.name, page),
+    )) {
       if (row === null) return 'deleted';
       if (state === 'changed') continue;
       const isSame =
@@ -71,7 +75,10 @@ export async function stateOfUntrackedRows(
   }
   if (untracked === undefined) return null;
   if ((await stateOfOlderRows(timeline, outbox, state.head)) !== 'kept') return 'unknown';
-  if (/^\d+$/.test(untracked)) return (await outbox.existing(['1'])).length > 0 ? 'kept' : 'unknown';
+  if (/^\d+$/.test(untracked)) {
+    const first = [await outbox.existing(['1']), await request.history.store.erased(request.name, ['1'])];
+    return first.some(({ length }) => length > 0) ? 'kept' : 'unknown';
+  }
   return request.prune !== undefined || (await mayHaveHadRows(timeline)) ? 'unknown' : 'presumed';
 }
 

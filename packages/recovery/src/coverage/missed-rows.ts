@@ -6,6 +6,7 @@ import { IdJoin } from '../support/id-join.js';
 import { baselineLists, idsOf } from '../repair/baseline.js';
 import { openGaps } from './gaps.js';
 import type { FoundRows, RowSearch } from './older-rows.js';
+import { Erasures } from '../history/erasures.js';
 
 /**
  * Finds the rows that a search has taken for older ones, although nothing shows that they are. Returns the id of one for each key
@@ -31,6 +32,7 @@ export async function findMissedRows(
   const gaps = openGaps(timeline, baseline, offset?.watermark ?? state.head, false);
   if (gaps.some(({ endsAt }) => endsAt === undefined)) return missed;
   const wanted = keys && new Set([...found.ofKeys.values()].flat());
+  const erasures = new Erasures(request, state.identity);
   const join = new IdJoin();
   try {
     for await (const page of found.join.unmatched(ROWS_PER_QUERY)) {
@@ -44,8 +46,8 @@ export async function findMissedRows(
     await join.join(opening.signal);
     for await (const ids of join.unmatched(ROWS_PER_QUERY))
       for await (const [rows] of rowsWithIds(outbox, ids))
-        for (const row of rows)
-          if (row !== null && !missed.has(keys && row.key)) missed.set(keys && row.key, row.id);
+        for (const row of await erasures.without(rows.filter((one) => one !== null)))
+          if (!missed.has(keys && row.key)) missed.set(keys && row.key, row.id);
     return missed;
   } finally {
     await join.close();

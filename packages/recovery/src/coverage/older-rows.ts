@@ -22,6 +22,7 @@ import { readUnreadIds } from '../repair/unread-ids.js';
 import { RecentEntries, RowOrder } from './row-order.js';
 import { stretchesOf } from './divide.js';
 import { excludedIds } from './first-rows.js';
+import { Erasures } from '../history/erasures.js';
 
 /** The ids of the given keys' older rows are kept in memory. */
 const MAX_OLDER_ROWS = 2_000_000;
@@ -137,13 +138,14 @@ async function joinRows(
 }
 
 async function readRows(
-  { request }: Timeline,
+  { request, state }: Timeline,
   { outbox, keys, fromTable }: RowSearch,
   join: IdJoin,
   order: RowOrder,
   recent: readonly HistoryEntry[],
 ): Promise<FoundRows> {
   if (recent.length > 0) order.learn(recent, await outbox.orderValues(recent.map(({ id }) => id)));
+  const erasures = new Erasures(request, state.identity);
   const ofKeys = new Map<string, string[]>();
   let [deleted, undeliverable]: (string | undefined)[] = [];
   let count = 0;
@@ -151,7 +153,9 @@ async function readRows(
     for await (const [read, from] of rowsWithIds(outbox, ids)) {
       request.opening.signal.throwIfAborted();
       if (read.includes(null)) deleted ??= ids[from + read.indexOf(null)];
-      const rows = read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false);
+      const rows = await erasures.without(
+        read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false),
+      );
       undeliverable ??= rows.find(isUndeliverable)?.id;
       count += rows.length;
       for (const { id, key } of keys === undefined ? [] : rows) {

@@ -17,6 +17,7 @@ import { gapName, HistoryNotes } from './notes.js';
 import { RowMatcher } from './row-matcher.js';
 import { sequenceOf } from './sequence.js';
 import { entriesOfSegment } from './spans.js';
+import { withoutErased } from './erasure-marks.js';
 
 /** Digests that are kept in memory, at about 50 bytes each. A key that was dropped from them is listed once more. */
 const MAX_LISTED = 250_000;
@@ -113,11 +114,9 @@ export class ExpiredKeysWriter {
     ];
   }
 
-  /** Null for a row that is gone, or may be another one with the same id. */
-  async #presentKeys(
-    records: readonly RememberedId[],
-    notes: HistoryNotes,
-  ): Promise<readonly (string | null)[]> {
+  /** Null for a row that is gone, or may be another one with the same id. Erased events are left out. */
+  async #presentKeys(all: readonly RememberedId[], notes: HistoryNotes): Promise<readonly (string | null)[]> {
+    const records = await withoutErased(this.#options.store, this.#options.pipeline, all);
     const outbox = records.length === 0 ? null : await this.#options.outbox();
     const { store, pipeline } = this.#options;
     const matcher = new RowMatcher(this.#options, notes, undefined);

@@ -6,12 +6,15 @@ import {
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { areOfSeveralRows, errorFields, type SessionContext } from '@strandline/delivery';
+import { erasedRecords } from './erasure-marks.js';
+import { Erasures } from './erasures.js';
 import { isUnexpired } from './expired-keys.js';
 import { ExpiredKeysWriter } from './expired-keys-writer.js';
 import { isVoid } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
+import { expiredRecordOf } from './row-matcher.js';
 import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
@@ -93,19 +96,53 @@ export class Expiry {
       if (segment === null) break;
       const ids = new Set(await this.#committedIds(segment));
       const existing = await this.#existing([...ids]);
-      const records = (segment.checksums ?? []).filter(({ id }) => ids.has(id));
-      if (
-        existing.length < ids.size ||
-        // The notes are read only if two records differ.
-        (hasReusedId(records) && hasReusedId(records, (await this.#notes()).keysChangedAt))
-      )
-        await this.#noteDeletion();
+      if (await this.#losesEvents(segment, ids, new Set(existing))) await this.#noteDeletion();
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
       remembered += existing.length;
     }
     return remembered;
+  }
+
+  /** Whether an event that was not erased leaves no trace, because its row is gone, or another event is remembered under its id. */
+  async #losesEvents(
+    segment: ExpiredSegment,
+    ids: ReadonlySet<string>,
+    existing: ReadonlySet<string>,
+  ): Promise<boolean> {
+    const all = segment.checksums ?? [];
+    const records = all.filter(({ id }) => ids.has(id));
+    if (existing.size === ids.size && !hasReusedId(records)) return false;
+    const gone = [...ids].filter((id) => !existing.has(id));
+    const erased = await this.#erased(records, gone);
+    if (!areErased(gone, records, erased)) return true;
+    // The record that gets remembered counts even if it is erased, because it displaces the others.
+    const latest = new Map(all.slice(0, segment.ids.length).map((record) => [record.id, record]));
+    const rivals = records.filter((record) => !erased.has(record) || latest.get(record.id) === record);
+    // The notes are read only if two records differ.
+    return hasReusedId(rivals) && hasReusedId(rivals, (await this.#notes()).keysChangedAt);
+  }
+
+  /** Whether these remembered ids, whose rows are gone, are all those of erased events. */
+  async #wereErased(gone: readonly string[]): Promise<boolean> {
+    const { store, fence } = this.#owned;
+    const marked = [...new Set((await store.erased(fence.pipeline, gone)).map(({ id }) => id))];
+    if (marked.length === 0) return false;
+    const known = await store.lookUp(fence.pipeline, marked, { entries: true });
+    const records = marked.map((id) => expiredRecordOf(id, known.get(id)));
+    return areErased(gone, records, await this.#erased(records, gone));
+  }
+
+  /** Also notes which erased rows are gone. An administrator may have deleted them, long after the command. */
+  async #erased(
+    records: readonly RememberedId[],
+    gone: readonly string[],
+  ): Promise<ReadonlySet<RememberedId>> {
+    const [{ store, fence }, { config, stream }] = [this.#owned, this.#context];
+    const erased = await erasedRecords(store, fence.pipeline, records);
+    if (erased.size > 0) await new Erasures(config, stream.identity).rowsAreGone(gone);
+    return erased;
   }
 
   /** Without the ids of commits that a failover has lost. Nobody has deleted their rows, and new rows may have taken the ids. */
@@ -132,7 +169,7 @@ export class Expiry {
       const existing = new Set(await this.#existing(ids));
       const gone = ids.filter((id) => !existing.has(id));
       if (gone.length > 0) {
-        await this.#noteDeletion();
+        if (!(await this.#wereErased(gone))) await this.#noteDeletion();
         await store.forget(fence, gone);
       }
       this.#sweptTo = ids[SWEEP_PAGE - 1] ?? null;
@@ -180,6 +217,17 @@ export class Expiry {
     });
     return this.#outbox;
   }
+}
+
+/** Whether each id has records, and only erased ones. */
+function areErased(
+  ids: readonly string[],
+  records: readonly RememberedId[],
+  erased: ReadonlySet<RememberedId>,
+): boolean {
+  const whole = new Set([...erased].map(({ id }) => id));
+  for (const record of records) if (!erased.has(record)) whole.delete(record.id);
+  return ids.every((id) => whole.has(id));
 }
 
 /** An id is remembered once, so an earlier row that had it would leave no trace. Unknown counts as one row. */

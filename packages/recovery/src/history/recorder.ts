@@ -60,10 +60,10 @@ export class HistoryRecorder implements Recorder {
     this.#reuse = IdReuse.of(context, owned);
   }
 
-  add(event: OutboxEvent, filtered: boolean): void {
+  add(event: OutboxEvent, filtered: boolean, isErased = false): void {
     // This flattens the position's concatenated string. Before `push`, that saves V8 from walking its parts twice.
     const isOfLog = isLogPosition(event.position);
-    const entry = entryOf(event, this.#payloads, filtered);
+    const entry = entryOf(event, this.#payloads && !isErased, filtered);
     this.#reuse?.add(entry, this.#queue.end);
     this.#queue.push(entry);
     const { tracked } = this.#context.executor.progress;

@@ -26,6 +26,7 @@ import {
   type CompleteSource,
 } from '@strandline/delivery';
 import { contentOf, wasUndeliverable, withAccepted } from './entries.js';
+import { withoutErased } from './erasure-marks.js';
 
 /** The advice for a row that does not have its checksum. */
 export const REFORMATTED: Remedy = advise`If only the payload column's type has changed, as from json to jsonb, run ${strandline('verify', '--accept-reformatted')} and try again.`;
@@ -74,13 +75,17 @@ export class Restorer {
     this.#keysChangedAt = keysChangedAt;
   }
 
+  /** Leaves out the erased events, if it was given the history. */
   async *restore(pages: AsyncIterable<readonly HistoryEntry[]>): AsyncGenerator<Restored> {
-    for await (const page of pages)
+    const { store, pipeline = '' } = this.#history ?? {};
+    for await (const all of pages) {
+      const page = store === undefined ? all : await withoutErased(store, pipeline, all);
       for (let from = 0; from < page.length;) {
         const restored = await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
         yield restored;
         from += restored.count;
       }
+    }
   }
 
   /** The first events of a batch of the log, with each undeliverable one replaced by its row if that has been corrected. */

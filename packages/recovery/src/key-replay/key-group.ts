@@ -140,7 +140,7 @@ export class KeyGroup implements Unit {
     const dry = { ...this.#options, request: { ...request, dryRun: true }, hold: null };
     const handover = await Handover.open({ ...dry, reader, until, refused });
     const selection = {
-      ...selectionOf(config, handover),
+      ...selectionOf(config, handover, reader),
       hasKey: (key: string): boolean => this.#wanted.has(key),
     };
     const { isDone } = await this.#runWork(
@@ -175,9 +175,13 @@ export class KeyGroup implements Unit {
     } else plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
   }
 
-  get #selection(): EventSelection {
+  #selection(reader: GroupRange['reader']): EventSelection {
     const hasKey = (key: string): boolean => this.#wanted.has(key) && this.#seen.add(key).size > 0;
-    return { ...selectionOf(this.#options.config, this.handover), hasKey, tally: this.#options.tally };
+    return {
+      ...selectionOf(this.#options.config, this.handover, reader),
+      hasKey,
+      tally: this.#options.tally,
+    };
   }
 
   async #runWork(work: ReplayWork): Promise<ReplayWork> {
@@ -190,14 +194,16 @@ export class KeyGroup implements Unit {
   #count({ reader, until }: GroupRange): Promise<ReplayWork> {
     const { tally } = this.#options;
     const warnings = new HandlerWarnings(this.#options, reader, tally);
-    return this.#runWork(new DryRunWork(reader, { until, before: null }, this.#selection, tally, warnings));
+    return this.#runWork(
+      new DryRunWork(reader, { until, before: null }, this.#selection(reader), tally, warnings),
+    );
   }
 
   async #handle({ reader, until }: GroupRange): Promise<ReplayWork> {
     const { hold, claim, plan } = this.#options;
     const { starts, handover } = this;
     const claimed = await claim({ watermark: reader.start, identity: reader.identity }, until);
-    const stream = new ReplayStream({ ...claimed, reader, filter: this.#selection });
+    const stream = new ReplayStream({ ...claimed, reader, filter: this.#selection(reader) });
     const guard = (handle: AnyHandler): AnyHandler =>
       hold?.guard(starts.guard(handle)) ?? starts.guard(handle);
     const failed = (key: string, error: Error): void => {

@@ -348,3 +348,18 @@ export const REBUILT = kind('rebuilt:', {
   item: json(z.tuple([text, text])),
   page: { size: 5_000, lengthOf: ([key]) => key.length, length: 256 * 1_024 + 1 },
 });
+
+// Erasure.
+
+const erasures = z.object({
+  /** The pipeline by whose config the events were erased, its server then, and its `KeyMapping`. */
+  pipeline: text,
+  server: identity,
+  keys: text.nullable(),
+  contents: text.nullable(),
+  /** No erased event has a later commit time. */
+  until: text,
+});
+/** By a hash of all but `until`, a set of marks that `history/erasures.ts` describes. These are not among any pipeline's lists. `erase`, 0.7.0. */
+export const ERASURES = kind('erasures:', { note: json(erasures) });
+export type ErasuresNote = NoteOf<typeof ERASURES>;

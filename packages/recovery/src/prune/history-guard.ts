@@ -20,6 +20,7 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { decodeProgress, entryKey, isSameLog, recordsOf, releaseCommand } from '@strandline/delivery';
+import { TABLE_PREFIX } from '../history/erasures.js';
 import { isPinned, pinningReplays, whileDeleting } from '../history/pin.js';
 import { isLogSpan } from '../history/spans.js';
 import type { GapRows } from './gap-rows.js';
@@ -244,7 +245,7 @@ export class HistoryGuard {
 
 const PINNED = 'a rebuild, replay or startFrom is running or unfinished, and may need the rows';
 
-function finishOrAbandon(replays: readonly string[]): Remedy {
+export function finishOrAbandon(replays: readonly string[]): Remedy {
   return replays.length === 0
     ? advise`Finish it, or abandon it by releasing the key replay:NAME, with the name that --as gave it. ${strandline('keys', 'list')} shows those that hold keys.`
     : advise`Finish it, or abandon it with ${joined(
@@ -252,9 +253,6 @@ function finishOrAbandon(replays: readonly string[]): Remedy {
         ' and ',
       )}.`;
 }
-
-/** The start of an event id from a table of `outboxes`: `schema.table:`. */
-const TABLE_PREFIX = /^[^:]+\.[^:]+:/;
 
 /**
  * Whether a history is known to have had no gap, so that a settled row that it lacks is older than it. No span has expired, each

@@ -28,6 +28,7 @@ import type { OpenReplayRequest } from './open-replay.js';
 import type { RefusedEvents } from './refused-events.js';
 import { Repeats } from './repeats.js';
 import { afterFailures } from './skipped-live.js';
+import { Erasures } from '../history/erasures.js';
 
 interface HandoverOptions extends OpenReplayRequest {
   readonly reader: Pick<LogReader, 'compare' | 'identity' | 'start'>;
@@ -279,8 +280,16 @@ export class Handover {
   }
 }
 
-/** What a unit reads. A rebuild leaves out discarded events, and must not stop at an undeliverable one after its hook. */
-export function selectionOf(config: PipelineConfig, handover: Handover | null): EventSelection {
-  const ofRebuild = handover && { undeliverable: 'include' as const, narrow: handover.narrow };
-  return { ...readOptionsOf(config), pipelineFilter: config.filter, ...ofRebuild };
+/** What a unit reads: no erased event. A rebuild leaves out discarded ones too, and must not stop at an undeliverable one after its hook. */
+export function selectionOf(
+  config: PipelineConfig,
+  handover: Handover | null,
+  { identity }: Pick<LogReader, 'identity'>,
+): EventSelection {
+  const { without } = new Erasures(config, identity);
+  const ofRebuild: EventSelection | null = handover && {
+    undeliverable: 'include',
+    narrow: async (events) => handover.narrow(await without(events)),
+  };
+  return { ...readOptionsOf(config), pipelineFilter: config.filter, narrow: without, ...ofRebuild };
 }

@@ -29,7 +29,7 @@ export const openWork: OpenWork = async (replay) => {
     ...opened,
     start: offset?.watermark ?? range.after,
     work: (tally, handover = null) => {
-      const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover), tally };
+      const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover, reader), tally };
       if (offset === null)
         return new DryRunWork(reader, range, filter, tally, new HandlerWarnings(replay, reader, tally));
       const stream = new ReplayStream({ reader, offset, range, filter });

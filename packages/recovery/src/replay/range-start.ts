@@ -12,6 +12,7 @@ import { judgeOlderEvents, type OlderEvents } from '../coverage/older-events.js'
 import type { IdJoin } from '../support/id-join.js';
 import { isMissing, noTable, rowError, sentenceOf, type Omissions } from './incomplete.js';
 import { isStrict } from './mode.js';
+import { Erasures } from '../history/erasures.js';
 
 /** The part of a range that precedes the history. */
 export interface RangeStart {
@@ -72,10 +73,15 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
       return { ...verdict, position: after, rows: null, tableOrder: null };
     if (failed !== undefined) omissions.add(rowError(failed, omissions));
     const only = key === undefined ? undefined : new Set(found.ofKeys.get(key));
+    const erasures = new Erasures(timeline.request, timeline.state.identity);
     const rows = async function* (): AsyncGenerator<readonly OutboxEvent[]> {
       for await (const references of rowsAfter(row, found.join, only))
         for await (const [read, from] of rowPages(outbox, references)) {
-          const gone = references.slice(from)[read.findIndex((one) => !isEvent(one))];
+          const erased = await erasures.among(read.filter((one) => one !== null));
+          const gone =
+            references.slice(from)[
+              read.findIndex((one) => one === null || (isUndeliverable(one) && !erased.has(one)))
+            ];
           // If `failed` is set, the operator has allowed such rows.
           if (gone !== undefined && failed === undefined) throw rowError(gone.id, omissions);
           yield read.filter(isEvent);

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { LogSlice, readOptionsOf } from './log-slice.js';
 import { filterSchema, startSchema, type EventFilter, type LogTarget } from './options.js';
 import { resolveTarget, startOf } from './targets.js';
+import { Erasures } from '../history/erasures.js';
 
 export interface TailOptions extends EventFilter {
   /** Yields the events after this point. `now` (default) yields only new commits. */
@@ -43,7 +44,8 @@ export async function* tail(
   signal.addEventListener('abort', close, { once: true });
   if (isOver()) close();
   try {
-    const slice = new LogSlice(reader, { key, type, ...readOptionsOf(config) }, null);
+    const narrow = from === 'now' ? undefined : new Erasures(config, reader.identity).without;
+    const slice = new LogSlice(reader, { key, type, narrow, ...readOptionsOf(config) }, null);
     for await (const { events } of slice.read()) {
       for (const event of events) {
         if (!isUndeliverable(event)) yield event;

@@ -30,6 +30,7 @@ import { LISTING_TTL } from '../prune/settlement.js';
 import { StartPlan } from '../repair/start-plan.js';
 import { LogSlice } from '../replay/log-slice.js';
 import { Origin } from './origin.js';
+import { Erasures } from '../history/erasures.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -137,7 +138,13 @@ async function storePlan(
   try {
     if (!origin.keepsPayloads && config.history?.payloads !== true)
       outbox = await config.source.outbox(opening);
-    const entries = entriesUpTo(reader, seed, outbox, opening.signal);
+    const entries = entriesUpTo(
+      reader,
+      new Erasures({ ...config, name: pipeline }, seed.identity),
+      seed,
+      outbox,
+      opening.signal,
+    );
     const plan = await StartPlan.write(lists, config.name, { pipeline, omissions }, entries);
     if (plan === null || !(await confirmLock())) throw interrupted();
     const watermark = repairPosition({ plan: plan.note.plan, row: 0, log: seed.watermark });
@@ -157,11 +164,12 @@ async function storePlan(
 /** An entry has the content of its event unless the outbox row can supply it. */
 async function* entriesUpTo(
   reader: LogReader,
+  { without: narrow }: Erasures,
   { watermark: until }: OffsetSeed,
   outbox: OutboxReader | null,
   signal: AbortSignal,
 ): AsyncGenerator<readonly HistoryEntry[]> {
-  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until, before: null });
+  const slice = new LogSlice(reader, { undeliverable: 'include', narrow }, { until, before: null });
   for await (const { events } of slice.read()) {
     for await (const [rows, from] of rowPages(outbox, events)) {
       signal.throwIfAborted();

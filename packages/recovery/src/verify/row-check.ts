@@ -20,7 +20,8 @@ import {
 } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
 import { wasUndeliverable, withAccepted } from '../history/entries.js';
-import { RowMatcher } from '../history/row-matcher.js';
+import { erasedRecords } from '../history/erasure-marks.js';
+import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -116,11 +117,18 @@ export class RowCheck {
       const existing = new Set(await outbox.existing(ids));
       const gone = ids.filter((id) => !existing.has(id));
       this.counts.deleted += gone.length;
-      if (gone.length === 0 || !this.#timeline.hasLostCommits) continue;
-      // Nobody has deleted the row of a commit that a failover has lost.
-      for (const { entries = [] } of (await history.lookUp(pipeline, gone, { entries: true })).values())
-        if (entries.length > 0 && entries.every((entry) => this.#timeline.isLost(entry)))
-          this.counts.deleted -= 1;
+      if (gone.length === 0) continue;
+      const marked = new Set((await history.erased(pipeline, gone)).map(({ id }) => id));
+      if (marked.size === 0 && !this.#timeline.hasLostCommits) continue;
+      for (const [id, recorded] of await history.lookUp(pipeline, gone, { entries: true })) {
+        const { entries = [] } = recorded;
+        // Nobody has deleted the row of a commit that a failover has lost.
+        const isLost = entries.length > 0 && entries.every((entry) => this.#timeline.isLost(entry));
+        const records = marked.has(id) ? recordsOfId(id, recorded) : [];
+        const isErased =
+          records.length > 0 && (await erasedRecords(history, pipeline, records)).size === records.length;
+        if (isLost || isErased) this.counts.deleted -= 1;
+      }
     }
   }
 
@@ -259,9 +267,11 @@ export class RowCheck {
     const { retention, payloads } = config.history;
     // Pruning deletes a row once no replay needs it.
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
+    const erased = await erasedRecords(history, pipeline, entries);
     this.counts.deleted += entries.filter(
       (entry, index) =>
         rows[index] === null &&
+        !erased.has(entry) &&
         (owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore),
     ).length;
     const rules = {
@@ -278,6 +288,7 @@ export class RowCheck {
       this.#judge(
         entry,
         rows[index] ?? null,
+        erased.has(entry),
         (row) =>
           changed[index] === null ||
           identify(checked[index] ?? entry, row, { ...rules, mayLackType: isUndeliverable(row) }) !== 'other',
@@ -288,8 +299,10 @@ export class RowCheck {
   async #matchingExpired(records: readonly RememberedId[]): Promise<readonly RememberedId[]> {
     const [{ history, pipeline }, matcher] = [this.#context, this.#matcher];
     const found: RememberedId[] = [];
+    const erased = new Set([...(await erasedRecords(history, pipeline, records))].map(({ id }) => id));
     for await (const [record, current] of recordedRows(this.#context, records)) {
-      if (this.#judge(record, current, (row) => matcher.matches(record, row))) found.push(record);
+      if (this.#judge(record, current, erased.has(record.id), (row) => matcher.matches(record, row)))
+        found.push(record);
       if (current !== null) await matcher.lookForReuse(record, current);
     }
     const ids = found.filter((record) => matcher.lacksKey(record)).map(({ id }) => id);
@@ -301,18 +314,20 @@ export class RowCheck {
     return found;
   }
 
+  /** An erased row shows nothing about what becomes of the others, whether it is gone or not. */
   #judge(
     { id, checksum }: { readonly id: string; readonly checksum: number | null },
     row: OutboxEvent | null,
+    isErased: boolean,
     matches: (row: OutboxEvent) => boolean,
   ): boolean {
     if (row === null) {
-      this.counts.gone += 1;
+      if (!isErased) this.counts.gone += 1;
       return false;
     }
     const isSame = matches(row);
-    if (isSame) this.counts.kept += 1;
-    else this.reused.add(id);
+    if (!isSame) this.reused.add(id);
+    else if (!isErased) this.counts.kept += 1;
     this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
     return isSame;
   }

@@ -1,4 +1,5 @@
 import {
+  keyChecksumOf,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetterOutcome,
   type HistorySpan,
@@ -23,7 +24,15 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { expiredRecordOf, isCut, isVoid, listsOf, recordedRows, RowMatcher } from '@strandline/recovery';
+import {
+  erasedRecords,
+  expiredRecordOf,
+  isCut,
+  isVoid,
+  listsOf,
+  recordedRows,
+  RowMatcher,
+} from '@strandline/recovery';
 import { inspect } from '../locate.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
@@ -89,6 +98,13 @@ export class EventStates {
         entries.push({ id, key, position, transaction, checksum });
     }
 
+    for (const event of await this.#erasedAmong(
+      name,
+      events.filter((one) => !states.has(one)),
+      known,
+    ))
+      states.set(event, 'skipped');
+
     const outcomes = new Map<string, DeadLetterOutcome['outcome']>();
     for (const found of await this.#deadLetters.outcomes(name, withUnknownKey(events)))
       if (
@@ -99,7 +115,7 @@ export class EventStates {
         outcomes.set(nameOf(found), found.outcome);
     // Unknown counts as skipped, here and in `#isSkipped`, because `delivered` is a promise.
     const marked = await discardedAmong(this.#store, name, withUnknownKey(entries));
-    for (const event of marked.keys())
+    for (const event of [...marked.keys(), ...(await erasedRecords(this.#store, name, entries))])
       if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
     for (const event of events) {
       const outcome = outcomes.get(nameOf(event)) ?? outcomes.get(nameOf({ ...event, key: UNKNOWN_KEY }));
@@ -107,6 +123,36 @@ export class EventStates {
       else if (outcome !== undefined) states.set(event, outcome);
     }
     return states;
+  }
+
+  /** Takes events without an entry or a row. One whose id a new row has taken is still on its way. */
+  async #erasedAmong<Event extends EventName>(
+    name: string,
+    events: readonly Event[],
+    known: ReadonlyMap<string, RecordedId>,
+  ): Promise<readonly Event[]> {
+    const unlisted = events.filter(
+      ({ id }) => known.get(id)?.pending !== true && (known.get(id)?.spans.length ?? 0) === 0,
+    );
+    const marks =
+      unlisted.length === 0
+        ? []
+        : await this.#store.erased(
+            name,
+            unlisted.map(({ id }) => id),
+          );
+    const marked = unlisted.filter(({ id, key }) =>
+      marks.some((mark) => mark.id === id && (mark.keyChecksum ?? keyChecksumOf(key)) === keyChecksumOf(key)),
+    );
+    if (marked.length === 0) return [];
+    const { name: pipeline, source, signal, log } = this.#context;
+    const outbox = await source.outbox({ pipeline, signal, log });
+    try {
+      const existing = new Set(await outbox?.existing(marked.map(({ id }) => id)));
+      return marked.filter(({ id }) => !existing.has(id));
+    } finally {
+      await outbox?.close();
+    }
   }
 
   /** False if the skipped dead letters with this id and key are those of lost commits, and the entries are a new row's. */

@@ -1,7 +1,7 @@
 import type { DeadLetter, DeadLetterStoreClient, DeadLetterCounts, DeadLetterFilter } from '@strandline/core';
 import { updateMatching } from './update-matching.js';
 import type { SqlSession } from '../database/dialect.js';
-import { resolveById } from './by-id.js';
+import { eraseById, resolveById } from './by-id.js';
 import { conditionsOf } from './filter.js';
 import { AT_ONCE, countDown, releaseKey } from './key-row.js';
 import { fromRow, SELECTED } from './letter-rows.js';
@@ -130,6 +130,13 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
     const valid = ids.filter((id) => ID.test(id));
     return this.#change(pipeline, { letters: 0, released: [] }, (session, owner) =>
       resolveById(session, this.#tables, owner, valid, action),
+    );
+  }
+
+  erase(pipeline: string, ids: readonly string[]): ReturnType<typeof eraseById> {
+    const valid = ids.filter((id) => ID.test(id));
+    return this.#change<'erased' | 'released'>(pipeline, 'erased', (session, owner) =>
+      eraseById(session, this.#tables, owner, valid),
     );
   }
 

@@ -5,7 +5,7 @@ import { runForList } from '../database/multi-row.js';
 import { integerOf, textOf } from '../database/row.js';
 import { hashOf } from '../database/text.js';
 import { headsOf } from './first-letters.js';
-import { AT_ONCE, KeyRows } from './key-row.js';
+import { AT_ONCE, KeyRows, stateOf } from './key-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
 import type { Tables } from './tables.js';
 
@@ -49,6 +49,25 @@ export async function resolveById(
     await saveCounts(session, tables, { ...owner, nextPlace: highest + distance + 1 });
   }
   return { letters: all.length, released };
+}
+
+/** See `DeadLetterStoreClient.erase`. */
+export async function eraseById(
+  session: SqlSession,
+  tables: Tables,
+  owner: Owner,
+  ids: readonly string[],
+): Promise<'erased' | 'released'> {
+  const keys = new Set<string>();
+  for await (const row of unresolved(session, tables, owner, ids))
+    if (row['state'] === 'waiting') keys.add(textOf(row, 'event_key'));
+  const rows = await KeyRows.read(session, tables, owner, [...keys]);
+  if ([...keys].some((key) => stateOf(rows.get(key)?.releaseAt ?? null) === 'released')) return 'released';
+  await resolveById(session, tables, owner, ids, 'discard');
+  const sql = (count: number): string =>
+    `delete from ${tables.letters} where pipeline = ? and id in (${marks(count)})`;
+  await runForList(session, sql, ids, [owner.id]);
+  return 'erased';
 }
 
 async function* unresolved(

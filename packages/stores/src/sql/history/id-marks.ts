@@ -9,7 +9,7 @@ export const ID_CHUNK = 1_000;
 /** Seeking this many costs about as much as finding out that the set is empty. */
 const FEW_IDS = 20;
 
-/** The column `event_id`: the id, and then any checksums. Only a discarded id can have several. */
+/** The column `event_id`: the id, and then any checksums. Only a discarded or erased id can have several. */
 export interface IdMark {
   readonly id: string;
   readonly checksum: number | null;
@@ -17,18 +17,28 @@ export interface IdMark {
 
 type Stored = [id: string, checksums: number[]];
 
+export type MarkScope = Pick<Scope, 'session' | 'namespace' | 'ids' | 'pipeline'>;
+
 export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
 /** The values of the column `pending`. Version 0.2.0 reads only the first two. A page and its stamps have many ids: see `RememberedIds`. */
-export const KINDS = { remembered: 0, pending: 1, discarded: 2, page: 3, accepted: 4, stamps: 5 } as const;
+export const KINDS = {
+  remembered: 0,
+  pending: 1,
+  discarded: 2,
+  page: 3,
+  accepted: 4,
+  stamps: 5,
+  erased: 6,
+} as const;
 
-/** A set of one pipeline's event ids, with a row for each: pending, discarded or accepted by an operator, or remembered by an earlier release. */
+/** A set of one pipeline's event ids, with a row for each: pending, discarded, erased or accepted by an operator, or remembered by an earlier release. */
 export class IdMarks {
-  readonly #scope: Scope;
+  readonly #scope: MarkScope;
   /** The values of `pipeline` and `pending`. */
   readonly #set: readonly [number, number];
 
-  constructor(scope: Scope, kind: Exclude<keyof typeof KINDS, 'page' | 'stamps'>) {
+  constructor(scope: MarkScope, kind: Exclude<keyof typeof KINDS, 'page' | 'stamps'>) {
     this.#scope = scope;
     this.#set = [scope.pipeline, KINDS[kind]];
   }

@@ -93,7 +93,12 @@ export async function lookUp(
 type Located = (readonly [segment: number, ordinals: Ordinals])[];
 
 /** Asks the indexes, so that the cost follows the entries that are wanted and not the size of the history. */
-async function locate(scope: Scope, field: Field, texts: readonly string[], after = 0): Promise<Located> {
+export async function locate(
+  scope: Scope,
+  field: Field,
+  texts: readonly string[],
+  after = 0,
+): Promise<Located> {
   if (texts.length === 0) return [];
   const places = new Places();
   // Entries move from the old rows to the chunks, and never back.
@@ -103,7 +108,7 @@ async function locate(scope: Scope, field: Field, texts: readonly string[], afte
 }
 
 /** Pages in the order of the list. Within a page the oldest rows come first. */
-async function* rowsAt(
+export async function* rowsAt(
   scope: Scope,
   located: Located,
   content: boolean,

@@ -1,4 +1,4 @@
-import { inflateRawSync } from 'node:zlib';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import {
   isReusableId,
   keyStampOf,
@@ -60,6 +60,18 @@ export class EntryRow {
   markedEntries(): HistoryEntry[] {
     const entries = this.entries();
     return this.#delay === OLD_TIME ? entries.map((entry) => ({ ...entry, hasOldTime: true })) : entries;
+  }
+
+  /** The column `content` without that of some entries. A chunk keeps their lines, because its entries are matched with them by number. */
+  contentWithout(isErased: (stored: StoredEntry) => boolean): Buffer {
+    const lines: string[] = [];
+    const contents = this.#contents();
+    this.forEach((stored) => {
+      if (stored.hasContent) lines.push(isErased(stored) ? 'null' : (contents[lines.length] ?? 'null'));
+    });
+    return this.ordinal < ORDINALS.chunks
+      ? Buffer.from(lines.join())
+      : deflateRawSync(lines.join('\n'), { level: 1 });
   }
 
   #contents(): readonly string[] {

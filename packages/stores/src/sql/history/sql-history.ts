@@ -1,5 +1,7 @@
 import type {
   DiscardedEvent,
+  EntryPlace,
+  ErasureMark,
   HistoryEntry,
   HistoryFence,
   HistoryHold,
@@ -14,6 +16,7 @@ import type {
   RememberedId,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
+import { chunksOf } from '../database/chunks.js';
 import type { SqlSession } from '../database/dialect.js';
 import { LettersError } from '../database/errors.js';
 import type { GroupAccess } from '../database/group-access.js';
@@ -21,6 +24,7 @@ import { hashOf, toStored } from '../database/text.js';
 import { append } from './append.js';
 import { convertSegment } from './convert.js';
 import { discardedAmong, markDiscarded, unmark } from './discarded.js';
+import { erasedAmong, isShared, markErased, removeContent, sharedScope } from './erased.js';
 import { expire, expiredSegment } from './expiry.js';
 import { holdersOf, saveHold } from './holds.js';
 import { IdMarks, idsOf } from './id-marks.js';
@@ -214,6 +218,32 @@ export class SqlHistory implements HistoryStore {
   async hasDiscards(pipeline: string): Promise<boolean> {
     const scope = await this.#scope(pipeline);
     return scope !== null && !(await new IdMarks(scope, 'discarded').isEmpty());
+  }
+
+  async markErased(name: string, marks: readonly ErasureMark[]): Promise<void> {
+    const { namespace } = this.#reader;
+    await this.#reader.run(async (session) => {
+      const scope = isShared(name)
+        ? sharedScope(session, namespace)
+        : await Scope.of(session, namespace, name, true);
+      if (scope !== null) await markErased(scope, name, marks);
+    });
+  }
+
+  async erased(name: string, ids: readonly string[]): Promise<readonly ErasureMark[]> {
+    const scope = isShared(name)
+      ? sharedScope(this.#statements, this.#reader.namespace)
+      : await this.#scope(name);
+    return scope === null ? [] : erasedAmong(scope, name, ids);
+  }
+
+  async removeContent(pipeline: string, entries: readonly EntryPlace[]): Promise<void> {
+    // The owner's commits wait for the lock.
+    for (const some of chunksOf(entries))
+      await this.#reader.run(async (session) => {
+        const scope = await Scope.of(session, this.#reader.namespace, pipeline, true);
+        if (scope !== null) await removeContent(scope, some);
+      });
   }
 
   async accept(pipeline: string, rows: readonly IdChecksum[]): Promise<void> {

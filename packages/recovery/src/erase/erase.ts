@@ -1,0 +1,170 @@
+import { readThrown, StrandlineError } from '@strandline/core';
+import { ROWS_PER_QUERY, validated } from '@strandline/delivery';
+import { z } from 'zod';
+import { addMarks, markRowsGone } from '../history/erasure-marks.js';
+import { Erasures } from '../history/erasures.js';
+import { whileDeleting } from '../history/pin.js';
+import { openErasure, refusal, requireErasable, type EraseContext, type EraseRequest } from './context.js';
+import { listEvents, type Listing } from './listing.js';
+import { beingRetried, refuseDuringReplay, whenSettled } from './obstacles.js';
+import { findReaders } from './readers.js';
+import { findTraces, sharedMarksOf, type Traces } from './traces.js';
+
+/*
+ * The steps of an erasure, and what a crash after each leaves:
+ *
+ * 1. List the key's events, and check that every pipeline has settled them. Nothing has changed.
+ * 2. Mark them. No session that begins from now on delivers them, nor does a replay.
+ * 3. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before step 2.
+ * 4. Delete the stored payloads and the dead letters, in the erasing pipeline last, because its records make the list.
+ * 5. Delete the rows. Their marks came first, so nothing takes them for lost.
+ *
+ * Whatever a crash leaves is listed again by the next attempt.
+ */
+
+export interface EraseOptions {
+  /** Exactly as the events of this pipeline have it. */
+  readonly key: string;
+  /** Lists the events and makes the checks, and changes nothing. */
+  readonly dryRun?: boolean;
+  /** Is given what a dry run would return, before anything changes. Throw to cancel. It is not called if the key has no event. */
+  readonly review?: (plan: EraseReport) => void | Promise<void>;
+}
+
+/** What one pipeline of the outbox had of the erased events. */
+export interface ErasedPipeline {
+  readonly name: string;
+  /** Entries of its history. They keep their ids and keys, and lose any payload. */
+  readonly entries: number;
+  readonly deadLetters: number;
+}
+
+export interface EraseReport {
+  /** The ids of the key's events. Empty if it has none, as when it is mistyped. */
+  readonly ids: readonly string[];
+  readonly pipelines: readonly ErasedPipeline[];
+  /** How many of the events had an outbox row, and how many still have one. The erasure is complete only if the second is 0. */
+  readonly rows: number;
+  readonly remainingRows: number;
+  /** SQL with which a privileged user deletes the remaining rows. Empty in a dry run, because the events must be marked first. */
+  readonly statements: readonly string[];
+}
+
+const schema = z.strictObject({
+  key: z.string(),
+  dryRun: z.boolean().default(false),
+  review: z
+    .custom<EraseOptions['review']>((value) => typeof value === 'function', 'must be a function')
+    .optional(),
+});
+
+/** See `Pipeline.erase`. */
+export async function erase(
+  options: EraseOptions,
+  request: EraseRequest & { readonly checkIdentity: (dryRun: boolean) => Promise<void> },
+): Promise<EraseReport> {
+  const { key, dryRun, review } = validated(
+    schema,
+    options,
+    'erase',
+    'PIPELINE_CONTROL',
+    'Correct the options of the erasure.',
+  );
+  requireErasable(request.config);
+  await request.checkIdentity(dryRun);
+  await using context = await openErasure(request);
+  const listing = await listEvents(context, await findReaders(context), key);
+  if (listing.ids.size === 0) return reportOf(listing, []);
+  const traces = await check(context, listing);
+  const plan = reportOf(listing, traces);
+  if (dryRun) return plan;
+  await review?.(plan);
+  const readers = traces.map(({ reader }) => reader);
+  // A replay that begins from now on waits. After a refusal nothing is being deleted, so the announcement must end.
+  const outcome = await whileDeleting(
+    context.store,
+    readers.map(({ pipeline }) => pipeline),
+    async () => {
+      try {
+        await refuseDuringReplay(context, readers);
+        await mark(context, listing, traces);
+        return await remove(context, listing, await check(context, listing));
+      } catch (error) {
+        if (error instanceof StrandlineError && error.code === 'PIPELINE_ERASE') return error;
+        throw error;
+      }
+    },
+  );
+  if (outcome instanceof Error) throw outcome;
+  return outcome;
+}
+
+async function check(context: EraseContext, listing: Listing): Promise<readonly Traces[]> {
+  const readers = await whenSettled(context, listing.ids);
+  await refuseDuringReplay(context, readers);
+  const found: Traces[] = [];
+  for (const reader of readers) found.push(await findTraces(context, reader, listing));
+  const retrying = found.find(({ isRetrying }) => isRetrying);
+  if (retrying !== undefined) throw beingRetried(retrying.reader.pipeline);
+  return found;
+}
+
+async function mark(context: EraseContext, listing: Listing, traces: readonly Traces[]): Promise<void> {
+  await erasuresOf(context, traces).share(sharedMarksOf(listing), listing.erasure.committedBy);
+  for (const { reader, marks } of traces) await addMarks(context.store, reader.pipeline, marks);
+}
+
+async function remove(
+  context: EraseContext,
+  listing: Listing,
+  traces: readonly Traces[],
+): Promise<EraseReport> {
+  const { store, letters, outbox } = context;
+  for (const { reader, marks, entries, letters: ids } of traces) {
+    // The second check may have found further records, or a new pipeline.
+    await addMarks(store, reader.pipeline, marks);
+    await store.removeContent(reader.pipeline, entries);
+    if (ids.length > 0 && (await letters.erase(reader.pipeline, ids)) === 'released')
+      throw beingRetried(reader.pipeline);
+  }
+  const rows = [...listing.rows.keys()];
+  await listing.erasure.remove(rows).catch((error: unknown) => {
+    const problem = `The events are recorded as erased, but the server did not delete their rows (${readThrown(error).message}).`;
+    throw refusal(problem, 'Remove that cause, and repeat the erasure.', error);
+  });
+  const existing = new Set(await existingAmong(outbox, [...listing.ids]));
+  const gone = [...listing.ids].filter((id) => !existing.has(id));
+  await erasuresOf(context, traces).rowsAreGone(gone);
+  for (const { reader } of traces)
+    await markRowsGone(
+      store,
+      reader.pipeline,
+      gone.map((id) => reader.idOf(id)),
+    );
+  const remaining = rows.filter((id) => existing.has(id));
+  return {
+    ...reportOf(listing, traces),
+    remainingRows: remaining.length,
+    statements: listing.erasure.statements(remaining),
+  };
+}
+
+async function existingAmong(outbox: EraseContext['outbox'], ids: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (let from = 0; from < ids.length; from += ROWS_PER_QUERY)
+    found.push(...(await outbox.existing(ids.slice(from, from + ROWS_PER_QUERY))));
+  return found;
+}
+
+function erasuresOf({ config }: EraseContext, traces: readonly Traces[]): Erasures {
+  return new Erasures(config, traces.at(-1)?.reader.offset.identity ?? {});
+}
+
+function reportOf({ ids, rows }: Listing, traces: readonly Traces[]): EraseReport {
+  const pipelines = traces.map(({ reader, entries, letters }) => ({
+    name: reader.pipeline,
+    entries: entries.length,
+    deadLetters: letters.length,
+  }));
+  return { ids: [...ids], pipelines, rows: rows.size, remainingRows: rows.size, statements: [] };
+}

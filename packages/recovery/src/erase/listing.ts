@@ -1,0 +1,118 @@
+import {
+  UNDELIVERABLE_CHECKSUM,
+  type DeadLetter,
+  type HistoryEntry,
+  type OutboxEvent,
+  type RowErasure,
+} from '@strandline/core';
+import { pages, parkable } from '@strandline/delivery';
+import { entryOf } from '../history/entries.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
+import { refusal, type EraseContext } from './context.js';
+import type { Reader } from './readers.js';
+
+/** Dead letters in each page. */
+const PAGE = 1_000;
+
+/** The events of a key at one moment, without their content. They have the ids of the erasing pipeline. */
+export interface Listing {
+  readonly key: string;
+  readonly ids: ReadonlySet<string>;
+  /** Its outbox rows, by id. */
+  readonly rows: ReadonlyMap<string, HistoryEntry>;
+  /** Its entries and dead letters, whose rows may be gone. */
+  readonly records: readonly HistoryEntry[];
+  /** The ids of those records that a row of another key has now. */
+  readonly taken: ReadonlySet<string>;
+  readonly erasure: RowErasure;
+}
+
+/** Reads the whole table, because the key can be a path, several columns or a function of the row. */
+export async function listEvents(
+  context: EraseContext,
+  readers: readonly Reader[],
+  key: string,
+): Promise<Listing> {
+  const { outbox, pruner, signal } = context;
+  const hidden = await outbox.hiddenTables();
+  if (hidden !== null)
+    throw refusal('Some outbox tables may be hidden from this user, with rows of the key.', hidden);
+  if (await outbox.hasRowsWithoutId())
+    throw refusal(
+      'The outbox has rows without an id, which cannot be listed.',
+      'Give them ids, or delete them.',
+    );
+  // Before the table. Otherwise an event that commits in between would be listed without its row.
+  const records: HistoryEntry[] = [];
+  for (const reader of readers.filter(({ hasSameKeys }) => hasSameKeys))
+    for await (const record of recordsOfKey(context, reader, key))
+      records.push({ ...record, id: reader.ownIdOf(record.id) });
+  // The scan occupies its connection.
+  const second = await context.config.source.outbox({
+    pipeline: context.config.name,
+    signal,
+    log: context.log,
+  });
+  const found: string[] = [];
+  try {
+    for await (const ids of second?.scan('all') ?? [])
+      for await (const row of rowsOf(context, ids)) if (row.key === key) found.push(row.id);
+  } finally {
+    await second?.close();
+  }
+  const erasure = await pruner.erasure(found);
+  if (erasure.sharedId !== null)
+    throw refusal(
+      `Several outbox rows have the id ${erasure.sharedId}, so it does not name one event.`,
+      'Give them different ids, or delete them.',
+    );
+  // Again, because only now is it fixed which version of each row can be deleted.
+  const rows = new Map<string, HistoryEntry>();
+  for await (const row of rowsOf(context, found))
+    if (row.key === key) rows.set(row.id, { ...entryOf(row, false), content: null });
+  const ids = new Set([...rows.keys(), ...records.map(({ id }) => id)]);
+  const taken = new Set<string>();
+  for await (const { id } of rowsOf(
+    context,
+    [...ids].filter((one) => !rows.has(one)),
+  ))
+    taken.add(id);
+  return { key, ids, rows, records, taken, erasure };
+}
+
+export function lettersOf(
+  { letters }: EraseContext,
+  pipeline: string,
+  key?: string,
+): AsyncGenerator<readonly DeadLetter[]> {
+  return pages((after) => letters.list(pipeline, key === undefined ? {} : { key }, { after, limit: PAGE }));
+}
+
+export function entryOfLetter({ event, reason }: DeadLetter): HistoryEntry {
+  const entry = { ...entryOf(event, false), content: null };
+  return reason === 'undeliverable' ? { ...entry, checksum: UNDELIVERABLE_CHECKSUM } : entry;
+}
+
+/** Under an earlier mapping the same text was somebody else's key, such as order 42 instead of customer 42. */
+async function* recordsOfKey(
+  context: EraseContext,
+  { pipeline, keysChangedAt }: Reader,
+  key: string,
+): AsyncGenerator<HistoryEntry> {
+  const { store } = context;
+  const isOfKey = (entry: HistoryEntry): boolean =>
+    entry.key === key && entry.transaction.commitTime > keysChangedAt;
+  for (const { id: span } of (await store.state(pipeline))?.spans ?? [])
+    for await (const page of store.read(pipeline, { span, key, content: false })) yield* page.filter(isOfKey);
+  for await (const page of lettersOf(context, pipeline, key)) yield* page.map(entryOfLetter).filter(isOfKey);
+}
+
+async function* rowsOf(
+  { outbox, signal }: EraseContext,
+  ids: readonly string[],
+): AsyncGenerator<OutboxEvent> {
+  for await (const [rows] of rowsWithIds(outbox, ids)) {
+    signal.throwIfAborted();
+    yield* rows.filter((row) => row !== null).map(parkable);
+  }
+}

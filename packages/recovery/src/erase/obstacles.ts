@@ -1,0 +1,138 @@
+import {
+  advise,
+  compareIdentities,
+  forPipeline,
+  strandline,
+  StrandlineError,
+  type OutboxEvent,
+  type Position,
+} from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { AlreadySettled } from '@strandline/delivery';
+import { isPinned, pinningReplays } from '../history/pin.js';
+import { finishOrAbandon } from '../prune/history-guard.js';
+import { eventsUntil } from '../repair/unread-ids.js';
+import { refusal, type EraseContext } from './context.js';
+import { findReaders, unchecked, type Reader } from './readers.js';
+
+/*
+ * An owner looks for erasures only when its session begins. So the saved offset of each pipeline must have passed the listed events:
+ * a running owner then never meets them again, and any later one finds their marks.
+ *
+ * Pruning waits until an offset reaches the end of the log. A stopped pipeline never does, nor does one with a held key. For those, the
+ * log after the offset is read, and must have none of the ids unsettled.
+ */
+
+/** Milliseconds for which a running pipeline may take to settle an event that has just committed, and between the looks. */
+const PATIENCE = 3_000;
+const POLL_INTERVAL = 250;
+
+/** Resolves with the pipelines of the outbox once each has settled the events with these ids. Throws `PIPELINE_ERASE`. */
+export async function whenSettled(
+  context: EraseContext,
+  ids: ReadonlySet<string>,
+): ReturnType<typeof findReaders> {
+  const { pruner, signal } = context;
+  const end = await pruner.end();
+  for (const giveUpAt = performance.now() + PATIENCE; ; await pause(POLL_INTERVAL, signal)) {
+    signal.throwIfAborted();
+    const readers = await findReaders(context);
+    let obstacle: Error | null = null;
+    for (const reader of readers)
+      obstacle ??= await obstacleOf(context, reader, readers.at(-1) ?? reader, { ids, end });
+    if (obstacle === null) return readers;
+    if (performance.now() > giveUpAt) throw obstacle;
+  }
+}
+
+/** A replay may have read any event already, and an unfinished rebuild has records of those that it has yet to deliver. */
+export async function refuseDuringReplay(
+  { config, store }: EraseContext,
+  readers: readonly Reader[],
+): Promise<void> {
+  for (const { pipeline } of readers) {
+    const controls = pipeline === config.name ? config.offsets.controls : undefined;
+    if (!(await isPinned(store, pipeline, controls))) continue;
+    const remedy = finishOrAbandon(await pinningReplays(store, pipeline, controls));
+    throw refusal(
+      `A rebuild, replay or startFrom of the pipeline ${pipeline} is running or unfinished, and may deliver events of the key.`,
+      forPipeline(remedy, pipeline),
+    );
+  }
+}
+
+export function beingRetried(pipeline: string): Error {
+  return refusal(
+    `A dead letter with one of these events is being retried by the pipeline ${pipeline}.`,
+    forPipeline(
+      advise`Let that pipeline run until it has handled the event, or has parked it again. ${strandline('status')} shows what its key waits for.`,
+      pipeline,
+    ),
+  );
+}
+
+interface Wanted {
+  readonly ids: ReadonlySet<string>;
+  readonly end: Position;
+}
+
+async function obstacleOf(
+  context: EraseContext,
+  reader: Reader,
+  own: Reader,
+  wanted: Wanted,
+): Promise<Error | null> {
+  const { pipeline, offset } = reader;
+  const heldBack = await context.pruner.heldBack(wanted.end, [{ pipeline, offset }], [pipeline]);
+  if (!heldBack.some(({ who }) => who === `pipeline ${pipeline}`)) return null;
+  // A position counts the rows of the pipeline's own tables, so this config cannot tell which events precede it.
+  if (compareIdentities(offset.identity, own.offset.identity, 'table', 'outboxes') !== 'same')
+    return unchecked(pipeline, 'it also reads other tables, and has not reached the end of the log');
+  try {
+    const event = await firstUnsettled(context, reader, wanted);
+    if (event === undefined) return null;
+    return refusal(
+      `The pipeline ${pipeline} has not handled or parked the event ${event.id} yet.`,
+      forPipeline(
+        advise`Let it run until it has. ${strandline('status')} shows whether it is stopped or paused, or the key is held.`,
+        pipeline,
+      ),
+    );
+  } catch (error) {
+    if (!(error instanceof StrandlineError)) throw error;
+    // A running owner may also have released that part of the log just now.
+    const remedy = advise`Start it. If it stops at a gap, follow its message. ${strandline('verify')} shows what is missing.`;
+    return unchecked(
+      pipeline,
+      `the log cannot be read from its offset (${String(error.code)})`,
+      remedy,
+      error,
+    );
+  }
+}
+
+async function firstUnsettled(
+  { config, store, signal, log }: EraseContext,
+  { pipeline, offset }: Reader,
+  { ids, end }: Wanted,
+): Promise<OutboxEvent | undefined> {
+  const [{ identity, watermark: after }, opening] = [offset, { pipeline, signal, log }];
+  const source =
+    pipeline === config.name ? config.source : await config.source.sibling({ ...opening, identity });
+  await using reader = await source.reader({ ...opening, from: { after, identity }, isOffset: true });
+  const settled = new AlreadySettled(offset, (a, b) => reader.compare(a, b));
+  for await (const page of eventsUntil(reader, end, signal)) {
+    const events = page.filter(({ id }) => ids.has(id));
+    if (events.length === 0) continue;
+    // A new owner has the settled ranges of a crashed one, and records their events, with their payloads, when it reads them again.
+    const recorded = await store.lookUp(
+      pipeline,
+      events.map(({ id }) => id),
+    );
+    const found = events.find(
+      ({ id, position }) => !settled.covers(position) || recorded.get(id)?.pending !== false,
+    );
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}

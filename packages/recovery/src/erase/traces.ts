@@ -1,0 +1,151 @@
+import { isReusableId, type EntryPlace, type ErasureMark, type RecordedId } from '@strandline/core';
+import { identifyByKey } from '@strandline/delivery';
+import {
+  byId,
+  fitsRecord,
+  hasCommitTime,
+  markOfRecord,
+  overlaps,
+  traitsOfRecord,
+  type EventTrace,
+} from '../history/erasure-marks.js';
+import { expiredRecordOf } from '../history/row-matcher.js';
+import type { EraseContext } from './context.js';
+import { entryOfLetter, lettersOf, type Listing } from './listing.js';
+import type { Reader } from './readers.js';
+
+/*
+ * The listed ids lead to each pipeline's records, whatever key it gives the rows. But an id can have had several events. Suppose that
+ * row 7 of Ann was deleted by a TRUNCATE, and row 7 is now Bob's. Erasing Bob must leave Ann's entry and dead letter alone, also in a
+ * pipeline whose key is the country of both. `isListed` decides that.
+ */
+
+/** What one pipeline has of the listed events. */
+export interface Traces {
+  readonly reader: Reader;
+  readonly marks: readonly ErasureMark[];
+  readonly entries: readonly EntryPlace[];
+  /** The ids of the dead letters, and whether the pipeline may be retrying one. */
+  readonly letters: readonly string[];
+  readonly isRetrying: boolean;
+}
+
+/** What is known of one listed id. */
+interface ListedId {
+  readonly key: string;
+  readonly row: EventTrace | undefined;
+  readonly records: readonly EventTrace[];
+  readonly isTaken: boolean;
+}
+
+export async function findTraces(context: EraseContext, reader: Reader, listing: Listing): Promise<Traces> {
+  const { pipeline } = reader;
+  const ownIds = new Map([...listing.ids].map((id) => [reader.idOf(id), id]));
+  const recorded = await context.store.lookUp(pipeline, [...ownIds.keys()], { entries: true });
+  const stored: (EventTrace & { readonly key: string; readonly letter: string })[] = [];
+  for await (const page of lettersOf(context, pipeline))
+    for (const letter of page)
+      if (ownIds.has(letter.event.id)) stored.push({ ...entryOfLetter(letter), letter: letter.id });
+  const [lettersById, listedById] = [byId(stored), byId(listing.records)];
+  const found = { marks: [] as ErasureMark[], entries: [] as EntryPlace[], letters: [] as typeof stored };
+  for (const [id, ownId] of ownIds) {
+    const listed = {
+      key: listing.key,
+      row: listing.rows.get(ownId),
+      records: listedById.get(ownId) ?? [],
+      isTaken: listing.taken.has(ownId),
+    };
+    const [history, letters] = [recordsInOrder(id, recorded.get(id)), lettersById.get(id) ?? []];
+    // An event that has reused the id since the list was made is not among them.
+    const all = [...letters, ...history].filter(
+      (one) => !hasCommitTime(one) || traitsOfRecord(one).from <= listing.erasure.committedBy,
+    );
+    const chosen = all.filter((record) => isListed(record, all, listed, reader));
+    found.marks.push(...marksOf(id, chosen, listed.row, reader, listing));
+    found.entries.push(
+      ...history.flatMap((record) => ('span' in record && chosen.includes(record) ? record : [])),
+    );
+    found.letters.push(...letters.filter((letter) => chosen.includes(letter)));
+  }
+  const outcomes =
+    found.letters.length === 0 ? [] : await context.letters.outcomes?.(pipeline, found.letters);
+  return {
+    ...found,
+    reader,
+    letters: found.letters.map(({ letter }) => letter),
+    isRetrying: outcomes?.some(({ outcome }) => outcome === 'released') === true,
+  };
+}
+
+/** The marks for pipelines that come later. They may have other keys, so a row gets the time of its transaction if that is known. */
+export function sharedMarksOf({ rows, records, erasure: { committedBy } }: Listing): ErasureMark[] {
+  const recorded = byId(records);
+  const ofRows = [...rows.values()].map((row): ErasureMark => {
+    const last = recorded
+      .get(row.id)
+      ?.findLast((record) => record.checksum === row.checksum && hasCommitTime(record));
+    return { ...(last ? markOfRecord(last, committedBy) : markOfRow(row, committedBy)), hasRow: true };
+  });
+  return [...ofRows, ...records.map((record) => markOfRecord(record, committedBy))];
+}
+
+function marksOf(
+  id: string,
+  chosen: readonly EventTrace[],
+  row: EventTrace | undefined,
+  { hasSameKeys }: Reader,
+  { erasure: { committedBy } }: Listing,
+): ErasureMark[] {
+  const marks = chosen.map((record, index) => ({
+    ...markOfRecord(record, committedBy),
+    hasRow: row !== undefined && index === chosen.length - 1,
+  }));
+  return row !== undefined && hasSameKeys ? [...marks, { ...markOfRow(row, committedBy), id }] : marks;
+}
+
+function markOfRow(row: EventTrace, committedBy: number): ErasureMark {
+  return { ...traitsOfRecord(row), from: 0, to: committedBy, hasRow: true };
+}
+
+/** Oldest first. */
+function recordsInOrder(
+  id: string,
+  recorded: RecordedId | undefined,
+): readonly (EventTrace | (EventTrace & EntryPlace))[] {
+  if (recorded === undefined) return [];
+  const entries = (recorded.entries ?? []).map((entry) => ({ ...entry, id }));
+  const expired = expiredRecordOf(id, recorded);
+  return entries.length > 0 && expired.checksum === null ? entries : [expired, ...entries];
+}
+
+/** @param all the pipeline's records of the id, with the latest one last */
+function isListed(
+  record: EventTrace,
+  all: readonly EventTrace[],
+  { key, row, records, isTaken }: ListedId,
+  { hasSameKeys, keysChangedAt }: Reader,
+): boolean {
+  if (!isReusableId(record.id) && !isTaken) return true;
+  const byKey = hasSameKeys ? identifyByKey(record, key, { keysChangedAt }) : 'unknown';
+  if (byKey !== 'unknown') return byKey === 'same';
+  const logged = records.filter(hasCommitTime);
+  if (hasCommitTime(record) && logged.some((one) => isSameCommit(one, record))) return true;
+  // Every pipeline has settled the row, so the latest record is the row's.
+  if (row !== undefined) return isOfOneEvent(record, all.at(-1) ?? record);
+  if (hasCommitTime(record) && logged.length === records.length) return false;
+  return !isTaken && all.every((one) => isOfOneEvent(record, one));
+}
+
+function isOfOneEvent(a: EventTrace, b: EventTrace): boolean {
+  if (hasCommitTime(a) && hasCommitTime(b)) return isSameCommit(a, b);
+  return fitsRecord({ ...traitsOfRecord(a), from: 0, to: Infinity }, b);
+}
+
+function isSameCommit(a: EventTrace, b: EventTrace): boolean {
+  return (
+    'key' in a &&
+    'key' in b &&
+    a.transaction?.id === b.transaction?.id &&
+    overlaps(traitsOfRecord(a), traitsOfRecord(b))
+  );
+}

@@ -1,0 +1,169 @@
+import {
+  isUndeliverable,
+  keyChecksumOf,
+  recordedTimeOf,
+  UNDELIVERABLE_CHECKSUM,
+  type ErasureMark,
+  type HistoryEntry,
+  type OutboxEvent,
+  type RememberedId,
+} from '@strandline/core';
+import {
+  decodePosition,
+  identify,
+  identifyByKey,
+  recordedPosition,
+  type CompleteHistory,
+} from '@strandline/delivery';
+
+/*
+ * An erasure mark lasts for good, because a log can keep the event for longer than the history does. So it must never fit another event.
+ * Suppose that event 7 of the key a is erased, the table is truncated, and the application writes an equal row 7. Only its commit time
+ * shows that this one is new. A mark therefore has a range of times: that of the transaction if it is known, and else all up to the erasure.
+ *
+ * A row that is read from the table has no commit time. It can be the erased one only until that is known to be deleted: see `hasRow`.
+ */
+
+/** An entry, or an expired id. */
+export type EventTrace =
+  | RememberedId
+  | (Pick<HistoryEntry, 'id' | 'key' | 'position'> & Partial<Pick<HistoryEntry, 'transaction' | 'checksum'>>);
+
+/** A mapping that has changed since a mark was made gives other keys or checksums. */
+export type MappingChanges = Readonly<Record<'keysChangedAt' | 'contentsChangedAt', string>>;
+
+type Marks = Pick<CompleteHistory, 'erased'>;
+
+/** Those of a pipeline's records that are of erased events. */
+export async function erasedRecords<Trace extends EventTrace>(
+  store: Marks,
+  pipeline: string,
+  records: readonly Trace[],
+): Promise<ReadonlySet<Trace>> {
+  const marks = await marksById(
+    store,
+    pipeline,
+    records.map(({ id }) => id),
+  );
+  return new Set(records.filter((record) => marks.get(record.id)?.some((mark) => fitsRecord(mark, record))));
+}
+
+export async function withoutErased<Trace extends EventTrace>(
+  store: Marks,
+  pipeline: string,
+  records: readonly Trace[],
+): Promise<readonly Trace[]> {
+  const erased = await erasedRecords(store, pipeline, records);
+  return erased.size === 0 ? records : records.filter((record) => !erased.has(record));
+}
+
+export async function marksById(
+  store: Marks,
+  name: string,
+  ids: readonly string[],
+): Promise<ReadonlyMap<string, readonly ErasureMark[]>> {
+  return byId(ids.length === 0 ? [] : await store.erased(name, ids));
+}
+
+export function byId<Item extends { readonly id: string }>(items: readonly Item[]): Map<string, Item[]> {
+  const found = new Map<string, Item[]>();
+  for (const item of items) found.set(item.id, [...(found.get(item.id) ?? []), item]);
+  return found;
+}
+
+/** Keeps the marks that the ids have already. */
+export async function addMarks(
+  store: CompleteHistory,
+  name: string,
+  marks: readonly ErasureMark[],
+): Promise<void> {
+  if (marks.length === 0) return;
+  const stored = await store.erased(name, [...byId(marks).keys()]);
+  const textOf = ({ id, keyChecksum, checksum, from, to, hasRow }: ErasureMark): string =>
+    JSON.stringify([id, keyChecksum, checksum, from, to, hasRow]);
+  await store.markErased?.(name, [
+    ...new Map([...stored, ...marks].map((mark) => [textOf(mark), mark])).values(),
+  ]);
+}
+
+/** For ids that no row has. A row that takes one later is a new event. */
+export async function markRowsGone(
+  store: CompleteHistory,
+  name: string,
+  ids: readonly string[],
+): Promise<void> {
+  const stale = [...(await marksById(store, name, ids)).values()].filter((marks) =>
+    marks.some(({ hasRow }) => hasRow),
+  );
+  if (stale.length > 0)
+    await store.markErased?.(
+      name,
+      stale.flat().map((mark) => ({ ...mark, hasRow: false })),
+    );
+}
+
+/** What a record says of its event. A time that it lacks is the range of all times. */
+export function traitsOfRecord(record: EventTrace): Omit<ErasureMark, 'hasRow'> {
+  const { id, checksum = null } = record;
+  if (!('key' in record)) {
+    const { stamp } = record;
+    return {
+      id,
+      keyChecksum: stamp?.keyChecksum ?? null,
+      checksum,
+      from: stamp?.committedAt ?? 0,
+      to: stamp?.committedAt ?? Infinity,
+    };
+  }
+  const { key, transaction } = record;
+  const times = transaction
+    ? [recordedTimeOf(transaction), transaction.commitTime].map((time) => Date.parse(time) || 0)
+    : [0, Infinity];
+  return { id, keyChecksum: keyChecksumOf(key), checksum, from: Math.min(...times), to: Math.max(...times) };
+}
+
+/** @param committedBy the time of the erasure */
+export function markOfRecord(record: EventTrace, committedBy: number): ErasureMark {
+  const traits = { ...traitsOfRecord(record), hasRow: false };
+  if (hasCommitTime(record)) return traits;
+  // The time of reading is by another clock, which may be ahead.
+  return { ...traits, from: 0, to: Math.max(committedBy, Number.isFinite(traits.to) ? traits.to : 0) };
+}
+
+/** False for a row that was read from the table, and for an expired id, which does not show how it was read. */
+export function hasCommitTime(record: EventTrace): boolean {
+  return (
+    'key' in record &&
+    (record.transaction?.id ?? '0') !== '0' &&
+    decodePosition(recordedPosition(record.position)).kind !== 'snapshot'
+  );
+}
+
+export function fitsRecord(mark: Omit<ErasureMark, 'hasRow'>, record: EventTrace): boolean {
+  const traits = traitsOfRecord(record);
+  const isSame = (name: 'keyChecksum' | 'checksum'): boolean =>
+    mark[name] === null || traits[name] === null || mark[name] === traits[name];
+  return isSame('keyChecksum') && isSame('checksum') && overlaps(mark, traits);
+}
+
+/** `event`: it has the mark's time. `row`: it was read from the table later, and looks like the row that may still be there. */
+export function fitsEvent(
+  mark: ErasureMark,
+  event: OutboxEvent,
+  changes: MappingChanges,
+): 'event' | 'row' | null {
+  const { keyChecksum, checksum, to } = mark;
+  const stamp = keyChecksum === null ? undefined : { keyChecksum, committedAt: to };
+  // The log has an undeliverable row as it was before any correction, so only a key that could be read counts.
+  const isOther = isUndeliverable(event)
+    ? keyChecksumOf(event.key) !== 0 && identifyByKey({ checksum, stamp }, event.key, changes) === 'other'
+    : identify({ checksum, stamp }, event, changes) === 'other';
+  if (isOther) return null;
+  if (overlaps(mark, traitsOfRecord(event))) return 'event';
+  const isAlike = checksum === null || isUndeliverable(event) === (checksum === UNDELIVERABLE_CHECKSUM);
+  return mark.hasRow && isAlike && !hasCommitTime(event) ? 'row' : null;
+}
+
+export function overlaps(a: Pick<ErasureMark, 'from' | 'to'>, b: Pick<ErasureMark, 'from' | 'to'>): boolean {
+  return a.from <= b.to && b.from <= a.to;
+}
