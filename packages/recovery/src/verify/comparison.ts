@@ -10,6 +10,7 @@ import {
   type Position,
 } from '@strandline/core';
 import { deadLetterPages, inLog, isSameServer, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
+import { Erasures } from '../history/erasures.js';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
@@ -88,6 +89,7 @@ export class Comparison {
   #check: RowCheck | null = null;
   /** Null if all rows are compared. */
   #recentRows: RecentRows | null = null;
+  #erasures: Erasures | undefined;
   #firstIds: readonly string[] | undefined;
   #records = 0;
   #loggedAt = performance.now();
@@ -201,6 +203,7 @@ export class Comparison {
     });
     // Those of the baseline among them count as delivered, which no caller of an urgent comparison reports.
     counts.delivered += this.#recentRows?.older.rows ?? 0;
+    this.#erasures = new Erasures(context.config, found.log.offset.identity);
     return { ...found, counts, isRetyped: rowTypes.replaces(this.#knownTypes) };
   }
 
@@ -361,7 +364,8 @@ export class Comparison {
           (id, at) => events[at - from] === null && recorded.get(id)?.pending !== false,
         );
         if (this.#check !== null) this.#check.counts.deleted += gone.length;
-        yield events.filter((event) => event !== null);
+        const rows = events.filter((event) => event !== null);
+        yield (await this.#erasures?.without(rows)) ?? rows;
       }
     }
   }
