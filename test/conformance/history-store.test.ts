@@ -12,7 +12,7 @@ import { MemoryHistory } from '../kit/src/memory-history.js';
 import { describeSuite } from './describe-suite.js';
 
 function inMemory(): Promise<HistoryBackend> {
-  const history = new MemoryHistory();
+  const history = Object.assign(new MemoryHistory(), { erases: true });
   return Promise.resolve({ open: () => history.store(), [Symbol.asyncDispose]: () => Promise.resolve() });
 }
 

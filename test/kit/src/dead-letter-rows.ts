@@ -237,6 +237,15 @@ export class DeadLetterRows {
     return { letters: chosen.length, released };
   }
 
+  erase(pipeline: string, ids: readonly string[]): 'erased' | 'released' {
+    const entry = this.pipelines.get(pipeline);
+    const chosen = [...(entry?.letters ?? [])].filter(([, { id }]) => ids.includes(String(id)));
+    if (chosen.some(([, { state, event }]) => state === 'waiting' && this.isDue(entry?.keys.get(event.key) ?? null))) return 'released';
+    this.resolve(pipeline, ids, 'discard');
+    for (const [identity] of chosen) entry?.letters.delete(identity);
+    return 'erased';
+  }
+
   matching(pipeline: string, { key, type, error, olderThan, state }: DeadLetterFilter): StoredLetter[] {
     const letters = this.pipelines.get(pipeline)?.letters.values() ?? [];
     return [...letters].filter((letter) => {

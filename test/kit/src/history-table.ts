@@ -1,6 +1,7 @@
 import {
   keyStampOf,
   UNDELIVERABLE_CHECKSUM,
+  type EntryPlace,
   type HistoryEntry,
   type HistoryHold,
   type HistorySegment,
@@ -121,6 +122,14 @@ export class HistoryTable {
       const isKept = id === newest || id === open || writtenAt >= now - this.retention;
       if (!isKept && !this.segments.some(({ span }) => span <= id)) this.#spans.delete(id);
     }
+  }
+
+  removeContent(places: readonly EntryPlace[]): void {
+    this.segments = this.segments.map((segment) => {
+      const isNamed = ({ id, position }: HistoryEntry): boolean =>
+        places.some((place) => place.span === segment.span && place.id === id && place.position === position);
+      return { ...segment, entries: segment.entries.map((entry) => (isNamed(entry) ? { ...entry, content: null } : entry)) };
+    });
   }
 
   /** Unless a marked event with this id still has its entry. */

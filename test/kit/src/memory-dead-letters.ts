@@ -190,6 +190,7 @@ export class MemoryDeadLetters {
         ),
       retry: (pipeline, filter) => done(() => this.#table.retry(pipeline, filter)),
       resolve: (pipeline, ids, action) => done(() => this.#table.resolve(pipeline, ids, action)),
+      erase: (pipeline, ids) => done(() => this.#table.erase(pipeline, ids)),
       skipHead: (pipeline, key, letter) =>
         done(() => {
           const entry = this.#table.pipelines.get(pipeline);

@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistoryFence, HistorySpan, HistoryStore, RecordedId } from '@strandline/core';
+import type { ErasureMark, HistoryEntry, HistoryFence, HistorySpan, HistoryStore, RecordedId } from '@strandline/core';
 import { done } from './done.js';
 import { HistoryTable, rememberedOf } from './history-table.js';
 
@@ -6,6 +6,9 @@ import { HistoryTable, rememberedOf } from './history-table.js';
 export class MemoryHistory {
   /** False expires ids as releases before 0.6.0 did. */
   keepsStamps = true;
+  /** True adds the optional methods for erasure. They cost queries, which would change every simulated schedule. */
+  erases = false;
+  #erased = new Map<string, readonly ErasureMark[]>();
   #tables = new Map<string, HistoryTable>();
   readonly #now: () => number;
 
@@ -17,7 +20,9 @@ export class MemoryHistory {
   /** Returns a function that restores the present contents, once, on another server. */
   backUp(into: MemoryHistory = this): () => void {
     const copy = new Map([...this.#tables].map(([pipeline, table]) => [pipeline, table.copy()]));
+    const erased = new Map(this.#erased);
     return () => {
+      into.#erased = erased;
       for (const table of copy.values()) table.isRestored = true;
       into.#tables = copy;
     };
@@ -42,6 +47,7 @@ export class MemoryHistory {
   store(): HistoryStore {
     const tableOf = (pipeline: string): HistoryTable | undefined => this.#tables.get(pipeline);
     return {
+      ...(this.erases && this.#erasure()),
       claim: ({ pipeline, epoch }, { retention, payloads }) =>
         done(() => {
           const table = tableOf(pipeline) ?? new HistoryTable();
@@ -154,6 +160,19 @@ export class MemoryHistory {
         done(() => new Map([...(tableOf(pipeline)?.accepted ?? [])].filter(([id]) => ids.includes(id)))),
       discarded: (pipeline, events) =>
         done(() => events.filter(({ id, key }) => tableOf(pipeline)?.discarded.get(id)?.includes(key))),
+    };
+  }
+
+  #erasure(): Pick<HistoryStore, 'markErased' | 'erased' | 'removeContent'> {
+    const marksOf = (name: string): readonly ErasureMark[] => this.#erased.get(name) ?? [];
+    return {
+      markErased: (name, marks) =>
+        done(() => {
+          const others = marksOf(name).filter(({ id }) => !marks.some((mark) => mark.id === id));
+          this.#erased.set(name, [...others, ...marks]);
+        }),
+      erased: (name, ids) => done(() => marksOf(name).filter(({ id }) => ids.includes(id))),
+      removeContent: (pipeline, entries) => done(() => this.#tables.get(pipeline)?.removeContent(entries)),
     };
   }
 

@@ -24,6 +24,16 @@ export const EXEMPTIONS = {
       'The history records all rows of a repair at the position where the repair took place, so a range has all of them or none.',
     neededBy: ['recovery', 'a replay begins after a repair, and before the commit of one of its rows'],
   },
+  undoneErasure: {
+    page: 'docs/guides/changing-events.md',
+    sentence: 'A restore or a failover that takes the outbox or the SQL store back to before an erasure undoes that part of it.',
+    neededBy: ['recovery', 'a restore of the SQL store undid an erasure'],
+  },
+  erasedWithoutHistory: {
+    page: 'docs/guides/changing-events.md',
+    sentence: 'A process without `history` does not know of erasures, and delivers whatever it reads from the log.',
+    neededBy: ['recovery', 'a process without a history read an erased event again'],
+  },
   repeatedSuspect: {
     page: 'docs/reference/promises.md',
     sentence:

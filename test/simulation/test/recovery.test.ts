@@ -17,6 +17,7 @@ describe(`whichever of the log and the stores goes back in time (${String(RUNS)}
       'verdicts',
       'completeReplays',
       'pruned',
+      'erased',
       'oldValues',
       'bounded',
     ])

@@ -1,4 +1,5 @@
 import type { ConformanceCase } from '../case.js';
+import { erasureCases } from './erasure.js';
 import { expiryCases } from './expiry.js';
 import { Owner, type Each, type HistoryBackend } from './fixtures.js';
 import { readingCases, type HistorySuiteOptions } from './reading.js';
@@ -20,6 +21,6 @@ export function historyStoreSuite(
     };
     cases.push({ name, run });
   };
-  for (const group of [writingCases, readingCases, expiryCases]) group(each, options);
+  for (const group of [writingCases, readingCases, expiryCases, erasureCases]) group(each, options);
   return cases;
 }

@@ -25,6 +25,9 @@ const WRITES: ReadonlySet<string> = new Set([
     'expire',
     'setNote',
     'setPage',
+    'markErased',
+    'removeContent',
+    'erase',
   ],
   'report',
   'replaceControls',
@@ -43,6 +46,7 @@ export class Client {
   replayStart: ReplayStart | null = null;
   readonly #world: World;
   readonly #store: Link;
+  readonly #recordsHistory: boolean;
 
   constructor(world: World, role: string, name: string = PIPELINE) {
     const { setup } = world.scenario;
@@ -61,6 +65,7 @@ export class Client {
       this.replayStart = start;
     };
     this.process = process;
+    this.#recordsHistory = world.hasHistory || name !== PIPELINE;
     this.#world = world;
     this.#store = { code: 'LETTERS_UNAVAILABLE', failing: () => 0 };
     this.pipeline = pipelineOf(
@@ -147,6 +152,7 @@ export class Client {
   #rowOf(event: OutboxEvent): Row {
     const row = this.#world.rows[rowNumberOf(event)];
     if (row === undefined) throw new RangeError(`no row has the type ${String(event.type)}`);
+    this.#world.erasures.delivering(row, this.#recordsHistory);
     if (event.payloadText === null)
       this.#world.oracle.broken('a handler is given an undeliverable event', nameOf(row));
     if (row.id !== event.id || row.key !== event.key)

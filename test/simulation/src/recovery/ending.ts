@@ -18,6 +18,7 @@ export async function finish(world: World): Promise<void> {
   const { oracle, faults, operator } = world;
   await catchUp(world);
   if (faults.isLossUnreported) oracle.broken('lost commits are not reported', 'the saved offset covered one');
+  world.erasures.checkStores();
   if (!world.hasHistory) return;
   const wasIntact =
     !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
@@ -58,7 +59,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     ofTable.some(({ id, key }) => id === row.id && key === row.key),
   );
   const rows = [...oracle.owed, ...world.effects.map(({ row }) => row), ...repaired];
-  const deleted = rows.filter((row) => !world.isInTable(row));
+  const deleted = rows.filter((row) => !world.isInTable(row) && !world.erasures.isMarked(row));
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
   const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
   const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));

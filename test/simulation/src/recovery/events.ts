@@ -48,7 +48,7 @@ export function eventOf(
 }
 
 /** The `n` of an event's row. */
-export function rowNumberOf({ columns }: OutboxEvent): number {
+export function rowNumberOf({ columns }: Pick<OutboxEvent, 'columns'>): number {
   return Number(columns['n']);
 }
 

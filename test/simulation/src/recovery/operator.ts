@@ -122,6 +122,8 @@ export class Operator {
         return replay(world, command);
       case 'prune':
         return this.#prune();
+      case 'erase':
+        return world.erasures.run(command);
       case 'retry':
         return this.retry();
       case 'skip':

@@ -89,6 +89,11 @@ export class Oracle {
     return rows.some((row) => this.#handedOver.has(row));
   }
 
+  /** An operator has confirmed the erasure of these rows. */
+  givenUp(rows: readonly Row[]): void {
+    this.owed = this.owed.filter((row) => !rows.includes(row));
+  }
+
   /** Earlier reports say nothing about a loss that follows them. */
   damaged(): void {
     this.#vouchedBy.clear();

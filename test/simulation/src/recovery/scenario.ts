@@ -45,7 +45,16 @@ export type Command =
     }
   | { readonly kind: 'repair'; readonly killAfter: number | null }
   | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
+  | EraseCommand
   | ReplayCommand;
+
+export interface EraseCommand {
+  readonly kind: 'erase';
+  readonly key: string;
+  /** `granted`: the command deletes the rows. Otherwise an administrator runs its statement after so many milliseconds, or never. */
+  readonly deletion: 'granted' | 'never' | number;
+  readonly killAfter: number | null;
+}
 
 export interface ReplayCommand {
   readonly kind: 'replay';
@@ -208,7 +217,8 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     commands: inOrder([...commands, ...purge.commands]),
   };
   const drawn = withOldValues(values, setup.checks ? withChecks(checks, scenario) : scenario);
-  return withHorizon(new Random(seed ^ 0x4021), withExpiredIds(new Random(seed ^ 0xe1d5), drawn));
+  const checked = withHorizon(new Random(seed ^ 0x4021), withExpiredIds(new Random(seed ^ 0xe1d5), drawn));
+  return withErasures(new Random(seed ^ 0xe2a5), checked);
 }
 
 /** Often adds a lost log that the owner may repair by itself, with rows on both sides of it. */
@@ -228,6 +238,27 @@ function withHorizon(random: Random, scenario: RecoveryScenario): RecoveryScenar
     commits: inOrder([...commits, ...around]),
     faults: inOrder([...faults, { at, kind: 'lose log', down }]),
   };
+}
+
+/** Erasures at any time, each often followed by something that could bring its events back, or take them for lost. */
+function withErasures(random: Random, scenario: RecoveryScenario): RecoveryScenario {
+  if (!scenario.setup.history || !random.chance(0.3)) return scenario;
+  const [commits, faults, commands] = [[...scenario.commits], [...scenario.faults], [...scenario.commands]];
+  for (let left = random.pick([1, 1, 2]); left > 0; left -= 1) {
+    const [at, key] = [random.between(300, SPAN), random.pick(KEYS)];
+    const deletion = random.pick<EraseCommand['deletion']>(['granted', 'granted', 'never', 100, 2_000]);
+    commands.push({ at, kind: 'erase', key, deletion, killAfter: random.chance(0.3) ? random.between(50, 400) : null });
+    const rows = (): PlannedRow[] => [key, random.pick(KEYS)].map((one) => ({ key: one, fate: 'ok' }));
+    commits.push({ at: at - random.between(0, 300), rows: rows() }, { at: at + random.between(0, 1_500), rows: rows() });
+    const later = at + random.between(300, 1_200);
+    const next = random.pick(['offset back', 'lose log', 'reuse ids', 'crash', null] as const);
+    if (next === 'offset back') commands.push({ at: later, kind: next });
+    else if (next !== null) faults.push({ at: later, kind: next, down: random.pick([0, 200]) });
+  }
+  // A truncation hides a failover that only the table can reveal.
+  const isHidden = faults.some(({ kind }) => kind === 'omit commits' || kind === 'shift positions');
+  const possible = faults.filter(({ kind }) => !isHidden || kind !== 'reuse ids');
+  return { ...scenario, commits: inOrder(commits), faults: inOrder(possible), commands: inOrder(commands) };
 }
 
 /** After the first events have expired, rows of other keys take their ids, and the pipeline misses them. */
@@ -382,7 +413,7 @@ function drawLostLogs(random: Random, faults: readonly Scheduled<Fault>[]): Sche
 }
 
 function drawCommand(random: Random): Command {
-  const kind = random.weighted<Exclude<Command['kind'], 'reformat'>>({
+  const kind = random.weighted<Exclude<Command['kind'], 'reformat' | 'erase'>>({
     verify: 3,
     repair: 1,
     replay: 3,

@@ -7,6 +7,7 @@ import { exempt } from '../exemptions.js';
 import type { Client } from './client.js';
 import { Database, type Row, type Taken } from './database.js';
 import { finish } from './ending.js';
+import { Erasures } from './erasures.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
 import { OffsetServer } from './offset-server.js';
@@ -46,6 +47,7 @@ export class World implements Facts {
   readonly oracle: Oracle = new Oracle(this);
   readonly faults: Faults = new Faults(this);
   readonly operator: Operator = new Operator(this);
+  readonly erasures: Erasures = new Erasures(this);
   readonly service: Service;
   readonly neighbour: Service = new Service(this, NEIGHBOUR, 1);
   readonly seen = {
@@ -57,6 +59,7 @@ export class World implements Facts {
     replays: 0,
     completeReplays: 0,
     pruned: 0,
+    erased: 0,
     oldValues: 0,
     /** Comparisons that read only the recent rows, and those that had to read all after that. */
     bounded: 0,
@@ -118,6 +121,7 @@ export class World implements Facts {
     this.chance = () => random.unit();
     this.database = new Database(scenario.setup);
     this.store.history.keepsStamps = scenario.setup.forgetsKeys !== true;
+    this.store.history.erases = scenario.commands.some(({ kind }) => kind === 'erase');
     this.#hasHistory = scenario.setup.history;
     this.wasHistoryOff = !this.#hasHistory;
     this.oracle.unrecordedBelow = this.#hasHistory ? 0 : Infinity;
@@ -283,7 +287,9 @@ export class World implements Facts {
   backUpStore(): () => void {
     const restore = this.store.backUp();
     const [effects, { isPruning }] = [[...this.effects], this];
+    const undoErasures = this.erasures.backUp();
     return () => {
+      undoErasures();
       if (isPruning) this.#pruneUndoneAt = this.clock.now;
       for (const row of this.rows) if (this.letterOf(row) !== null) this.oracle.read(PIPELINE, row);
       restore();
@@ -352,7 +358,7 @@ export class World implements Facts {
     const isVoid = ({ id, transaction }: HistoryEntry): boolean =>
       [...this.discarded].some((row) => row.id === id && row.transaction === transaction.id);
     const entries = this.store.history.all(PIPELINE);
-    return this.scenario.setup.deletesRows || entries.some((entry) => !table.has(entry.id) && !isVoid(entry));
+    return this.scenario.setup.deletesRows || entries.some((entry) => !table.has(entry.id) && !isVoid(entry) && !this.erasures.mayHaveMarked(entry));
   }
 
   mayBeForgotten(row: Row): boolean {

@@ -1,0 +1,156 @@
+import type { HistoryEntry, RowErasure } from '@strandline/core';
+import type { EraseReport } from '@strandline/pipeline';
+import { allowFor, exempt } from '../exemptions.js';
+import { Client } from './client.js';
+import type { Row } from './database.js';
+import { rowNumberOf } from './events.js';
+import { nameOf, NEIGHBOUR, PIPELINE } from './oracle.js';
+import { COMMAND_TIMEOUT, type Process } from './process.js';
+import type { EraseCommand } from './scenario.js';
+import type { Outcome, World } from './world.js';
+
+/** Attempts of an operator whose command was killed, refused or has failed, and the milliseconds between them. */
+const ATTEMPTS = 3;
+const RETRY_DELAY = 300;
+
+/**
+ * Runs `erase`, and judges it by the rows alone. A row is given up once the operator has confirmed a list with it, and need not be
+ * delivered from then on. It is erased once the command has succeeded, and must then never reach a handler or a store again.
+ */
+export class Erasures {
+  readonly #world: World;
+  readonly #givenUp = new Set<Row>();
+  /** The rows that a command has reported as erased, or has deleted, and those of them for which the SQL store has gone back since. */
+  readonly #erased = new Set<Row>();
+  readonly #marked = new Set<Row>();
+  readonly #undone = new Set<Row>();
+  #command: EraseCommand | null = null;
+  /** What the latest statement deletes. */
+  #statement: readonly Row[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  async run(command: EraseCommand): Promise<void> {
+    const world = this.#world;
+    this.#command = command;
+    for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
+      const outcome = await this.#attempt(command.key, (attempt === 1 ? command.killAfter : null) ?? COMMAND_TIMEOUT);
+      if (outcome.kind === 'done') break;
+      await world.sleep(RETRY_DELAY);
+    }
+    const rows = this.#statement;
+    this.#statement = [];
+    if (typeof command.deletion === 'number')
+      world.clock.after(command.deletion, () => {
+        this.#delete(rows);
+      });
+  }
+
+  /** The source's part. The rows are objects, so one that takes an id later is never among them. */
+  rowsOf(ids: readonly string[], process: Process): RowErasure {
+    const { database, clock } = this.#world;
+    const rows = ids.flatMap((id) => database.contents.table.get(id) ?? []);
+    const among = (chosen: readonly string[]): Row[] => rows.filter(({ id }) => chosen.includes(id));
+    return {
+      committedBy: Math.floor(clock.wall),
+      sharedId: null,
+      remove: (chosen) =>
+        process.call({ code: 'SIMULATED_SOURCE', failing: () => 0 }, () => {
+          if (this.#command?.deletion === 'granted') this.#delete(among(chosen));
+        }),
+      statements: (chosen) => (this.#statement = among(chosen)).map(nameOf),
+    };
+  }
+
+  /** A handler of any pipeline or replay is given the row. */
+  delivering(row: Row, hasHistory: boolean): void {
+    if (!this.#erased.has(row) || this.#isExcused(row) || exempt('erasedWithoutHistory', !hasHistory)) return;
+    this.#world.oracle.broken('an erased event is delivered', nameOf(row));
+  }
+
+  checkStores(): void {
+    const { store, rows, oracle, wasHistoryOff } = this.#world;
+    for (const pipeline of [PIPELINE, NEIGHBOUR]) {
+      const contents = store.history.all(pipeline).flatMap(({ content }) => content ?? []);
+      for (const content of [...contents, ...store.letters.all(pipeline).map(({ event }) => event)]) {
+        const row = rows[rowNumberOf(content)];
+        if (row === undefined || !this.#erased.has(row) || this.#isExcused(row)) continue;
+        if (!exempt('erasedWithoutHistory', wasHistoryOff)) oracle.broken('an erased event is stored', `${pipeline} has ${nameOf(row)}`);
+      }
+    }
+  }
+
+  /** Whether the absence of the row must not count as a loss. */
+  isMarked(row: Row): boolean {
+    return this.#marked.has(row) && !allowFor('undoneErasure', this.#undone.has(row));
+  }
+
+  /** The absence of its row then shows no deletions. */
+  mayHaveMarked({ id, key }: HistoryEntry): boolean {
+    return [...this.#givenUp].some((row) => row.id === id && (row.key === key || row.fate === 'keyless'));
+  }
+
+  /** Whether a repair may be refused: a deletion has lost its marks, or no recorded row is left to show that the outbox keeps its rows. */
+  mayLookLikeLoss(): boolean {
+    const { effects } = this.#world;
+    if (this.#givenUp.size === 0) return false;
+    return this.#undone.size > 0 || this.#wasAllErased || effects.every(({ row }) => this.#givenUp.has(row));
+  }
+
+  #wasAllErased = false;
+
+  /** Returns what a restore of the SQL store to this moment does. */
+  backUp(): () => void {
+    const complete = new Set(this.#erased);
+    return () => {
+      for (const row of this.#givenUp) if (!complete.has(row)) this.#undone.add(row);
+    };
+  }
+
+  async #attempt(key: string, timeout: number): Promise<Outcome<EraseReport>> {
+    const world = this.#world;
+    const { oracle, faults, rows } = world;
+    const [before, { rewinds }] = [rows.filter((row) => row.key === key && world.isInTable(row)), faults];
+    const known = rows.length;
+    let listed: readonly Row[] = [];
+    const review = ({ ids }: EraseReport): void => {
+      listed = rows.filter((row) => row.key === key && ids.includes(row.id));
+      for (const row of listed) this.#givenUp.add(row);
+      oracle.givenUp(listed);
+      this.#wasAllErased ||= !world.store.history.all(PIPELINE).some((entry) => !this.mayHaveMarked(entry));
+    };
+    // Replays wait for its deletion as for one of pruning.
+    world.isPruning = true;
+    const outcome = await world.runIn(new Client(world, 'erase'), timeout, (pipeline) => pipeline.erase({ key, review }));
+    world.isPruning = false;
+    if (outcome.kind !== 'done') {
+      if (listed.length > 0) world.pruneFailedAt = world.clock.now;
+      return outcome;
+    }
+    // The list names ids, and an earlier or later row of the key can have had one of them.
+    const certain = listed.filter((row) => before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds));
+    for (const row of certain) this.#erased.add(row);
+    for (const row of listed) this.#marked.add(row);
+    world.seen.erased += certain.length;
+    const left = before.find((row) => !listed.includes(row) && world.isInTable(row) && row.fate !== 'keyless');
+    if (left !== undefined && faults.rewinds === rewinds) oracle.broken('an erasure leaves out a row of its key', nameOf(left));
+    this.checkStores();
+    return outcome;
+  }
+
+  #delete(rows: readonly Row[]): void {
+    const world = this.#world;
+    for (const row of rows.filter((one) => world.isInTable(one))) {
+      if (!this.#givenUp.has(row)) world.oracle.broken('an erasure deletes a row that it has not listed', nameOf(row));
+      world.say(() => `${nameOf(row)} is deleted`);
+      this.#marked.add(row);
+      world.database.contents.table.delete(row.id);
+    }
+  }
+
+  #isExcused(row: Row): boolean {
+    return exempt('undoneErasure', this.#undone.has(row) || this.#world.faults.undeleted.has(row));
+  }
+}
