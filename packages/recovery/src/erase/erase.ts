@@ -4,6 +4,8 @@ import { z } from 'zod';
 import { addMarks, markRowsGone } from '../history/erasure-marks.js';
 import { Erasures } from '../history/erasures.js';
 import { whileDeleting } from '../history/pin.js';
+import { PagedList } from '../ledger/ledger.js';
+import { HORIZON } from '../ledger/records.js';
 import { openErasure, refusal, requireErasable, type EraseContext, type EraseRequest } from './context.js';
 import { listEvents, type Listing } from './listing.js';
 import { beingRetried, refuseDuringReplay, whenSettled } from './obstacles.js';
@@ -18,6 +20,8 @@ import { findTraces, sharedMarksOf, type Traces } from './traces.js';
  * 3. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before step 2.
  * 4. Delete the stored payloads and the dead letters, in the erasing pipeline last, because its records make the list.
  * 5. Delete the rows. Their marks came first, so nothing takes them for lost.
+ * 6. Remove each pipeline's horizon, whose tally has those rows, so that its owner checks the table anew. A horizon that is left fails
+ *    its next proof, with the same result.
  *
  * Whatever a crash leaves is listed again by the next attempt.
  */
@@ -135,12 +139,14 @@ async function remove(
   const existing = new Set(await existingAmong(outbox, [...listing.ids]));
   const gone = [...listing.ids].filter((id) => !existing.has(id));
   await erasuresOf(context, traces).rowsAreGone(gone);
-  for (const { reader } of traces)
+  for (const { reader } of gone.length === 0 ? [] : traces) {
     await markRowsGone(
       store,
       reader.pipeline,
       gone.map((id) => reader.idOf(id)),
     );
+    await new PagedList(context.lists, reader.pipeline, HORIZON).remove();
+  }
   const remaining = rows.filter((id) => existing.has(id));
   return {
     ...reportOf(listing, traces),

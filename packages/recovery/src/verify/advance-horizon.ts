@@ -1,6 +1,8 @@
 import { addTallies, NO_ROWS, type Position, type RowTally } from '@strandline/core';
 import { isLogPosition, loadProgress, ROWS_PER_QUERY } from '@strandline/delivery';
 import { openGaps } from '../coverage/gaps.js';
+import { Erasures } from '../history/erasures.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import { Timeline } from '../history/timeline.js';
 import type { Horizon } from '../ledger/records.js';
 import { idsOf } from '../repair/baseline.js';
@@ -63,7 +65,7 @@ export class HorizonAdvance {
       stored === null
         ? await this.#compareAll(check, history)
         : await this.#compareRecent(stored, { timeline, watermark, gaps: [], check, history });
-    const checked = addTallies(all, await this.#laterRows(), -1);
+    const checked = addTallies(all, await this.#laterRows(new Erasures(config, timeline.state.identity)), -1);
     return {
       transaction: String(present),
       rows: checked.rows,
@@ -133,14 +135,19 @@ export class HorizonAdvance {
     }
   }
 
-  /** The rows that follow the checkpoint. A later scan must list them, so they must be recent. */
-  async #laterRows(): Promise<RowTally> {
+  /** The rows that follow the checkpoint. A later scan must list them, so they must be recent. An older one that is erased counts as checked. */
+  async #laterRows(erasures: Erasures): Promise<RowTally> {
     const { context, present } = this.#setting;
     await this.#join.join(context.signal);
-    let [tally, rows] = [NO_ROWS, 0];
+    let tally = NO_ROWS;
     for await (const ids of this.#join.unmatched(ROWS_PER_QUERY)) {
-      tally = addTallies(tally, await context.outbox.tally(ids, present));
-      if (tally.rows !== (rows += ids.length))
+      const recent = await context.outbox.tally(ids, present);
+      tally = addTallies(tally, recent);
+      if (recent.rows === ids.length) continue;
+      const owed = new Set(ids);
+      for await (const [rows] of rowsWithIds(context.outbox, ids))
+        for (const { id } of await erasures.among(rows.filter((row) => row !== null))) owed.delete(id);
+      if (owed.size > 0 && (await context.outbox.tally([...owed], present)).rows !== owed.size)
         throw new NotYet('the outbox has rows that were not delivered');
     }
     return tally;

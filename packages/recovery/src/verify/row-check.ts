@@ -20,7 +20,7 @@ import {
 } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
 import { wasUndeliverable, withAccepted } from '../history/entries.js';
-import { erasedRecords } from '../history/erasure-marks.js';
+import { erasedRecords, withoutErased } from '../history/erasure-marks.js';
 import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
@@ -267,12 +267,12 @@ export class RowCheck {
     const { retention, payloads } = config.history;
     // Pruning deletes a row once no replay needs it.
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
-    const erased = await erasedRecords(history, pipeline, entries);
-    this.counts.deleted += entries.filter(
-      (entry, index) =>
-        rows[index] === null &&
-        !erased.has(entry) &&
-        (owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore),
+    const gone = entries.filter((_, index) => rows[index] === null);
+    // The absence of an erased row shows nothing about what becomes of the others.
+    const unexplained = await withoutErased(history, pipeline, gone);
+    this.counts.gone += unexplained.length;
+    this.counts.deleted += unexplained.filter(
+      (entry) => owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore,
     ).length;
     const rules = {
       keysChangedAt: this.#timeline.notes.keysChangedAt,
@@ -288,7 +288,6 @@ export class RowCheck {
       this.#judge(
         entry,
         rows[index] ?? null,
-        erased.has(entry),
         (row) =>
           changed[index] === null ||
           identify(checked[index] ?? entry, row, { ...rules, mayLackType: isUndeliverable(row) }) !== 'other',
@@ -299,12 +298,15 @@ export class RowCheck {
   async #matchingExpired(records: readonly RememberedId[]): Promise<readonly RememberedId[]> {
     const [{ history, pipeline }, matcher] = [this.#context, this.#matcher];
     const found: RememberedId[] = [];
-    const erased = new Set([...(await erasedRecords(history, pipeline, records))].map(({ id }) => id));
+    const gone: RememberedId[] = [];
     for await (const [record, current] of recordedRows(this.#context, records)) {
-      if (this.#judge(record, current, erased.has(record.id), (row) => matcher.matches(record, row)))
-        found.push(record);
-      if (current !== null) await matcher.lookForReuse(record, current);
+      if (current === null) gone.push(record);
+      else {
+        if (this.#judge(record, current, (row) => matcher.matches(record, row))) found.push(record);
+        await matcher.lookForReuse(record, current);
+      }
     }
+    this.counts.gone += (await withoutErased(history, pipeline, gone)).length;
     const ids = found.filter((record) => matcher.lacksKey(record)).map(({ id }) => id);
     if (ids.length === 0 || this.counts.withoutKey !== null) return found;
     // A row that matches a newer entry is known by its key.
@@ -314,20 +316,15 @@ export class RowCheck {
     return found;
   }
 
-  /** An erased row shows nothing about what becomes of the others, whether it is gone or not. */
   #judge(
     { id, checksum }: { readonly id: string; readonly checksum: number | null },
     row: OutboxEvent | null,
-    isErased: boolean,
     matches: (row: OutboxEvent) => boolean,
   ): boolean {
-    if (row === null) {
-      if (!isErased) this.counts.gone += 1;
-      return false;
-    }
+    if (row === null) return false;
     const isSame = matches(row);
-    if (!isSame) this.reused.add(id);
-    else if (!isErased) this.counts.kept += 1;
+    if (isSame) this.counts.kept += 1;
+    else this.reused.add(id);
     this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
     return isSame;
   }
