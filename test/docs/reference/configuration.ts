@@ -134,6 +134,7 @@ const SECTIONS: readonly Section[] = [
   section('pipeline.verify', 'VerifyOptions'),
   section('pipeline.repair', 'RepairOptions'),
   section('pipeline.prune', 'PruneRequest'),
+  section('pipeline.erase', 'EraseOptions'),
   section('pipeline.destroy', 'DestroyOptions'),
   {
     ...section('insertEvent and insertEvents', 'InsertOptions', 'SchemaOptions'),
