@@ -22,7 +22,11 @@ async function emptyOutbox(kind: DatabaseKind, ddl = OUTBOX_DDL): Promise<Recove
   return new RecoveryPipeline(db);
 }
 
-async function erase(shop: RecoveryPipeline, key: string, options: Options = {}): Promise<strandline.EraseReport> {
+async function erase(
+  shop: RecoveryPipeline,
+  key: string,
+  options: Options = {},
+): Promise<strandline.EraseReport> {
   await using pipeline = shop.define(options);
   return await pipeline.erase({ key });
 }
@@ -32,7 +36,10 @@ async function expireAll(shop: RecoveryPipeline): Promise<void> {
   await using pipeline = shop.define();
   await pipeline.start();
   await untilExpired(shop);
-  await waitUntil('the ids of deleted rows are forgotten', async () => (await shop.rememberedIds()).length <= (await rowIds(shop)).length);
+  await waitUntil(
+    'the ids of deleted rows are forgotten',
+    async () => (await shop.rememberedIds()).length <= (await rowIds(shop)).length,
+  );
 }
 
 /** The ids that a complete rebuild delivers. */
@@ -40,7 +47,10 @@ async function rebuilt(shop: RecoveryPipeline, options: Options = {}): Promise<s
   await using pipeline = shop.rebuildable(options);
   const before = shop.events.length;
   expect(await (await pipeline.rebuild()).finished).toMatchObject({ complete: true });
-  return shop.events.slice(before).map(({ id }) => id).sort();
+  return shop.events
+    .slice(before)
+    .map(({ id }) => id)
+    .sort();
 }
 
 async function rowIds({ db }: RecoveryPipeline): Promise<string[]> {
@@ -48,7 +58,11 @@ async function rowIds({ db }: RecoveryPipeline): Promise<string[]> {
 }
 
 function sourceOf({ db: { kind, url } }: RecoveryPipeline, options: object): strandline.Pipeline['source'] {
-  return (kind === 'postgres' ? strandline.postgres : strandline.mysql)({ url, start: 'now', ...options } as never);
+  return (kind === 'postgres' ? strandline.postgres : strandline.mysql)({
+    url,
+    start: 'now',
+    ...options,
+  } as never);
 }
 
 describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) => {
@@ -58,7 +72,10 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await expireAll(shop);
     await deliver(shop, { 3: 'a', 4: 'b' });
     expect(await erase(shop, 'a')).toMatchObject({ ids: ['1', '3'], rows: 2, remainingRows: 0 });
-    expect([await rowIds(shop), await rebuilt(shop)]).toEqual([['2', '4'], ['2', '4']]);
+    expect([await rowIds(shop), await rebuilt(shop)]).toEqual([
+      ['2', '4'],
+      ['2', '4'],
+    ]);
 
     const repairs = async (id: number): Promise<void> => {
       await shop.insert({ [id]: 'a' });
@@ -96,12 +113,25 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     const { pipelines } = await first.erase({ key: 'a', review: () => shop.insert({ 5: 'a' }) });
     expect(pipelines).toEqual(['other', PIPELINE].map((name) => ({ name, entries: 2, deadLetters: 2 })));
     await Promise.all([shop.untilHandled(5), other.untilHandled(5)]);
-    expect([shop.idsOf('a'), other.live, await rowIds(shop)]).toEqual([['5'], ['2', '4', '5'], ['2', '4', '5']]);
-    expect(await shop.db.run("select 1 from strandline_dead_letters where event_id in ('1', '3')")).toEqual([]);
+    expect([shop.idsOf('a'), other.live, await rowIds(shop)]).toEqual([
+      ['5'],
+      ['2', '4', '5'],
+      ['2', '4', '5'],
+    ]);
+    expect(await shop.db.run("select 1 from strandline_dead_letters where event_id in ('1', '3')")).toEqual(
+      [],
+    );
     const contents = (await shop.entries()).slice(0, 4).map(({ content }) => content?.payloadText);
     expect(contents).toEqual([undefined, '{"n": 2}', undefined, '{"n": 4}']);
-    expect(await rebuilt(other, { ...PAYLOADS, name: 'other', source: other.source('type') })).toEqual(['2', '4', '5']);
-    expect((await first.history?.ofKey('a'))?.events.map(({ state }) => state).slice(0, 2)).toEqual(['skipped', 'skipped']);
+    expect(await rebuilt(other, { ...PAYLOADS, name: 'other', source: other.source('type') })).toEqual([
+      '2',
+      '4',
+      '5',
+    ]);
+    expect((await first.history?.ofKey('a'))?.events.map(({ state }) => state).slice(0, 2)).toEqual([
+      'skipped',
+      'skipped',
+    ]);
   });
 
   test('spares an equal row that takes an erased id', async () => {
@@ -128,11 +158,16 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
   test('is refused while a pipeline has not passed an event of the key, or cannot be checked', async () => {
     const shop = await emptyOutbox(kind);
     const other = new RecoveryPipeline(shop.db, shop.storage);
-    const refusal = (problem: string): object => ({ code: 'PIPELINE_ERASE', message: expect.stringContaining(problem) as string });
+    const refusal = (problem: string): object => ({
+      code: 'PIPELINE_ERASE',
+      message: expect.stringContaining(problem) as string,
+    });
     await deliver(shop, { 1: 'b' });
     await deliver(other, { 2: 'a' }, { name: 'other' });
     await deliver(shop, { 3: 'c' });
-    await expect(erase(shop, 'c')).rejects.toMatchObject(refusal('other has not handled or parked the event 3'));
+    await expect(erase(shop, 'c')).rejects.toMatchObject(
+      refusal('other has not handled or parked the event 3'),
+    );
     // The stopped pipeline has passed this key, which is also older than its history.
     expect(await erase(shop, 'b')).toMatchObject({ remainingRows: 0 });
 
@@ -144,7 +179,9 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await running.stop();
 
     await deliver(other, { 5: 'e' }, { name: 'plain', history: undefined });
-    await expect(erase(shop, 'a')).rejects.toMatchObject(refusal('plain cannot be checked: it records no history'));
+    await expect(erase(shop, 'a')).rejects.toMatchObject(
+      refusal('plain cannot be checked: it records no history'),
+    );
     expect(await rowIds(shop)).toEqual(['2', '3', '4', '5']);
   });
 
@@ -161,21 +198,29 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
   });
 
   test('finds a key of several columns in several tables, by ids in the payload', async () => {
-    const columns = 'shard varchar(9), at timestamp(3) not null, k varchar(9), body text, primary key (shard, at)';
+    const columns =
+      'shard varchar(9), at timestamp(3) not null, k varchar(9), body text, primary key (shard, at)';
     const shop = await emptyOutbox(kind, `create table outbox (${columns})`);
     await shop.db.run(`create table second (${columns})`);
     const mapping = { id: { column: 'body', path: ['id'] }, key: ['shard', 'k'], payload: 'body' };
-    const options = (): Options => ({ source: sourceOf(shop, { outboxes: ['outbox', 'second'].map((table) => ({ table, ...mapping })) }) });
+    const options = (): Options => ({
+      source: sourceOf(shop, { outboxes: ['outbox', 'second'].map((table) => ({ table, ...mapping })) }),
+    });
     await using pipeline = shop.define(options());
     await pipeline.start();
     const shard = kind === 'postgres' ? String.raw`'ä''\'` : String.raw`'ä''\\'`;
     for (const table of ['outbox', 'second'])
       for (const [id, key] of ['a', 'b'].entries())
-        await shop.db.run(`insert into ${table} values (${shard}, '2020-01-01 00:00:0${String(id)}.5', '${key}', '{"id": "e${String(id)}"}')`);
+        await shop.db.run(
+          `insert into ${table} values (${shard}, '2020-01-01 00:00:0${String(id)}.5', '${key}', '{"id": "e${String(id)}"}')`,
+        );
     await waitUntil('all are handled', () => shop.live.length === 4);
     const report = await pipeline.erase({ key: JSON.stringify(["ä'\\", 'a']) });
     expect(report).toMatchObject({ rows: 2, remainingRows: 0 });
-    expect(await shop.db.run('select k from outbox union all select k from second')).toEqual([{ k: 'b' }, { k: 'b' }]);
+    expect(await shop.db.run('select k from outbox union all select k from second')).toEqual([
+      { k: 'b' },
+      { k: 'b' },
+    ]);
     expect(await rebuilt(shop, options())).toHaveLength(2);
   });
 });
@@ -189,18 +234,27 @@ describe.each(sourceKinds)('on %s, erased events that the log still has', { time
     await deliver(shop, { 2: 'a', 3: 'b' }, PAYLOADS);
     await erase(shop, 'a', PAYLOADS);
     shop.events.length = 0;
-    await (await marking.replay({ from: 'earliest' })).finished;
+    await (
+      await marking.replay({ from: 'earliest' })
+    ).finished;
     expect(shop.events.map(({ id }) => id)).toEqual(['1', '3']);
 
     const follower = new RecoveryPipeline(shop.db, shop.storage);
-    await deliver(follower, { 4: 'a' }, { ...PAYLOADS, name: 'follower', startFrom: { pipeline: PIPELINE, at: 'earliest' } });
+    await deliver(
+      follower,
+      { 4: 'a' },
+      { ...PAYLOADS, name: 'follower', startFrom: { pipeline: PIPELINE, at: 'earliest' } },
+    );
     expect(follower.idsOf('a')).toEqual(['4']);
     if (kind === 'postgres') return;
 
     const tailed: string[] = [];
     for await (const { id } of marking.tail({ from: { position } })) if (tailed.push(id) === 2) break;
     expect(tailed).toEqual(['3', '4']);
-    for (const [name, key] of [[PIPELINE, 'k'], ['late', 'type']] as const) {
+    for (const [name, key] of [
+      [PIPELINE, 'k'],
+      ['late', 'type'],
+    ] as const) {
       const reader = new RecoveryPipeline(shop.db, shop.storage);
       const options = (): Options => ({ ...PAYLOADS, name, source: reader.source(key), log: new TestLog() });
       await using moving = reader.define(options());
@@ -222,25 +276,36 @@ describe.each(sourceKinds)('on %s, erased events that the log still has', { time
   });
 });
 
-describe.each(databaseKinds)('on %s, with the role that init creates, erase', { timeout: 120_000 }, (kind) => {
-  test('prints a statement that deletes only the erased rows, however late it is run', async () => {
-    await using app = await VerifyProject.create(kind, servers);
-    await app.init();
-    await app.deliver([1, 2, 3, 4]);
-    expect(await app.command('erase --key k1')).toMatchObject({ code: 2, stderr: expect.stringContaining('--yes') as string });
-    expect(await app.command('erase --key K1 --yes')).toMatchObject({ code: 1, stdout: expect.stringContaining('no event') as string });
-    const { code, stdout } = await app.command('erase --key k1 --yes --json');
-    const { statements, ...report } = JSON.parse(stdout) as strandline.EraseReport;
-    expect([code, report]).toMatchObject([5, { ids: ['1', '4'], remainingRows: 2 }]);
-    expect((await app.command('erase --key k1 --yes')).stdout).toContain(`  ${statements.join()}\n`);
-    expect(await app.verify()).toMatchObject({ code: 0, ids: [] });
-    expect(await app.command('replay --from earliest --yes')).toMatchObject({ code: 0 });
-    expect(app.handled('k1')).toEqual(['1', '4']);
+describe.each(databaseKinds)(
+  'on %s, with the role that init creates, erase',
+  { timeout: 120_000 },
+  (kind) => {
+    test('prints a statement that deletes only the erased rows, however late it is run', async () => {
+      await using app = await VerifyProject.create(kind, servers);
+      await app.init();
+      await app.deliver([1, 2, 3, 4]);
+      expect(await app.command('erase --key k1')).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining('--yes') as string,
+      });
+      expect(await app.command('erase --key K1 --yes')).toMatchObject({
+        code: 1,
+        stdout: expect.stringContaining('no event') as string,
+      });
+      const { code, stdout } = await app.command('erase --key k1 --yes --json');
+      const { statements, ...report } = JSON.parse(stdout) as strandline.EraseReport;
+      expect([code, report]).toMatchObject([5, { ids: ['1', '4'], remainingRows: 2 }]);
+      expect((await app.command('erase --key k1 --yes')).stdout).toContain(`  ${statements.join()}\n`);
+      expect(await app.verify()).toMatchObject({ code: 0, ids: [] });
+      expect(await app.command('replay --from earliest --yes')).toMatchObject({ code: 0 });
+      expect(app.handled('k1')).toEqual(['1', '4']);
 
-    await app.sql('delete from outbox where id = 4');
-    await app.insert([4], 'k2');
-    for (const statement of statements) await app.sql(statement);
-    expect((await app.sql('select id from outbox order by id')).map(({ id }) => Number(id))).toEqual([2, 3, 4]);
-  });
-});
-
+      await app.sql('delete from outbox where id = 4');
+      await app.insert([4], 'k2');
+      for (const statement of statements) await app.sql(statement);
+      expect((await app.sql('select id from outbox order by id')).map(({ id }) => Number(id))).toEqual([
+        2, 3, 4,
+      ]);
+    });
+  },
+);

@@ -240,7 +240,12 @@ export class DeadLetterRows {
   erase(pipeline: string, ids: readonly string[]): 'erased' | 'released' {
     const entry = this.pipelines.get(pipeline);
     const chosen = [...(entry?.letters ?? [])].filter(([, { id }]) => ids.includes(String(id)));
-    if (chosen.some(([, { state, event }]) => state === 'waiting' && this.isDue(entry?.keys.get(event.key) ?? null))) return 'released';
+    if (
+      chosen.some(
+        ([, { state, event }]) => state === 'waiting' && this.isDue(entry?.keys.get(event.key) ?? null),
+      )
+    )
+      return 'released';
     this.resolve(pipeline, ids, 'discard');
     for (const [identity] of chosen) entry?.letters.delete(identity);
     return 'erased';

@@ -128,7 +128,10 @@ export class HistoryTable {
     this.segments = this.segments.map((segment) => {
       const isNamed = ({ id, position }: HistoryEntry): boolean =>
         places.some((place) => place.span === segment.span && place.id === id && place.position === position);
-      return { ...segment, entries: segment.entries.map((entry) => (isNamed(entry) ? { ...entry, content: null } : entry)) };
+      return {
+        ...segment,
+        entries: segment.entries.map((entry) => (isNamed(entry) ? { ...entry, content: null } : entry)),
+      };
     });
   }
 

@@ -1,4 +1,11 @@
-import type { ErasureMark, HistoryEntry, HistoryFence, HistorySpan, HistoryStore, RecordedId } from '@strandline/core';
+import type {
+  ErasureMark,
+  HistoryEntry,
+  HistoryFence,
+  HistorySpan,
+  HistoryStore,
+  RecordedId,
+} from '@strandline/core';
 import { done } from './done.js';
 import { HistoryTable, rememberedOf } from './history-table.js';
 

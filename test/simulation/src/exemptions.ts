@@ -26,12 +26,14 @@ export const EXEMPTIONS = {
   },
   undoneErasure: {
     page: 'docs/guides/changing-events.md',
-    sentence: 'A restore or a failover that takes the outbox or the SQL store back to before an erasure undoes that part of it.',
+    sentence:
+      'A restore or a failover that takes the outbox or the SQL store back to before an erasure undoes that part of it.',
     neededBy: ['recovery', 'a restore of the SQL store undid an erasure'],
   },
   erasedWithoutHistory: {
     page: 'docs/guides/changing-events.md',
-    sentence: 'A process without `history` does not know of erasures, and delivers whatever it reads from the log.',
+    sentence:
+      'A process without `history` does not know of erasures, and delivers whatever it reads from the log.',
     neededBy: ['recovery', 'a process without a history read an erased event again'],
   },
   repeatedSuspect: {

@@ -207,24 +207,32 @@ export function clientCases(each: Each): void {
     },
   );
 
-  each('erase, if present, deletes the given dead letters at once, unless their key is being retried', async (claimed) => {
-    const { store, client, fence } = claimed;
-    if (client.erase === undefined) return;
-    await fill(claimed);
-    const list = (): Promise<readonly DeadLetter[]> => client.list(PIPELINE, {}, { after: null, limit: 10 });
-    const all = await list();
-    const idsOf = (...events: string[]): string[] => all.filter((one) => events.includes(one.event.id)).map(({ id }) => id);
-    assert.equal(await client.erase('another pipeline', idsOf('1')), 'erased');
-    await client.retry(PIPELINE, { key: 'b' });
-    assert.equal(await client.erase(PIPELINE, idsOf('1', '3')), 'released');
-    assert.equal((await list()).length, all.length);
-    assert.equal(await client.erase(PIPELINE, idsOf('1', '5')), 'erased');
-    assert.deepEqual((await list()).map((one) => one.event.id), ['2', '3', '4']);
-    assert.deepEqual((await store.released(fence, 10)).toSorted(), ['a', 'b']);
-    assert.deepEqual(await waiting(claimed, 'a'), ['2']);
-    const { waiting: left, skipped } = await client.counts(PIPELINE);
-    assert.equal(left + skipped, 3);
-  });
+  each(
+    'erase, if present, deletes the given dead letters at once, unless their key is being retried',
+    async (claimed) => {
+      const { store, client, fence } = claimed;
+      if (client.erase === undefined) return;
+      await fill(claimed);
+      const list = (): Promise<readonly DeadLetter[]> =>
+        client.list(PIPELINE, {}, { after: null, limit: 10 });
+      const all = await list();
+      const idsOf = (...events: string[]): string[] =>
+        all.filter((one) => events.includes(one.event.id)).map(({ id }) => id);
+      assert.equal(await client.erase('another pipeline', idsOf('1')), 'erased');
+      await client.retry(PIPELINE, { key: 'b' });
+      assert.equal(await client.erase(PIPELINE, idsOf('1', '3')), 'released');
+      assert.equal((await list()).length, all.length);
+      assert.equal(await client.erase(PIPELINE, idsOf('1', '5')), 'erased');
+      assert.deepEqual(
+        (await list()).map((one) => one.event.id),
+        ['2', '3', '4'],
+      );
+      assert.deepEqual((await store.released(fence, 10)).toSorted(), ['a', 'b']);
+      assert.deepEqual(await waiting(claimed, 'a'), ['2']);
+      const { waiting: left, skipped } = await client.counts(PIPELINE);
+      assert.equal(left + skipped, 3);
+    },
+  );
 
   each('an owner and two clients that work concurrently keep the counts consistent', async (claimed) => {
     const { store, client, fence } = claimed;

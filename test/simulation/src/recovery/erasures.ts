@@ -36,7 +36,10 @@ export class Erasures {
     const world = this.#world;
     this.#command = command;
     for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
-      const outcome = await this.#attempt(command.key, (attempt === 1 ? command.killAfter : null) ?? COMMAND_TIMEOUT);
+      const outcome = await this.#attempt(
+        command.key,
+        (attempt === 1 ? command.killAfter : null) ?? COMMAND_TIMEOUT,
+      );
       if (outcome.kind === 'done') break;
       await world.sleep(RETRY_DELAY);
     }
@@ -77,7 +80,8 @@ export class Erasures {
       for (const content of [...contents, ...store.letters.all(pipeline).map(({ event }) => event)]) {
         const row = rows[rowNumberOf(content)];
         if (row === undefined || !this.#erased.has(row) || this.#isExcused(row)) continue;
-        if (!exempt('erasedWithoutHistory', wasHistoryOff)) oracle.broken('an erased event is stored', `${pipeline} has ${nameOf(row)}`);
+        if (!exempt('erasedWithoutHistory', wasHistoryOff))
+          oracle.broken('an erased event is stored', `${pipeline} has ${nameOf(row)}`);
       }
     }
   }
@@ -123,19 +127,26 @@ export class Erasures {
     };
     // Replays wait for its deletion as for one of pruning.
     world.isPruning = true;
-    const outcome = await world.runIn(new Client(world, 'erase'), timeout, (pipeline) => pipeline.erase({ key, review }));
+    const outcome = await world.runIn(new Client(world, 'erase'), timeout, (pipeline) =>
+      pipeline.erase({ key, review }),
+    );
     world.isPruning = false;
     if (outcome.kind !== 'done') {
       if (listed.length > 0) world.pruneFailedAt = world.clock.now;
       return outcome;
     }
     // The list names ids, and an earlier or later row of the key can have had one of them.
-    const certain = listed.filter((row) => before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds));
+    const certain = listed.filter(
+      (row) => before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds),
+    );
     for (const row of certain) this.#erased.add(row);
     for (const row of listed) this.#marked.add(row);
     world.seen.erased += certain.length;
-    const left = before.find((row) => !listed.includes(row) && world.isInTable(row) && row.fate !== 'keyless');
-    if (left !== undefined && faults.rewinds === rewinds) oracle.broken('an erasure leaves out a row of its key', nameOf(left));
+    const left = before.find(
+      (row) => !listed.includes(row) && world.isInTable(row) && row.fate !== 'keyless',
+    );
+    if (left !== undefined && faults.rewinds === rewinds)
+      oracle.broken('an erasure leaves out a row of its key', nameOf(left));
     this.checkStores();
     return outcome;
   }
@@ -143,7 +154,8 @@ export class Erasures {
   #delete(rows: readonly Row[]): void {
     const world = this.#world;
     for (const row of rows.filter((one) => world.isInTable(one))) {
-      if (!this.#givenUp.has(row)) world.oracle.broken('an erasure deletes a row that it has not listed', nameOf(row));
+      if (!this.#givenUp.has(row))
+        world.oracle.broken('an erasure deletes a row that it has not listed', nameOf(row));
       world.say(() => `${nameOf(row)} is deleted`);
       this.#marked.add(row);
       world.database.contents.table.delete(row.id);

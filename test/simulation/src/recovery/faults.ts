@@ -51,7 +51,12 @@ export class Faults {
     const { scenario, seen, wasHistoryOff, storeRestores } = this.#world;
     const { onGap, deletesRows } = scenario.setup;
     // Only a delivered row that is still there shows that the outbox keeps its rows.
-    const keepsRows = !deletesRows && !this.#world.erasures.mayLookLikeLoss() && seen.pruned === 0 && !this.#wasTruncated && this.#hadHistoryAtLoss;
+    const keepsRows =
+      !deletesRows &&
+      !this.#world.erasures.mayLookLikeLoss() &&
+      seen.pruned === 0 &&
+      !this.#wasTruncated &&
+      this.#hadHistoryAtLoss;
     const isSafe =
       onGap === 'repair' && keepsRows && !wasHistoryOff && !this.wasOffsetSet && storeRestores === 0;
     return this.mayStop || (this.hasLostLog && !isSafe);

@@ -247,9 +247,18 @@ function withErasures(random: Random, scenario: RecoveryScenario): RecoveryScena
   for (let left = random.pick([1, 1, 2]); left > 0; left -= 1) {
     const [at, key] = [random.between(300, SPAN), random.pick(KEYS)];
     const deletion = random.pick<EraseCommand['deletion']>(['granted', 'granted', 'never', 100, 2_000]);
-    commands.push({ at, kind: 'erase', key, deletion, killAfter: random.chance(0.3) ? random.between(50, 400) : null });
+    commands.push({
+      at,
+      kind: 'erase',
+      key,
+      deletion,
+      killAfter: random.chance(0.3) ? random.between(50, 400) : null,
+    });
     const rows = (): PlannedRow[] => [key, random.pick(KEYS)].map((one) => ({ key: one, fate: 'ok' }));
-    commits.push({ at: at - random.between(0, 300), rows: rows() }, { at: at + random.between(0, 1_500), rows: rows() });
+    commits.push(
+      { at: at - random.between(0, 300), rows: rows() },
+      { at: at + random.between(0, 1_500), rows: rows() },
+    );
     const later = at + random.between(300, 1_200);
     const next = random.pick(['offset back', 'lose log', 'reuse ids', 'crash', null] as const);
     if (next === 'offset back') commands.push({ at: later, kind: next });

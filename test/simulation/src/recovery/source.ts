@@ -106,7 +106,10 @@ export class RecoverySource implements Source {
   }
 
   pruner(): Promise<OutboxPruner> {
-    return this.#connect({ ...outboxPruner(this.#world), erasure: (ids) => Promise.resolve(this.#world.erasures.rowsOf(ids, this.#process)) });
+    return this.#connect({
+      ...outboxPruner(this.#world),
+      erasure: (ids) => Promise.resolve(this.#world.erasures.rowsOf(ids, this.#process)),
+    });
   }
 
   async recovery({ pipeline, signal }: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<LogRecovery> {

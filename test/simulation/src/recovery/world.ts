@@ -358,7 +358,10 @@ export class World implements Facts {
     const isVoid = ({ id, transaction }: HistoryEntry): boolean =>
       [...this.discarded].some((row) => row.id === id && row.transaction === transaction.id);
     const entries = this.store.history.all(PIPELINE);
-    return this.scenario.setup.deletesRows || entries.some((entry) => !table.has(entry.id) && !isVoid(entry) && !this.erasures.mayHaveMarked(entry));
+    return (
+      this.scenario.setup.deletesRows ||
+      entries.some((entry) => !table.has(entry.id) && !isVoid(entry) && !this.erasures.mayHaveMarked(entry))
+    );
   }
 
   mayBeForgotten(row: Row): boolean {
