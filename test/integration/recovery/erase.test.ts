@@ -4,6 +4,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { PIPELINE } from '../../upgrade/fixtures.js';
 import { ageHistory, deliver, untilExpired } from '../../upgrade/generate/stage.js';
 import { OUTBOX_DDL, RecoveryPipeline, untilParked } from '../../upgrade/recovery-pipeline.js';
+import { gate } from '../shared/inbox-database.js';
 import { ownDatabases } from '../shared/own-databases.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { VerifyProject } from '../shared/verify-project.js';
@@ -16,7 +17,7 @@ afterAll(() => servers[Symbol.asyncDispose]());
 
 const PAYLOADS: Options = { history: { payloads: true } };
 
-async function emptyOutbox(kind: DatabaseKind, ddl = OUTBOX_DDL): Promise<RecoveryPipeline> {
+async function emptyOutbox(kind: DatabaseKind, ddl = OUTBOX_DDL.replace('bigint', 'serial')): Promise<RecoveryPipeline> {
   const db = await database(kind);
   await db.run(ddl);
   return new RecoveryPipeline(db);
@@ -141,8 +142,9 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     shop.live.length = 0;
     await deliver(shop, { 1: 'a' });
     expect(await rebuilt(shop)).toEqual(['1', '2']);
-    await expireAll(shop);
-    expect(await rebuilt(shop)).toEqual(['1', '2']);
+    // A receiver may have dropped it as a duplicate, as after any reuse of an id.
+    await using pipeline = shop.define();
+    expect((await pipeline.verify()).doubts).toMatchObject([{ code: 'reused-ids' }]);
   });
 
   test('records a key whose rows were deleted by hand', async () => {
@@ -185,14 +187,32 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     expect(await rowIds(shop)).toEqual(['2', '3', '4', '5']);
   });
 
+  test('is refused while an earlier release is the owner, and not once that has stopped', async () => {
+    const shop = await emptyOutbox(kind);
+    await using owner = shop.define();
+    await owner.start();
+    await shop.insert({ 1: 'a' });
+    await owner.waitFor({ id: 1, key: 'a' });
+    // The offset as that release saves it.
+    const offsets = (): strandline.PipelineOptions['offsets'] => {
+      const storage = new Map(shop.storage);
+      for (const [name, { identity: { ownerAddress: _, ...identity }, ...offset }] of storage)
+        storage.set(name, { ...offset, identity });
+      return strandline.memoryOffsets({ storage });
+    };
+    await expect(erase(shop, 'a', { offsets: offsets() })).rejects.toThrow('a release before 0.7.0');
+    await owner.stop();
+    expect(await erase(shop, 'a', { offsets: offsets() })).toMatchObject({ rows: 1, remainingRows: 0 });
+  });
+
   test('is refused during a replay', async () => {
     const shop = await emptyOutbox(kind);
     await deliver(shop, { 1: 'a', 2: 'b' });
-    const gate = Promise.withResolvers<undefined>();
-    await using pipeline = shop.define({ handlers: { slow: () => gate.promise } });
+    const slow = gate();
+    await using pipeline = shop.define({ handlers: { slow: () => slow.promise } });
     const replay = await pipeline.replay({ from: 'earliest', handler: 'slow' });
     await expect(pipeline.erase({ key: 'a' })).rejects.toThrow('is running or unfinished');
-    gate.resolve(undefined);
+    slow.open();
     await replay.finished;
     expect(await pipeline.erase({ key: 'a' })).toMatchObject({ remainingRows: 0 });
   });

@@ -1,4 +1,4 @@
-import { advise, forPipeline, type Offset, type Remedy } from '@strandline/core';
+import { advise, databaseOf, forPipeline, type Offset, type Remedy } from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf, RETIRE } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
 import { START_ENTRIES } from '../ledger/records.js';
@@ -87,6 +87,12 @@ async function readerOf(
       'it has not finished a start snapshot, a repair or its startFrom events',
       advise`Let it run until it has.`,
     );
+  if (await isRunByEarlierRelease(config, pipeline, offset))
+    throw unchecked(
+      pipeline,
+      'its owner runs a release before 0.7.0, which would take the erased rows for lost',
+      advise`Upgrade all its processes.`,
+    );
   const state = await store.state(pipeline);
   // An operator's change of the offset removes the mark.
   const hasStoppedRecording =
@@ -119,6 +125,16 @@ async function readerOf(
     idOf: (id) => idFor(identity, own.identity, id),
     ownIdOf: (id) => idFor(own.identity, identity, id),
   };
+}
+
+/** An owner saves its address with the offset since 0.7.0. A stopped pipeline passes, because its next start may be the upgrade. */
+async function isRunByEarlierRelease(
+  { source, offsets }: EraseContext['config'],
+  pipeline: string,
+  { identity }: Offset,
+): Promise<boolean> {
+  if (recordsOf(identity).ownerAddress !== undefined || databaseOf(source)?.address === undefined) return false;
+  return (await offsets.instances.list(pipeline)).some(({ state }) => state === 'running');
 }
 
 export function unchecked(

@@ -162,6 +162,10 @@ const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
   changed: 'its outbox row has changed, or its id was reused',
 };
 
+/** It names no command, because pasting one would also erase the key's other events. */
+const ERASED_BY_HAND =
+  "If its key was erased on purpose, record that: see docs/guides/changing-events.md#if-you-have-deleted-the-rows-by-hand.";
+
 /** @param others further such events in the same part of the range */
 export function unrestorableError(
   { entry: { id, key, position }, why }: Unrestorable,
@@ -173,7 +177,13 @@ export function unrestorableError(
     'REPLAY_INCOMPLETE',
     `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
       (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`),
-    joined([why === 'changed' ? REFORMATTED : '', 'Restore the row if you can.', future, lastAdvice(asker)]),
+    joined([
+      why === 'changed' ? REFORMATTED : '',
+      'Restore the row if you can.',
+      why === 'no table' ? '' : ERASED_BY_HAND,
+      future,
+      lastAdvice(asker),
+    ]),
     { key, position },
   );
 }
