@@ -175,6 +175,11 @@ export class Comparison {
     }
   }
 
+  /** Several passes look up the missing rows, and one look-up of random ids can take as long as a scan of the table. */
+  get #afterRead(): VerifyContext {
+    return { ...this.#context, history: this.#recentRows?.history ?? this.#context.history };
+  }
+
   async #forget(): Promise<void> {
     await this.close();
     [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
@@ -247,12 +252,12 @@ export class Comparison {
     if (!isStrict) await this.#addDeadLetters();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = this.#recentRows === null ? await this.#addBaseline() : earlier;
-    const late = new LateRows(context, gaps, gap !== null, timeline, log.offset.watermark);
+    const late = new LateRows(this.#afterRead, gaps, gap !== null, timeline, log.offset.watermark);
     return { log, gaps, hasGap, isStrict, baseline, late };
   }
 
   async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
-    const order = new RowOrder(this.#context, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
+    const order = new RowOrder(this.#afterRead, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
     const { recent } = this;
     const tables = await this.#context.outbox.orderValues(recent.map(({ id }) => id));
     order.learn(recent, tables);
@@ -351,7 +356,7 @@ export class Comparison {
 
   /** The same with their content. */
   async *missingEvents(): AsyncGenerator<readonly OutboxEvent[]> {
-    const { outbox, history, pipeline } = this.#context;
+    const { outbox, history, pipeline } = this.#afterRead;
     for await (const candidates of this.#join.unmatched(ROWS_PER_QUERY)) {
       // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
       const recorded = await history.lookUp(pipeline, candidates);

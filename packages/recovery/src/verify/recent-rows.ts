@@ -1,5 +1,5 @@
 import { addTallies, NO_ROWS, type Position, type RecordedId, type RowTally } from '@strandline/core';
-import { ROWS_PER_QUERY } from '@strandline/delivery';
+import { overlay, ROWS_PER_QUERY, type CompleteHistory } from '@strandline/delivery';
 import type { OpenGap } from '../coverage/gaps.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
@@ -45,6 +45,8 @@ export class RecentRows {
   readonly #transaction: bigint;
   /** The recent rows against the entries that are not checked. */
   readonly #join = new IdJoin();
+  /** Those of them that the history has no record of. */
+  readonly #unrecorded = new Set<string>();
 
   constructor(context: HorizonContext, horizon: Horizon) {
     [this.#context, this.#horizon, this.#transaction] = [context, horizon, BigInt(horizon.transaction)];
@@ -74,6 +76,19 @@ export class RecentRows {
     // Only whether there are any matters.
     check.counts.kept += 1;
     check.counts.keptBeforeGaps += 1;
+  }
+
+  /** After `account`, while nothing is delivered: the history, which is not asked again for an id that it has just lacked. */
+  get history(): CompleteHistory {
+    const { history } = this.#context;
+    return overlay(history, {
+      lookUp: (pipeline, ids, options) =>
+        history.lookUp(
+          pipeline,
+          ids.filter((id) => !this.#unrecorded.has(id)),
+          options,
+        ),
+    });
   }
 
   close(): Promise<void> {
@@ -117,7 +132,7 @@ export class RecentRows {
     if (rows - this.older.rows > Math.max(MANY.rows, MANY.share * rows))
       throw new NoShortcut('many rows were updated, rewritten or deleted');
     let tally = this.older;
-    const unrecorded = new Set<string>();
+    const unrecorded = this.#unrecorded;
     await this.#join.join(signal);
     for await (const ids of this.#join.unmatched(LOOK_UP)) {
       const known = await history.lookUp(pipeline, ids, { entries: true });
