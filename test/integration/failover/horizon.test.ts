@@ -226,6 +226,5 @@ test('generated histories plan the same rows and refuse alike', { timeout: RUNS 
     for (const outcome of site.outcomes) seen[outcome] += 1;
     seen.refused += Number(stopped !== null);
   }
-  console.log(seen);
   expect(Math.min(seen.same, seen.whole, seen.refused)).toBeGreaterThan(RUNS / 10);
 });

@@ -17,7 +17,10 @@ afterAll(() => servers[Symbol.asyncDispose]());
 
 const PAYLOADS: Options = { history: { payloads: true } };
 
-async function emptyOutbox(kind: DatabaseKind, ddl = OUTBOX_DDL.replace('bigint', 'serial')): Promise<RecoveryPipeline> {
+async function emptyOutbox(
+  kind: DatabaseKind,
+  ddl = OUTBOX_DDL.replace('bigint', 'serial'),
+): Promise<RecoveryPipeline> {
   const db = await database(kind);
   await db.run(ddl);
   return new RecoveryPipeline(db);
@@ -196,7 +199,13 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     // The offset as that release saves it.
     const offsets = (): strandline.PipelineOptions['offsets'] => {
       const storage = new Map(shop.storage);
-      for (const [name, { identity: { ownerAddress: _, ...identity }, ...offset }] of storage)
+      for (const [
+        name,
+        {
+          identity: { ownerAddress: _, ...identity },
+          ...offset
+        },
+      ] of storage)
         storage.set(name, { ...offset, identity });
       return strandline.memoryOffsets({ storage });
     };

@@ -1,9 +1,8 @@
 import type { EraseReport, Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
-import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
+import { confirm } from '../command-kit/confirm.js';
 import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
-import { requireCapability } from '../config/capabilities.js';
 import { written, type Streams } from '../output/streams.js';
 import { amount, json, printable } from '../output/text.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
@@ -38,21 +37,23 @@ export function addErase(program: Command, runner: CommandRunner): void {
     .option('--dry-run', 'list what would be erased, and change nothing')
     .addHelpText('after', HELP)
     .action((options: EraseCommandOptions) =>
-      runner.run(options, {}, ({ streams }, [pipeline]) => erase(pipeline, options, streams)),
+      runner.run(
+        options,
+        { needs: 'erase', confirms: options.dryRun === true ? undefined : 'Erasing a key' },
+        ({ streams }, [pipeline]) => erase(pipeline, options, streams),
+      ),
     );
 }
 
 async function erase(pipeline: Pipeline, options: EraseCommandOptions, streams: Streams): Promise<ExitCode> {
   const { key, yes } = options;
   const dryRun = options.dryRun === true;
-  requireCapability(pipeline, 'erase');
   const report = await pipeline.erase({
     key,
     dryRun,
     review: async (plan) => {
       if (yes === true) return;
       await written(streams.stderr, listText(plan));
-      mustBeConfirmable('Erasing a key', yes, streams);
       await confirm(
         `Erase ${amount(plan.ids.length, 'event')} of the key ${printable(key)}? This cannot be undone.`,
         yes,

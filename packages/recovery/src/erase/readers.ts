@@ -133,7 +133,8 @@ async function isRunByEarlierRelease(
   pipeline: string,
   { identity }: Offset,
 ): Promise<boolean> {
-  if (recordsOf(identity).ownerAddress !== undefined || databaseOf(source)?.address === undefined) return false;
+  if (recordsOf(identity).ownerAddress !== undefined || databaseOf(source)?.address === undefined)
+    return false;
   return (await offsets.instances.list(pipeline)).some(({ state }) => state === 'running');
 }
 
