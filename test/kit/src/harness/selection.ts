@@ -199,6 +199,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/browser/console',
     tests: ['the console shows a failing key with its error'],
   },
+  'a short failover': {
+    file: 'integration/failover/horizon',
+    tests: ['with serial ids a lost slot and a promotion'],
+  },
   'an erasure': {
     file: 'integration/recovery/erase',
     tests: ['on postgres, an erasure leaves rebuilds'],

@@ -1,5 +1,6 @@
 import { deletedRows } from './found/deleted-rows.js';
 import { failovers } from './found/failovers.js';
+import { horizons } from './found/horizons.js';
 import { limits } from './found/limits.js';
 import { parkedKeys } from './found/parked-keys.js';
 import { pruning } from './found/pruning.js';
@@ -17,5 +18,6 @@ export const found: readonly Found[] = [
   ...pruning,
   ...replays,
   ...reformatted,
+  ...horizons,
   ...limits,
 ];
