@@ -50,6 +50,7 @@ export { CHANGED_IDS, standingDoubts } from './verify/findings.js';
 export { adviseSetup, withSetupFirst } from './first-start/setup-advice.js';
 export { setRemedy } from './support/add-to-problem.js';
 export { HORIZON_SCHEDULE } from './verify/horizon-keeper.js';
+export { ORDER_EVIDENCE } from './coverage/row-order.js';
 export { horizonOutlook, type HorizonOutlook } from './verify/horizon-outlook.js';
 export { OnGap } from './verify/on-gap.js';
 export { planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';

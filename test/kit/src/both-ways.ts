@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { appendFileSync } from 'node:fs';
-import { Comparison, HORIZON_SCHEDULE } from '@strandline/recovery';
+import { Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE } from '@strandline/recovery';
 
 /*
  * The differential test of the horizon: each comparison that has read only the recent rows is repeated on all rows, and must have the same
@@ -18,11 +18,15 @@ type Compared = Awaited<ReturnType<Comparison['run']>>;
 /** A table with one row gets a horizon within a fraction of a second. */
 const EAGER = { rows: 1, share: 0, rest: 1, settle: 100, tick: 20, reload: 200 };
 
+/** With the usual number, the rows of a small table would all be read as evidence of their order. */
+const EVIDENCE = 2;
+
 /** Until it is disposed. */
 export function compareBothWays(onOutcome: (outcome: Outcome) => void): Disposable {
-  const schedule = { ...HORIZON_SCHEDULE };
+  const [schedule, evidence] = [{ ...HORIZON_SCHEDULE }, ORDER_EVIDENCE.entries];
   const run = Reflect.get(Comparison.prototype, 'run');
   Object.assign(HORIZON_SCHEDULE, EAGER);
+  ORDER_EVIDENCE.entries = EVIDENCE;
   Comparison.prototype.run = async function (this: Comparison, onMissing, restarted): Promise<Compared> {
     // The application may be writing, and the second comparison would find more rows.
     const earlier = new Set<string>();
@@ -46,6 +50,7 @@ export function compareBothWays(onOutcome: (outcome: Outcome) => void): Disposab
   return {
     [Symbol.dispose]() {
       Object.assign(HORIZON_SCHEDULE, schedule);
+      ORDER_EVIDENCE.entries = evidence;
       Comparison.prototype.run = run;
     },
   };

@@ -1033,6 +1033,54 @@ const recovery: readonly Mutation[] = [
     line: 'if (isMissed || records.every((record) => record === undefined))',
     becomes: 'if (false)',
   },
+  {
+    name: 'the rows before the horizon need no proof',
+    file: 'recovery/verify/recent-rows.js',
+    line: 'tally.rows === rows && tally.sum === BigInt(sum)',
+    becomes: 'true',
+  },
+  {
+    name: 'a checked row that has changed is not compared again',
+    file: 'recovery/verify/recent-rows.js',
+    line: 'matcher.matches(one, row)',
+    becomes: 'true',
+  },
+  {
+    name: 'a horizon passes rows that were not delivered',
+    file: 'recovery/verify/advance-horizon.js',
+    line: 'if (recent.rows === ids.length)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'an erasure does not wait for the pipelines',
+    file: 'recovery/erase/obstacles.js',
+    line: 'if (obstacle === null)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'an erasure leaves stored payloads',
+    file: 'recovery/erase/erase.js',
+    line: 'await store.removeContent(reader.pipeline, entries);',
+    becomes: '',
+  },
+  {
+    name: 'an erasure leaves dead letters',
+    file: 'recovery/erase/erase.js',
+    line: 'ids.length > 0 && (await letters.erase',
+    becomes: 'false && (await letters.erase',
+  },
+  {
+    name: 'an erased row counts as lost',
+    file: 'recovery/history/erasure-marks.js',
+    line: 'erased.size === 0 ? records :',
+    becomes: 'true ? records :',
+  },
+  {
+    name: 'an erased event is read from the log again',
+    file: 'recovery/history/erasures.js',
+    line: 'if (by !== null && found',
+    becomes: 'if (false && found',
+  },
 ];
 
 /** The faults that each simulation has to find. */

@@ -4,28 +4,29 @@ import { UNKNOWN_KEY, type CompleteOutbox } from '@strandline/delivery';
 /** Keys whose last row is remembered, at about 200 bytes each. */
 const MAX_KEYS = 1_000_000;
 
-/** The newest entries of the log that serve as evidence. */
-const RECENT = 5_000;
+/** The newest entries of the log that serve as evidence. Their rows are always read, so tests of the horizon lower the number. */
+export const ORDER_EVIDENCE = { entries: 5_000 };
 
 /** The newest entries of the log, in commit order and without their content. */
 export class RecentEntries {
+  readonly #size = ORDER_EVIDENCE.entries;
   #entries: HistoryEntry[] = [];
 
   add(entries: readonly HistoryEntry[]): void {
     for (const entry of entries)
       this.#entries.push(entry.content === null ? entry : { ...entry, content: null });
-    if (this.#entries.length > 2 * RECENT) this.#entries = this.#entries.slice(-RECENT - 1);
+    if (this.#entries.length > 2 * this.#size) this.#entries = this.#entries.slice(-this.#size - 1);
   }
 
   /** The entry that precedes them. */
   get before(): HistoryEntry | undefined {
-    return this.#entries.at(-RECENT - 1);
+    return this.#entries.at(-this.#size - 1);
   }
 
   get entries(): readonly HistoryEntry[] {
     // A new generation of the log can have recorded a row again.
     const ids = new Set<string>();
-    return this.#entries.slice(-RECENT).filter(({ id }) => !ids.has(id) && ids.add(id));
+    return this.#entries.slice(-this.#size).filter(({ id }) => !ids.has(id) && ids.add(id));
   }
 }
 

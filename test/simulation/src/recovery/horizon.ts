@@ -4,15 +4,25 @@ import {
   NO_ROWS,
   type DeadLetterStore,
   type HorizonOutbox,
+  type OutboxReader,
   type RowTally,
 } from '@strandline/core';
-import { HORIZON_SCHEDULE } from '@strandline/recovery';
+import { HORIZON_SCHEDULE, ORDER_EVIDENCE } from '@strandline/recovery';
 import type { Row } from './database.js';
-import { isDamaged } from './events.js';
+import { isDamaged, TABLE } from './events.js';
+import type { RecoveryScenario } from './scenario.js';
 import type { World } from './world.js';
 
 // A schedule has a few rows and lasts a few seconds.
 Object.assign(HORIZON_SCHEDULE, { rows: 1, age: 700, rest: 3, settle: 400, tick: 60, reload: 200 });
+
+const USUAL_EVIDENCE = ORDER_EVIDENCE.entries;
+
+/** The rows that show the table's order are always read. Unless a schedule needs them for that, the horizon must stand for nearly all. */
+export function limitEvidence({ setup, commits }: RecoveryScenario): void {
+  const isNeeded = setup.horizon === undefined || commits.some(({ isOld }) => isOld);
+  ORDER_EVIDENCE.entries = isNeeded ? USUAL_EVIDENCE : 1;
+}
 
 /** Ids in a page of a scan. */
 const PAGE = 3;
@@ -21,7 +31,10 @@ const PAGE = 3;
 const versions = new WeakMap<Row, { readonly updates: string; readonly xmin: number }>();
 
 /** The queries that Postgres answers from `xmin`. */
-export function horizonQueries(world: World, sortedIds: () => string[]): HorizonOutbox {
+export function horizonQueries(
+  world: World,
+  sortedIds: () => string[],
+): HorizonOutbox & Pick<OutboxReader, 'sizes'> {
   const { database } = world;
   const rowsOf = (ids: readonly string[]): Row[] =>
     ids.flatMap((id) => database.contents.table.get(id) ?? []);
@@ -30,6 +43,7 @@ export function horizonQueries(world: World, sortedIds: () => string[]): Horizon
     xminOf(world, row) >= horizon ||
     (world.scenario.setup.horizon === 'wrapped' && row.n % 3 === 0);
   return {
+    sizes: () => Promise.resolve([{ table: TABLE, rows: database.contents.table.size, slowLookUp: null }]),
     horizon: () => {
       for (const row of database.contents.table.values()) xminOf(world, row);
       return Promise.resolve({ horizon: BigInt(database.oldestTransaction), server: serverOf(world) });

@@ -10,6 +10,7 @@ import { finish } from './ending.js';
 import { Erasures } from './erasures.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
+import { limitEvidence } from './horizon.js';
 import { OffsetServer } from './offset-server.js';
 import { Operator } from './operator.js';
 import { NEIGHBOUR, Oracle, PIPELINE, type Effect, type Facts } from './oracle.js';
@@ -119,6 +120,7 @@ export class World implements Facts {
   ) {
     const random = new Random(~scenario.seed);
     this.chance = () => random.unit();
+    limitEvidence(scenario);
     this.database = new Database(scenario.setup);
     this.store.history.keepsStamps = scenario.setup.forgetsKeys !== true;
     this.store.history.erases = scenario.commands.some(({ kind }) => kind === 'erase');

@@ -11,14 +11,18 @@ const CHECKED = {
 /** Changes to rows that the owner has checked. It has a horizon within two seconds of a commit. */
 export const horizons: readonly Found[] = [
   {
-    name: 'new rows take the ids of all checked ones during a gap',
-    scenario: scenario(1, CHECKED, {
-      commits: [commit(100, 'ab'), commit(3_100, 'bc')],
-      faults: [
-        { at: 3_000, kind: 'reuse ids', down: 0 },
-        { at: 3_200, kind: 'lose log', down: 400 },
-      ],
-    }),
+    name: 'new rows take the ids of checked ones that have expired',
+    scenario: scenario(
+      1,
+      { ...CHECKED, expires: true },
+      {
+        commits: [commit(100, 'abb'), commit(3_100, 'cbb')],
+        faults: [
+          { at: 3_000, kind: 'reuse ids', down: 0 },
+          { at: 3_200, kind: 'lose log', down: 400 },
+        ],
+      },
+    ),
   },
   {
     name: 'the checked rows are deleted together with those of a gap',
