@@ -120,6 +120,19 @@ test('a row that was updated before the check leaves no horizon', async () => {
   expect(new Set(site.outcomes)).toEqual(new Set(['whole']));
 });
 
+test('rows that were loaded behind an open transaction are checked once it has ended', async () => {
+  await using site = await Site.on(host, 'serial');
+  HORIZON_SCHEDULE.rows = Infinity;
+  await site.leaveOpen('long');
+  await site.sql("insert into outbox select n, 'load', 'p' || n from generate_series(20001, 30100) n");
+  expect(await site.check()).toBe('a transaction has stayed open while many rows were written');
+  expect(await repairCost(site)).not.toMatch(/\d{5} rows are checked beforehand/);
+  await site.commit();
+  await expect.poll(() => site.check()).toBeGreaterThan(10_100);
+  expect(await afterLostSlot(site, () => site.insert())).toBeNull();
+  await expectShortRepair(site);
+});
+
 test('after an upgrade, all rows are compared until the first check', async () => {
   await using site = await Site.on(host, 'serial');
   HORIZON_SCHEDULE.rows = Infinity;

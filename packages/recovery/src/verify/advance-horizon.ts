@@ -10,7 +10,7 @@ import { IdJoin } from '../support/id-join.js';
 import { loadBaseline, loadOffset } from './context.js';
 import { NoShortcut, type HorizonContext, type Setting } from './horizon.js';
 import { IdTypes } from './id-types.js';
-import { RecentRows, requireUnchanged } from './recent-rows.js';
+import { areMany, RecentRows, requireUnchanged } from './recent-rows.js';
 import { RowCheck, wholeHistory, type HistoryPart } from './row-check.js';
 
 /** The new horizon is not possible yet, and the stored one is as good as before. */
@@ -66,6 +66,12 @@ export class HorizonAdvance {
         ? await this.#compareAll(check, history)
         : await this.#compareRecent(stored, { timeline, watermark, gaps: [], check, history });
     const checked = addTallies(all, await this.#laterRows(new Erasures(config, timeline.state.identity)), -1);
+    // Only the rows that this check has listed can look recent.
+    if (
+      areMany(this.#join.rows, checked.rows) &&
+      areMany(checked.rows - (await this.#olderRows()), checked.rows)
+    )
+      throw new NotYet('a transaction has stayed open while many rows were written');
     return {
       transaction: String(present),
       rows: checked.rows,
@@ -133,6 +139,15 @@ export class HorizonAdvance {
       yield page;
       began = performance.now();
     }
+  }
+
+  /** How many rows a scan with the new horizon would leave out. */
+  async #olderRows(): Promise<number> {
+    const { context, present } = this.#setting;
+    let rows = 0;
+    for await (const { older } of this.#timed(context.outbox.scanSince(present), ({ ids }) => ids))
+      rows += older.rows;
+    return rows;
   }
 
   /** The rows that follow the checkpoint. A later scan must list them, so they must be recent. An older one that is erased counts as checked. */

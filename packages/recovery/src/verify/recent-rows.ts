@@ -129,7 +129,7 @@ export class RecentRows {
     const { history, pipeline, signal } = this.#context;
     const { rows, sum, lacksOlderRows } = this.#horizon;
     const isProven = (tally: RowTally): boolean => tally.rows === rows && tally.sum === BigInt(sum);
-    if (rows - this.older.rows > Math.max(MANY.rows, MANY.share * rows))
+    if (areMany(rows - this.older.rows, rows))
       throw new NoShortcut('many rows were updated, rewritten or deleted');
     let tally = this.older;
     const unrecorded = this.#unrecorded;
@@ -185,6 +185,11 @@ export class RecentRows {
     await onKnown('preexisting', [...found]);
     return found.size === 0 ? NO_ROWS : outbox.tally([...found], this.#transaction);
   }
+}
+
+/** Whether so many of the checked rows look recent that a horizon is of no use. */
+export function areMany(recent: number, checked: number): boolean {
+  return recent > Math.max(MANY.rows, MANY.share * checked);
 }
 
 export function requireUnchanged(check: RowCheck): void {
