@@ -160,6 +160,55 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     expect(await erase(shop, 'a')).toMatchObject({ ids: [] });
   });
 
+  test('is refused while the log has an unread event of the key whose row is gone', async () => {
+    const shop = await emptyOutbox(kind);
+    await deliver(shop, { 1: 'a', 2: 'b' });
+    await shop.insert({ 3: 'a' });
+    await shop.db.run("delete from outbox where k = 'a'");
+    await expect(erase(shop, 'a')).rejects.toThrow('has not handled or parked the event 3');
+    await deliver(shop, { 4: 'b' });
+    expect(await erase(shop, 'a')).toMatchObject({ ids: ['1', '3'], rows: 0 });
+    expect(await rebuilt(shop)).toEqual(['2', '4']);
+  });
+
+  test('is refused if a row has lost its key, but not if a delivered event has reused its id', async () => {
+    const shop = await emptyOutbox(kind);
+    await deliver(shop, { 1: 'a', 2: 'a' });
+    await shop.db.run('delete from outbox where id = 1');
+    shop.live.length = 0;
+    await deliver(shop, { 1: 'b' });
+    await shop.db.run("update outbox set k = 'nobody' where id = 2");
+    await expect(erase(shop, 'a')).rejects.toThrow('the row with its id 2 has another key');
+    await shop.db.run("update outbox set k = 'a' where id = 2");
+    expect(await erase(shop, 'a')).toMatchObject({ ids: ['2', '1'], rows: 1, remainingRows: 0 });
+    expect(await rowIds(shop)).toEqual(['1']);
+  });
+
+  // It takes 20 seconds to overflow.
+  test.runIf(kind === 'postgres')(
+    'of a held key succeeds once its waiting events are discarded',
+    async () => {
+      const shop = await emptyOutbox(kind);
+      await deliver(shop, { 4: 'b' });
+      await using pipeline = shop.define();
+      await pipeline.control.hold('a');
+      await pipeline.start();
+      await shop.insert({ 1: 'a', 2: 'a', 3: 'a' });
+      await waitUntil(
+        'the key has overflowed',
+        async () => (await pipeline.deadLetters?.counts())?.waiting === 3,
+        { deadlineMs: 60_000 },
+      );
+      await expect(pipeline.erase({ key: 'a' })).rejects.toThrow('dead-letters discard --key a');
+      await pipeline.deadLetters?.discard('a');
+      expect(await pipeline.erase({ key: 'a' })).toMatchObject({ rows: 3, remainingRows: 0 });
+      await pipeline.control.release('a');
+      await shop.insert({ 5: 'a' });
+      await shop.untilHandled(5);
+      expect(shop.idsOf('a')).toEqual(['5']);
+    },
+  );
+
   test('is refused while a pipeline has not passed an event of the key, or cannot be checked', async () => {
     const shop = await emptyOutbox(kind);
     const other = new RecoveryPipeline(shop.db, shop.storage);
@@ -335,6 +384,8 @@ describe.each(databaseKinds)(
       expect((await app.sql('select id from outbox order by id')).map(({ id }) => Number(id))).toEqual([
         2, 3, 4,
       ]);
+      await app.deliver([5]);
+      expect(await app.command('erase --key k1 --yes')).toMatchObject({ code: 0 });
     });
   },
 );

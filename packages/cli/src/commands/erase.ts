@@ -63,7 +63,7 @@ async function erase(pipeline: Pipeline, options: EraseCommandOptions, streams: 
   });
   const text =
     report.ids.length === 0
-      ? NO_EVENT
+      ? noEvent(pipeline.name)
       : (dryRun || yes === true ? listText(report) : '') + summary(report, dryRun);
   await written(
     streams.stdout,
@@ -73,8 +73,9 @@ async function erase(pipeline: Pipeline, options: EraseCommandOptions, streams: 
   return !dryRun && report.remainingRows > 0 ? exitCodes.unknown : exitCodes.stopped;
 }
 
-const NO_EVENT =
-  'The key has no event in the outbox, the history or the dead letters, so nothing was erased. Write it exactly as its events have it.\n';
+function noEvent(pipeline: string): string {
+  return `The key has no event in the outbox, the history or the dead letters of the pipeline ${pipeline}, so nothing was erased. Write it exactly as its events have it.\n`;
+}
 
 function listText({ ids, rows, pipelines }: EraseReport): string {
   const more = ids.length > SHOWN_IDS ? `, and ${String(ids.length - SHOWN_IDS)} more` : '';
@@ -95,6 +96,6 @@ function summary({ ids, remainingRows, statements }: EraseReport, dryRun: boolea
   return (
     `The events are recorded as erased, but the outbox still has ${amount(remainingRows, 'row')}, which this user could not delete.\n` +
     `To finish, run as a privileged user:\n${statements.map((statement) => `  ${statement}\n`).join('')}` +
-    'That leaves a row that has changed since. Afterwards, this command with --dry-run shows whether any is left.\n'
+    'That leaves a row that has changed since. Afterwards run this command again, which confirms and records that the rows are gone.\n'
   );
 }

@@ -8,9 +8,9 @@ export function releaseCommand(key: string): Remedy {
   return strandline('keys', 'release', ...(key.startsWith('-') ? ['--'] : []), printableKey(key));
 }
 
-export function deadLettersCommand(action: 'retry' | 'skip', key: string): Remedy {
+export function deadLettersCommand(action: 'retry' | 'skip' | 'discard', key: string): Remedy {
   const ofKey = key.startsWith('-') ? [`--key=${printableKey(key)}`] : ['--key', printableKey(key)];
   return action === 'retry'
     ? strandline('dead-letters', 'retry', '--state', 'waiting', ...ofKey)
-    : strandline('dead-letters', 'skip', ...ofKey);
+    : strandline('dead-letters', action, ...ofKey);
 }

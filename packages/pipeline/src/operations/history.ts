@@ -150,7 +150,8 @@ export class HistoryOperations implements HistoryClient {
       for await (const [entry, event] of this.#content.of(name, unknown))
         described.set(entry, this.#describe(event));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
-        if (erased.has(entry)) return 'skipped';
+        // An interrupted erasure can leave a dead letter, which a retry would deliver.
+        if (erased.has(entry)) return stored.get(entry) ?? 'skipped';
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';
         return stored.get(entry) ?? (pending.has(entry.id) ? 'pending' : 'delivered');

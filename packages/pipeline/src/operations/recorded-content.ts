@@ -9,7 +9,7 @@ import {
 import { erasedRecords, HistoryNotes, listsOf, Restorer } from '@strandline/recovery';
 
 /**
- * Why the content of a recorded event is unknown. `deleted`: its row is gone, or the source has no table. `changed`: the row has
+ * Why the content of a recorded event is unknown. `deleted`: it is erased, its row is gone, or the source has no table. `changed`: the row has
  * another key, type or payload than the event had. `unreadable`: the outbox or the history could not be queried.
  */
 export type MissingContent = 'deleted' | 'changed' | 'unreadable';

@@ -8,14 +8,13 @@ import { PagedList } from '../ledger/ledger.js';
 import { HORIZON } from '../ledger/records.js';
 import { openErasure, refusal, requireErasable, type EraseContext, type EraseRequest } from './context.js';
 import { listEvents, type Listing } from './listing.js';
-import { beingRetried, refuseDuringReplay, whenSettled } from './obstacles.js';
-import { findReaders } from './readers.js';
+import { beingRetried, refuseDuringReplay, whenRecorded, whenSettled } from './obstacles.js';
 import { findTraces, sharedMarksOf, type Traces } from './traces.js';
 
 /*
  * The steps of an erasure, and what a crash after each leaves:
  *
- * 1. List the key's events, and check that every pipeline has settled them. Nothing has changed.
+ * 1. Wait until the key's events are recorded, list them, and check that every pipeline has settled them. Nothing has changed.
  * 2. Mark them. No session that begins from now on delivers them, nor does a replay.
  * 3. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before step 2.
  * 4. Delete the stored payloads and the dead letters, in the erasing pipeline last, because its records make the list.
@@ -77,7 +76,7 @@ export async function erase(
   requireErasable(request.config);
   await request.checkIdentity(dryRun);
   await using context = await openErasure(request);
-  const listing = await listEvents(context, await findReaders(context), key);
+  const listing = await listEvents(context, await whenRecorded(context, key), key);
   if (listing.ids.size === 0) return reportOf(listing, []);
   const traces = await check(context, listing);
   const plan = reportOf(listing, traces);
@@ -109,7 +108,7 @@ async function check(context: EraseContext, listing: Listing): Promise<readonly 
   const found: Traces[] = [];
   for (const reader of readers) found.push(await findTraces(context, reader, listing));
   const retrying = found.find(({ isRetrying }) => isRetrying);
-  if (retrying !== undefined) throw beingRetried(retrying.reader.pipeline);
+  if (retrying !== undefined) throw beingRetried(retrying.reader, listing.key);
   return found;
 }
 
@@ -129,7 +128,7 @@ async function remove(
     await addMarks(store, reader.pipeline, marks);
     await store.removeContent(reader.pipeline, entries);
     if (ids.length > 0 && (await letters.erase(reader.pipeline, ids)) === 'released')
-      throw beingRetried(reader.pipeline);
+      throw beingRetried(reader, listing.key);
   }
   const rows = [...listing.rows.keys()];
   await listing.erasure.remove(rows).catch((error: unknown) => {

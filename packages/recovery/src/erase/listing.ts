@@ -1,13 +1,16 @@
 import {
+  advise,
+  strandline,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
   type OutboxEvent,
   type RowErasure,
 } from '@strandline/core';
-import { pages, parkable } from '@strandline/delivery';
+import { identifyByKey, pages, parkable } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
+import { recordsOfId } from '../history/row-matcher.js';
 import { refusal, type EraseContext } from './context.js';
 import type { Reader } from './readers.js';
 
@@ -72,12 +75,30 @@ export async function listEvents(
     if (row.key === key) rows.set(row.id, { ...entryOf(row, false), content: null });
   const ids = new Set([...rows.keys(), ...records.map(({ id }) => id)]);
   const taken = new Set<string>();
-  for await (const { id } of rowsOf(
+  for await (const row of rowsOf(
     context,
     [...ids].filter((one) => !rows.has(one)),
-  ))
-    taken.add(id);
+  )) {
+    await requireOtherEvent(context, readers.at(-1), row);
+    taken.add(row.id);
+  }
   return { key, ids, rows, records, taken, erasure };
+}
+
+/** A row of another key that has a listed id is either a later event, or the listed one with its key overwritten and its payload intact. */
+async function requireOtherEvent(
+  { config, store }: EraseContext,
+  own: Reader | undefined,
+  { id, key }: OutboxEvent,
+): Promise<void> {
+  const recorded = (await store.lookUp(config.name, [id], { entries: true })).get(id);
+  const rules = { keysChangedAt: own?.keysChangedAt ?? '' };
+  if (!recorded || recordsOfId(id, recorded).some((one) => identifyByKey(one, key, rules) !== 'other'))
+    return;
+  throw refusal(
+    `The key has had an event, but the row with its id ${id} has another key, which the history does not know.`,
+    advise`If the row's key was overwritten, restore it or delete the row. If it is a new row, let the pipeline deliver it. After a gap, that may need ${strandline('verify', '--repair')}.`,
+  );
 }
 
 export function lettersOf(

@@ -8,7 +8,7 @@ import {
   type Position,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { AlreadySettled } from '@strandline/delivery';
+import { AlreadySettled, deadLettersCommand, parkable } from '@strandline/delivery';
 import { isPinned, pinningReplays } from '../history/pin.js';
 import { finishOrAbandon } from '../prune/history-guard.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -28,9 +28,21 @@ const PATIENCE = 3_000;
 const POLL_INTERVAL = 250;
 
 /** Resolves with the pipelines of the outbox once each has settled the events with these ids. Throws `PIPELINE_ERASE`. */
-export async function whenSettled(
+export function whenSettled(context: EraseContext, ids: ReadonlySet<string>): ReturnType<typeof findReaders> {
+  return whenPassed(context, (_, { id }) => ids.has(id));
+}
+
+/**
+ * The same for the events that the key has had so far. An event whose row was deleted before a pipeline read it is only in the log, and
+ * can be listed only once it is recorded.
+ */
+export function whenRecorded(context: EraseContext, key: string): ReturnType<typeof findReaders> {
+  return whenPassed(context, ({ hasSameKeys }, event) => hasSameKeys && parkable(event).key === key);
+}
+
+async function whenPassed(
   context: EraseContext,
-  ids: ReadonlySet<string>,
+  isWanted: Wanted['isWanted'],
 ): ReturnType<typeof findReaders> {
   const { pruner, signal } = context;
   const end = await pruner.end();
@@ -39,7 +51,7 @@ export async function whenSettled(
     const readers = await findReaders(context);
     let obstacle: Error | null = null;
     for (const reader of readers)
-      obstacle ??= await obstacleOf(context, reader, readers.at(-1) ?? reader, { ids, end });
+      obstacle ??= await obstacleOf(context, reader, readers.at(-1) ?? reader, { isWanted, end });
     if (obstacle === null) return readers;
     if (performance.now() > giveUpAt) throw obstacle;
   }
@@ -61,18 +73,22 @@ export async function refuseDuringReplay(
   }
 }
 
-export function beingRetried(pipeline: string): Error {
+export function beingRetried({ pipeline, hasSameKeys }: Reader, key: string): Error {
+  // Another pipeline's key can have other people's events.
+  const orDiscard = hasSameKeys
+    ? advise`, or give up its dead letters with ${deadLettersCommand('discard', key)}`
+    : '';
   return refusal(
-    `A dead letter with one of these events is being retried by the pipeline ${pipeline}.`,
+    `A dead letter with one of these events is on its way to the handler of the pipeline ${pipeline}.`,
     forPipeline(
-      advise`Let that pipeline run until it has handled the event, or has parked it again. ${strandline('status')} shows what its key waits for.`,
+      advise`Let that pipeline run until it has handled the event, or has parked it again. ${strandline('status')} shows what its key waits for. If the key is held, release it${orDiscard}.`,
       pipeline,
     ),
   );
 }
 
 interface Wanted {
-  readonly ids: ReadonlySet<string>;
+  readonly isWanted: (reader: Reader, event: OutboxEvent) => boolean;
   readonly end: Position;
 }
 
@@ -94,7 +110,7 @@ async function obstacleOf(
     return refusal(
       `The pipeline ${pipeline} has not handled or parked the event ${event.id} yet.`,
       forPipeline(
-        advise`Let it run until it has. ${strandline('status')} shows whether it is stopped or paused, or the key is held.`,
+        advise`Let it run until it has. ${strandline('status')} shows whether it is stopped or paused, or what the key waits for. If you hold the key, release it, or repeat this once its events have overflowed to the dead-letter table, normally within a minute.`,
         pipeline,
       ),
     );
@@ -113,16 +129,17 @@ async function obstacleOf(
 
 async function firstUnsettled(
   { config, store, signal, log }: EraseContext,
-  { pipeline, offset }: Reader,
-  { ids, end }: Wanted,
+  of: Reader,
+  { isWanted, end }: Wanted,
 ): Promise<OutboxEvent | undefined> {
+  const { pipeline, offset } = of;
   const [{ identity, watermark: after }, opening] = [offset, { pipeline, signal, log }];
   const source =
     pipeline === config.name ? config.source : await config.source.sibling({ ...opening, identity });
   await using reader = await source.reader({ ...opening, from: { after, identity }, isOffset: true });
   const settled = new AlreadySettled(offset, (a, b) => reader.compare(a, b));
   for await (const page of eventsUntil(reader, end, signal)) {
-    const events = page.filter(({ id }) => ids.has(id));
+    const events = page.filter((event) => isWanted(of, event));
     if (events.length === 0) continue;
     // A new owner has the settled ranges of a crashed one, and records their events, with their payloads, when it reads them again.
     const recorded = await store.lookUp(

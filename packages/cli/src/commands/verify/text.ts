@@ -29,7 +29,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     [missing, 'missing'] as const,
   ];
   const notes = [
-    'Parked, skipped, filtered and discarded events count as delivered.',
+    'Parked, skipped, filtered, discarded and erased events count as delivered.',
     'Rows that have been deleted from the table cannot be checked.',
     ...(reformatted === undefined ? [] : [`Accepted ${amount(reformatted.accepted, 'reformatted row')}.`]),
     ...(reformatted === undefined || reformatted.refused === 0
