@@ -18,6 +18,8 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   'delivery/src/checkpoint/offset-claim.ts: offsets reset': BEFORE_SNAPSHOT,
   'delivery/src/identity/rules/shared-environment.ts: offsets import offset.json --force':
     'It imports the same offset.',
+  'delivery/src/support/key-commands.ts: dead-letters discard --key 1': 'erase/obstacles.ts marks it.',
+  'delivery/src/support/key-commands.ts: dead-letters discard --key=1': 'erase/obstacles.ts marks it.',
   'delivery/src/support/key-commands.ts: dead-letters skip --key 1': 'status/key-wait.ts marks it.',
   'delivery/src/support/key-commands.ts: dead-letters skip --key=1': 'status/key-wait.ts marks it.',
   'kafka/src/source/log/log-errors.ts: offsets set 1': 'It moves the offset back.',

@@ -232,7 +232,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await expect(erase(shop, 'd')).rejects.toMatchObject(refusal('the event 4'));
     await running.stop();
 
-    await deliver(other, { 5: 'e' }, { name: 'plain', history: undefined });
+    await deliver(other, { 5: 'e' }, { name: 'plain', history: undefined as never });
     await expect(erase(shop, 'a')).rejects.toMatchObject(
       refusal('plain cannot be checked: it records no history'),
     );

@@ -10,7 +10,8 @@ export function releaseCommand(key: string): Remedy {
 
 export function deadLettersCommand(action: 'retry' | 'skip' | 'discard', key: string): Remedy {
   const ofKey = key.startsWith('-') ? [`--key=${printableKey(key)}`] : ['--key', printableKey(key)];
-  return action === 'retry'
-    ? strandline('dead-letters', 'retry', '--state', 'waiting', ...ofKey)
-    : strandline('dead-letters', action, ...ofKey);
+  if (action === 'retry') return strandline('dead-letters', 'retry', '--state', 'waiting', ...ofKey);
+  return action === 'skip'
+    ? strandline('dead-letters', 'skip', ...ofKey)
+    : strandline('dead-letters', 'discard', ...ofKey);
 }

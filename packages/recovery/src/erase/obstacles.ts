@@ -2,6 +2,7 @@ import {
   advise,
   compareIdentities,
   forPipeline,
+  givingUp,
   strandline,
   StrandlineError,
   type OutboxEvent,
@@ -46,7 +47,8 @@ async function whenPassed(
 ): ReturnType<typeof findReaders> {
   const { pruner, signal } = context;
   const end = await pruner.end();
-  for (const giveUpAt = performance.now() + PATIENCE; ; await pause(POLL_INTERVAL, signal)) {
+  const giveUpAt = performance.now() + PATIENCE;
+  for (;;) {
     signal.throwIfAborted();
     const readers = await findReaders(context);
     let obstacle: Error | null = null;
@@ -54,6 +56,7 @@ async function whenPassed(
       obstacle ??= await obstacleOf(context, reader, readers.at(-1) ?? reader, { isWanted, end });
     if (obstacle === null) return readers;
     if (performance.now() > giveUpAt) throw obstacle;
+    await pause(POLL_INTERVAL, signal);
   }
 }
 
@@ -75,13 +78,16 @@ export async function refuseDuringReplay(
 
 export function beingRetried({ pipeline, hasSameKeys }: Reader, key: string): Error {
   // Another pipeline's key can have other people's events.
-  const orDiscard = hasSameKeys
-    ? advise`, or give up its dead letters with ${deadLettersCommand('discard', key)}`
-    : '';
+  const ifHeld = hasSameKeys
+    ? givingUp(
+        advise`If the key is held, release it, or run ${deadLettersCommand('discard', key)}.`,
+        "all the key's dead letters",
+      )
+    : 'If the key is held, release it.';
   return refusal(
     `A dead letter with one of these events is on its way to the handler of the pipeline ${pipeline}.`,
     forPipeline(
-      advise`Let that pipeline run until it has handled the event, or has parked it again. ${strandline('status')} shows what its key waits for. If the key is held, release it${orDiscard}.`,
+      advise`Let that pipeline run until it has handled the event, or has parked it again. ${strandline('status')} shows what its key waits for. ${ifHeld}`,
       pipeline,
     ),
   );
