@@ -36,6 +36,18 @@ export const EXEMPTIONS = {
       'A process without `history` does not know of erasures, and delivers whatever it reads from the log.',
     neededBy: ['recovery', 'a process without a history read an erased event again'],
   },
+  changedErasedRow: {
+    page: 'docs/guides/changing-events.md',
+    sentence:
+      'A row that is updated or corrected in the meantime counts as a new event, and can be delivered.',
+    neededBy: ['recovery', 'an erased row was corrected instead of deleted'],
+  },
+  erasedWithoutKey: {
+    page: 'docs/guides/changing-events.md',
+    sentence:
+      'An event that was recorded without a readable key, and whose row is gone, is not found by any key.',
+    neededBy: ['recovery', 3103105],
+  },
   repeatedSuspect: {
     page: 'docs/reference/promises.md',
     sentence:
@@ -230,6 +242,17 @@ export const EXEMPTIONS = {
     sentence:
       'If a repair has warned that a row follows newer events of its key, a replay can deliver the row after those events, even if the handler first got it before them.',
     neededBy: ['recovery', 'a confirmed repair records a dead letter that the offset was moved past'],
+  },
+  omittedInReplay: {
+    page: 'docs/reference/rare-faults.md',
+    sentence:
+      "If a replay reports that the server's log may omit events, an omitted event that a repair has delivered can follow newer events of its key.",
+    neededBy: ['recovery', 3108296],
+  },
+  readAfterRepair: {
+    page: 'docs/reference/rare-faults.md',
+    sentence: 'The handler gets it after the rows of the repair, even if those are newer.',
+    neededBy: ['recovery', 3109704],
   },
   unplacedLoss: {
     page: 'docs/reference/rare-faults.md',

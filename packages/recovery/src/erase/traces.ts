@@ -1,5 +1,5 @@
 import { isReusableId, type EntryPlace, type ErasureMark, type RecordedId } from '@strandline/core';
-import { identifyByKey } from '@strandline/delivery';
+import { identifyByKey, UNKNOWN_KEY } from '@strandline/delivery';
 import {
   byId,
   fitsRecord,
@@ -133,6 +133,9 @@ function isListed(
   // Every pipeline has settled the row, so the latest record is the row's.
   if (row !== undefined) return isOfOneEvent(record, all.at(-1) ?? record);
   if (hasCommitTime(record) && logged.length === records.length) return false;
+  // The entry of a corrected row has neither its key nor its checksum. If the id has no other, it is that of the listed dead letter.
+  const isOnlyEntry = all.every((one) => (one === record) !== 'letter' in one);
+  if (isOnlyEntry && 'key' in record && record.key === UNKNOWN_KEY) return !isTaken;
   return !isTaken && all.every((one) => isOfOneEvent(record, one));
 }
 

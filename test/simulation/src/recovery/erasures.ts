@@ -3,7 +3,7 @@ import type { EraseReport } from '@strandline/pipeline';
 import { allowFor, exempt } from '../exemptions.js';
 import { Client } from './client.js';
 import type { Row } from './database.js';
-import { rowNumberOf } from './events.js';
+import { isDamaged, rowNumberOf } from './events.js';
 import { nameOf, NEIGHBOUR, PIPELINE } from './oracle.js';
 import { COMMAND_TIMEOUT, type Process } from './process.js';
 import type { EraseCommand } from './scenario.js';
@@ -24,6 +24,8 @@ export class Erasures {
   readonly #erased = new Set<Row>();
   readonly #marked = new Set<Row>();
   readonly #undone = new Set<Row>();
+  /** The rows for which a command has only printed a statement. */
+  readonly #leftInTable = new Set<Row>();
   #command: EraseCommand | null = null;
   /** What the latest statement deletes. */
   #statement: readonly Row[] = [];
@@ -116,10 +118,13 @@ export class Erasures {
   async #attempt(key: string, timeout: number): Promise<Outcome<EraseReport>> {
     const world = this.#world;
     const { oracle, faults, rows } = world;
-    const [before, { rewinds }] = [rows.filter((row) => row.key === key && world.isInTable(row)), faults];
+    const { rewinds } = faults;
+    let before = rows.filter((row) => row.key === key && world.isInTable(row));
     const known = rows.length;
     let listed: readonly Row[] = [];
     const review = ({ ids }: EraseReport): void => {
+      // A row that was deleted while the list was made need not be on it.
+      before = before.filter((row) => world.isInTable(row));
       listed = rows.filter((row) => row.key === key && ids.includes(row.id));
       for (const row of listed) this.#givenUp.add(row);
       oracle.givenUp(listed);
@@ -137,10 +142,16 @@ export class Erasures {
     }
     // The list names ids, and an earlier or later row of the key can have had one of them.
     const certain = listed.filter(
-      (row) => before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds),
+      (row) =>
+        before.includes(row) ||
+        (row.n < known &&
+          world.isRecorded(row) &&
+          faults.rewinds === rewinds &&
+          !allowFor('erasedWithoutKey', row.fate === 'keyless')),
     );
     for (const row of certain) this.#erased.add(row);
     for (const row of listed) this.#marked.add(row);
+    for (const row of listed) if (world.isInTable(row)) this.#leftInTable.add(row);
     world.seen.erased += certain.length;
     const left = before.find(
       (row) => !listed.includes(row) && world.isInTable(row) && row.fate !== 'keyless',
@@ -163,6 +174,11 @@ export class Erasures {
   }
 
   #isExcused(row: Row): boolean {
-    return exempt('undoneErasure', this.#undone.has(row) || this.#world.faults.undeleted.has(row));
+    const world = this.#world;
+    const isChanged = row.n < world.reformattedBelow || (isDamaged(row) && row.n < world.healedBelow);
+    return (
+      exempt('undoneErasure', this.#undone.has(row) || world.faults.undeleted.has(row)) ||
+      exempt('changedErasedRow', isChanged && this.#leftInTable.has(row))
+    );
   }
 }

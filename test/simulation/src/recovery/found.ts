@@ -1,4 +1,5 @@
 import { deletedRows } from './found/deleted-rows.js';
+import { erasures } from './found/erasures.js';
 import { failovers } from './found/failovers.js';
 import { horizons } from './found/horizons.js';
 import { limits } from './found/limits.js';
@@ -19,5 +20,6 @@ export const found: readonly Found[] = [
   ...replays,
   ...reformatted,
   ...horizons,
+  ...erasures,
   ...limits,
 ];

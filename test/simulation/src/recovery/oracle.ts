@@ -35,6 +35,7 @@ export interface Facts {
   /** The neighbour has stayed on a cluster that neither the pipeline's history nor its replaced offset names. */
   readonly hasForgottenNeighbour: boolean;
   readonly isInRepair: boolean;
+  readonly wasOffsetSet: boolean;
 }
 
 /**
@@ -121,6 +122,7 @@ export class Oracle {
       if (!isWaiting && this.excuses.has(earlier)) continue;
       if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
+      if (exempt('readAfterRepair', isWaiting && this.#isBehindRepair(earlier, row))) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
       this.broken(isWaiting ? 'a dead letter is overtaken' : this.#lossOf(earlier), detail);
     }
@@ -243,6 +245,7 @@ export class Oracle {
         continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
       if (exempt('undeletedRow', this.#facts.mayBeForgotten(last.row))) continue;
+      if (exempt('readAfterRepair', this.#isBehindRepair(last.row, newest))) continue;
       if (!exempt('confirmedRepair', last.isReviewed))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }
@@ -251,6 +254,11 @@ export class Oracle {
   /** Without the rows that a failover has discarded. */
   effectsOf(key: string): Effect[] {
     return this.#facts.effects.filter(({ row }) => row.key === key && this.owed.includes(row));
+  }
+
+  /** Whether a repair has delivered `newer` without `older`, which it could not find, and the offset was set since. */
+  #isBehindRepair(older: Row, newer: Row): boolean {
+    return this.#facts.wasOffsetSet && this.#metByRepair.has(newer) && !this.#metByRepair.has(older);
   }
 
   #noteTable(): void {

@@ -19,12 +19,14 @@ export class ReplayOracle {
    * @param replayed the rows that the replay has handled, in order
    * @param isDue whether the replay must have this row of its range
    * @param mayLack whether an exemption covers a due row that is absent
+   * @param mayBeLate whether the replay has warned that the log may omit this row
    */
   completed(
     replayed: readonly Row[],
     isDue: (row: Row) => boolean,
     mayLack: (row: Row) => boolean,
     isDiscarded: (row: Row) => boolean,
+    mayBeLate: (row: Row) => boolean,
   ): void {
     const discarded = replayed.find(isDiscarded);
     if (discarded !== undefined) this.#broken('a replay has a commit that was lost', nameOf(discarded));
@@ -35,11 +37,12 @@ export class ReplayOracle {
       this.#checkOrder(
         key,
         replayed.filter((row) => row.key === key && due.includes(row)),
+        mayBeLate,
       );
   }
 
   /** Where a repair has changed the live order, either order will do. */
-  #checkOrder(key: string, replayed: readonly Row[]): void {
+  #checkOrder(key: string, replayed: readonly Row[], mayBeLate: (row: Row) => boolean): void {
     const live = this.#oracle.effectsOf(key);
     if (isInOrder(replayed) || !isInOrder(live.map(({ row }) => row))) return;
     // The rows of which no repair has warned must still be in order.
@@ -47,7 +50,11 @@ export class ReplayOracle {
       (row) => !live.some((effect) => effect.row === row && effect.isReviewed),
     );
     const timely = unreviewed.filter((row) => !this.#oracle.late.has(row));
-    if (!exempt('confirmedRepair', isInOrder(unreviewed)) && !exempt('lateInReplay', isInOrder(timely)))
+    if (
+      !exempt('confirmedRepair', isInOrder(unreviewed)) &&
+      !exempt('lateInReplay', isInOrder(timely)) &&
+      !exempt('omittedInReplay', isInOrder(unreviewed.filter((row) => !mayBeLate(row))))
+    )
       this.#broken(
         'a complete replay is out of order',
         `key ${key}: rows ${replayed.map(({ n }) => n).join(' ')}`,

@@ -93,6 +93,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     (row) => isWhole || isKept(row),
     mayLack,
     (row) => world.discarded.has(row) && !isUnplaced(world, row),
+    (row) => !isWhole && world.database.omitted.has(row),
   );
   return outcome;
 }

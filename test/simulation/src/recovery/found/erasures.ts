@@ -1,0 +1,83 @@
+import type { EraseCommand, Scheduled } from '../scenario.js';
+import { commit, scenario, type Found } from './notation.js';
+
+function erase(at: number, key: string, deletion: EraseCommand['deletion']): Scheduled<EraseCommand> {
+  return { at, kind: 'erase', key, deletion, killAfter: null };
+}
+
+export const erasures: readonly Found[] = [
+  {
+    name: 'a restore of the SQL store undid an erasure',
+    scenario: scenario(
+      1,
+      { log: 'binlog', payloads: true },
+      {
+        commits: [commit(100, 'ab')],
+        commands: [erase(1_000, 'a', 'granted')],
+        faults: [{ at: 2_000, kind: 'restore store', down: 100, lag: 1_200 }],
+      },
+    ),
+  },
+  {
+    name: 'a process without a history read an erased event again',
+    scenario: scenario(
+      1,
+      { log: 'binlog' },
+      {
+        commits: [commit(100, 'b'), commit(200, 'b'), commit(300, 'a')],
+        commands: [
+          erase(1_000, 'a', 'granted'),
+          { at: 2_000, kind: 'switch history' },
+          { at: 2_500, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an erased row was corrected instead of deleted',
+    scenario: scenario(
+      3102782,
+      { log: 'slot' },
+      {
+        commits: [
+          {
+            at: 1_038,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+        ],
+        commands: [{ at: 912, kind: 'offset forward' }, erase(1_114, 'a', 'never')],
+      },
+    ),
+  },
+  {
+    name: 'an erasure left the entry of a row that a repair had read without its key',
+    scenario: scenario(
+      3101263,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 0,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'c', fate: 'keyless' },
+            ],
+          },
+          commit(3_163, 'cc'),
+        ],
+        faults: [
+          { at: 1_089, kind: 'lose log', down: 100 },
+          { at: 1_858, kind: 'restore store', down: 50, lag: 1_858 },
+          { at: 3_952, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 2_723, kind: 'retry' },
+          { ...erase(3_391, 'c', 'granted'), killAfter: 336 },
+        ],
+      },
+    ),
+  },
+];
