@@ -205,58 +205,37 @@ describe.each(sourceKinds)('on %s, the guide to changing events', { timeout: 240
     await shop.expectExact();
   });
 
-  test("erases one person's data, at the cost that it states", async () => {
+  test("erases one person's data, and keeps rebuilds and the automatic repair", async () => {
     await using shop = await Shop.create(kind);
     const { app } = shop;
     expect(readFileSync(app.folder.file(CONFIG), 'utf8')).toContain("onGap: 'repair'");
-    let owner = await shop.run(1);
+    const owner = await shop.run(1);
     for (const key of ['41', '42', '43', '41']) await shop.write(key, 1);
     await shop.write('42', 2);
     await shop.untilFailures(1);
-    expect(await shop.command(snippet('dead-letters discard'))).toMatchObject({ code: 0 });
-    app.edit('onReplayStart:', `${snippet('filter:')} $&`);
-    await stop(owner);
-    owner = await shop.run(1);
-    await app.sql(snippet('delete from'));
+    expect((await shop.command(snippet('--key 42 --dry-run'))).stdout).toMatch(
+      /^2 events: .*1 dead letter\n/s,
+    );
+    const erase = `${blocks.find(({ text }) => text.trim().endsWith('erase --key 42'))?.text.trim() ?? ''} --yes`;
+    const { code, stdout } = await shop.command(erase);
+    expect(code).toBe(5);
+    await app.sql(/^ {2}(delete from .*)$/m.exec(stdout)?.[1] ?? expect.fail(stdout));
+    expect(await shop.command(erase)).toMatchObject({ code: 0 });
     await app.sql("delete from entries where k = '42'");
     shop.written.delete('42');
-    await waitUntil(
-      'its dead letter is deleted',
-      async () => {
-        await shop.write('41', 1);
-        return (await app.sql(`select 1 from ${app.table('dead_letters')}`)).length === 0;
-      },
-      { everyMs: 500, deadlineMs: 90_000 },
-    );
+    expect(await app.sql(`select 1 from ${app.table('dead_letters')}`)).toEqual([]);
 
-    if (!app.isPostgres) {
-      // The binlog still has the events.
-      expect(await shop.command('strandline rebuild --yes')).toMatchObject({ code: 0 });
-      const purge = await app.markLog();
-      await shop.write('41', 1);
-      await shop.expectExact();
-      await stop(owner);
-      await purge();
-      owner = await shop.run(1);
-    }
-    expect((await shop.command('strandline rebuild --yes')).stderr).toContain('REPLAY_INCOMPLETE');
-    expect(await shop.command('strandline rebuild --key 41 --yes')).toMatchObject({ code: 0 });
+    // A binlog still has the events.
     await app.sql("update entries set entry = 'wrong'");
-    expect(await shop.command(snippet('--allow-incomplete'))).toMatchObject({ code: 0 });
+    expect(await shop.command('strandline rebuild --yes')).toMatchObject({ code: 0 });
     await shop.expectExact();
 
     await stop(owner);
     await shop.write('43', 1);
     await app.loseLog();
-    const refused = await shop.command('strandline run');
-    expect(refused.stderr).toContain('The automatic repair was refused');
-    const [repair = '', accept = ''] = snippet('verify --repair').split('\n');
-    expect([await shop.command(repair), await shop.command(accept)]).toMatchObject([
-      { code: 5 },
-      { code: 0 },
-    ]);
     await shop.run(2);
-    await shop.write('43', 1);
+    await shop.write('42', 1);
     await shop.expectExact();
+    expect(await shop.command('strandline verify')).toMatchObject({ code: 0 });
   });
 });

@@ -183,8 +183,10 @@ test('doctor warns of the time that a large table takes, and names the remedies'
   expect(await repairCost(app)).toMatchObject({
     result: 'warn',
     found: expect.stringContaining('about 200 s at 2000000 rows') as string,
-    remedy: expect.stringMatching(/prune.* synchronized/) as string,
+    remedy: expect.stringContaining('It checks the rows beforehand') as string,
   });
+  app.edit('  history:', '  prune: {},\n  history:');
+  expect((await repairCost(app))?.remedy).toMatch(/prune.* synchronized/);
 });
 
 test('a counter that disagrees with the creation time is followed, with a warning', async () => {

@@ -2,6 +2,7 @@ import type { DeadLetter, Position } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { Condition, Tasks } from '../support/promises.js';
+import { repairOf } from '../support/position.js';
 import { UNKNOWN_KEY } from '../support/undeliverable.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
@@ -193,6 +194,8 @@ export class Releaser {
     const { keys, catchUp, committer, released } = this.#parts;
     const { strands } = this.#context.executor;
     const isLive = (): boolean => keys.get(key) === undefined;
+    // The rows that a repair has yet to read can be older events of the key.
+    if (!(await this.#until(() => repairOf(catchUp.position) === null))) return null;
     // An event at that very position would be diverted after a crash, so it must not be one that can come again.
     while (isLive() && catchUp.endsWith(key) && (strands.has(key) || committer.unsaved > 0)) {
       if (this.#isStopping()) return null;

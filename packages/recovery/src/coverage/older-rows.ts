@@ -152,7 +152,7 @@ async function readRows(
   for await (const ids of join.unmatched(ROWS_PER_QUERY))
     for await (const [read, from] of rowsWithIds(outbox, ids)) {
       request.opening.signal.throwIfAborted();
-      if (read.includes(null)) deleted ??= ids[from + read.indexOf(null)];
+      deleted ??= (await erasures.unexplained(ids.filter((_, at) => read[at - from] === null)))[0];
       const rows = await erasures.without(
         read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false),
       );

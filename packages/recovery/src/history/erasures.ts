@@ -89,6 +89,14 @@ export class Erasures {
     return new Set((await this.#find(events)).keys());
   }
 
+  /** For ids whose rows have just turned out to be gone: those that no erasure was waiting to delete. */
+  async unexplained(ids: readonly string[]): Promise<readonly string[]> {
+    const known = ids.length === 0 ? null : await this.#load();
+    if (known === null) return ids;
+    const own = await marksById(known.store, this.#config.name, ids);
+    return ids.filter((id) => own.get(id)?.some(({ hasRow }) => hasRow) !== true);
+  }
+
   /** Call it after the offset was claimed. `erase` waits until the offset has passed its events, so a later erasure concerns only later sessions. */
   async forOwner(): Promise<Erased | undefined> {
     const known = await this.#load();

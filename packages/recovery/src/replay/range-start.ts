@@ -78,12 +78,12 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
       for await (const references of rowsAfter(row, found.join, only))
         for await (const [read, from] of rowPages(outbox, references)) {
           const erased = await erasures.among(read.filter((one) => one !== null));
+          const deleted = references.flatMap(({ id }, at) => (read[at - from] === null ? id : []));
           const gone =
-            references.slice(from)[
-              read.findIndex((one) => one === null || (isUndeliverable(one) && !erased.has(one)))
-            ];
+            (await erasures.unexplained(deleted))[0] ??
+            read.find((one) => one !== null && isUndeliverable(one) && !erased.has(one))?.id;
           // If `failed` is set, the operator has allowed such rows.
-          if (gone !== undefined && failed === undefined) throw rowError(gone.id, omissions);
+          if (gone !== undefined && failed === undefined) throw rowError(gone, omissions);
           yield read.filter(isEvent);
         }
     };

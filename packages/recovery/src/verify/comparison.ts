@@ -368,7 +368,8 @@ export class Comparison {
         const gone = ids.filter(
           (id, at) => events[at - from] === null && recorded.get(id)?.pending !== false,
         );
-        if (this.#check !== null) this.#check.counts.deleted += gone.length;
+        if (this.#check !== null)
+          this.#check.counts.deleted += ((await this.#erasures?.unexplained(gone)) ?? gone).length;
         const rows = events.filter((event) => event !== null);
         yield (await this.#erasures?.without(rows)) ?? rows;
       }

@@ -36,6 +36,8 @@ export interface Facts {
   readonly hasForgottenNeighbour: boolean;
   readonly isInRepair: boolean;
   readonly wasOffsetSet: boolean;
+  /** The operator has confirmed a repair that takes rows with another text for new events. */
+  readonly wereTakenForNew: boolean;
 }
 
 /**
@@ -122,6 +124,8 @@ export class Oracle {
       if (!isWaiting && this.excuses.has(earlier)) continue;
       if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
+      if (exempt('unacceptedReformat', this.#facts.wereTakenForNew && this.#metByRepair.has(earlier)))
+        continue;
       if (exempt('readAfterRepair', isWaiting && this.#isBehindRepair(earlier, row))) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
       this.broken(isWaiting ? 'a dead letter is overtaken' : this.#lossOf(earlier), detail);

@@ -34,6 +34,25 @@ export const erasures: readonly Found[] = [
     ),
   },
   {
+    name: 'the printed statement ran during a replay from the table, which took the row for lost',
+    scenario: scenario(
+      4201887,
+      {
+        log: 'binlog',
+        expires: true,
+        onReplayStart: true,
+        slowest: 400,
+        checks: true,
+        offersServer: true,
+        horizon: 'attached',
+      },
+      {
+        commits: [commit(2_422, 'ac'), commit(3_917, 'ab')],
+        commands: [erase(2_616, 'a', 2_000)],
+      },
+    ),
+  },
+  {
     name: 'an erased row was corrected instead of deleted',
     scenario: scenario(
       3102782,

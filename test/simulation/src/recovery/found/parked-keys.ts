@@ -649,4 +649,84 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a corrected row moved to its key before a repair had read an older row of that key',
+    scenario: scenario(
+      4203041,
+      {
+        onGap: 'repair',
+        log: 'slot',
+        sharedStore: true,
+        stateTables: true,
+        expires: true,
+        onFailure: 'skip',
+        failingCalls: 0.02,
+        slowest: 400,
+        offersServer: true,
+        horizon: 'attached',
+      },
+      {
+        commits: [
+          commit(70, 'a'),
+          commit(155, 'b'),
+          {
+            at: 191,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'b', fate: 'poison' },
+              { key: 'a', fate: 'unreadable' },
+            ],
+          },
+          {
+            at: 240,
+            rows: [
+              { key: 'c', fate: 'unreadable' },
+              { key: 'a', fate: 'keyless' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+          { at: 263, rows: [{ key: 'b', fate: 'keyless' }] },
+          {
+            at: 853,
+            rows: [
+              { key: 'a', fate: 'poison' },
+              { key: 'b', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+          {
+            at: 1205,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          commit(1310, 'c'),
+          commit(1326, 'b'),
+          commit(1376, 'c'),
+          commit(1452, 'a'),
+          { at: 1453, rows: [{ key: 'w', fate: 'ok' }], isOld: true },
+          commit(1748, 'w'),
+          commit(2132, 'a'),
+          {
+            at: 2225,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'a', fate: 'poison' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+          commit(2314, 'a'),
+          commit(2410, 'b'),
+          commit(3277, 'b'),
+        ],
+        faults: [
+          { at: 837, kind: 'restore offsets', down: 600, lag: 20 },
+          { at: 1506, kind: 'purge log', lag: 60, down: 0 },
+          { at: 2579, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 46, kind: 'hold', key: 'b', lasts: 2500 }],
+      },
+    ),
+  },
 ];
