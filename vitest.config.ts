@@ -80,7 +80,7 @@ const uncachedGlobalSetup: Plugin = {
 // Commands, and configs that Node loads by itself, use the build instead of the sources.
 if ('STRANDLINE_TEST_BOTH_WAYS' in process.env)
   process.env['NODE_OPTIONS'] =
-    `--import=${new URL('test/kit/dist/harness/both-ways-setup.js', import.meta.url).href}`;
+    `--import=${new URL('test/kit/dist/harness/both-ways-preload.js', import.meta.url).href}`;
 
 function project(name: string, options: ProjectConfig): TestProjectInlineConfiguration {
   // Loading the modules anew for each file takes as long as the tests, so most files share a process.

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { HORIZON_SCHEDULE } from '@strandline/recovery';
+import { Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE } from '@strandline/recovery';
 import { setNextTransactionId, type PostgresServer } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
@@ -65,7 +65,9 @@ export class Host implements AsyncDisposable {
 /** A pipeline with a history on the outbox's server, whose comparisons run both ways. Row `n` has the payload `p` and `n`. */
 export class Site extends Deployment {
   readonly outcomes: Outcome[] = [];
-  readonly #bothWays = compareBothWays((outcome) => this.outcomes.push(outcome));
+  readonly #bothWays = compareBothWays({ Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE }, (outcome) =>
+    this.outcomes.push(outcome),
+  );
   readonly #ids: Ids;
   readonly #commits: (() => Promise<unknown>)[] = [];
   /** The numbers of the ids that `row` has given out. */

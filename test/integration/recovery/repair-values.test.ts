@@ -185,7 +185,7 @@ test('doctor warns of the time that a large table takes, and names the remedies'
     found: expect.stringContaining('about 200 s at 2000000 rows') as string,
     remedy: expect.stringContaining('It checks the rows beforehand') as string,
   });
-  app.edit('  history:', '  prune: {},\n  history:');
+  app.edit('  history:', '  prune: { keep: 0 },\n  history:');
   expect((await repairCost(app))?.remedy).toMatch(/prune.* synchronized/);
 });
 

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { appendFileSync } from 'node:fs';
-import { Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE } from '@strandline/recovery';
+import type * as Recovery from '@strandline/recovery';
 
 /*
  * The differential test of the horizon: each comparison that has read only the recent rows is repeated on all rows, and must have the same
@@ -13,6 +13,9 @@ const bothWaysVariable = 'STRANDLINE_TEST_BOTH_WAYS';
 /** `whole` if the comparison has read all rows anyway. */
 export type Outcome = 'same' | 'whole' | 'different';
 
+/** From the sources, or from a bundle. */
+type Parts = Pick<typeof Recovery, 'Comparison' | 'HORIZON_SCHEDULE' | 'ORDER_EVIDENCE'>;
+type Comparison = Recovery.Comparison;
 type Compared = Awaited<ReturnType<Comparison['run']>>;
 
 /** A table with one row gets a horizon within a fraction of a second. */
@@ -22,7 +25,10 @@ const EAGER = { rows: 1, share: 0, rest: 1, settle: 100, tick: 20, reload: 200 }
 const EVIDENCE = 2;
 
 /** Until it is disposed. */
-export function compareBothWays(onOutcome: (outcome: Outcome) => void): Disposable {
+export function compareBothWays(
+  { Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE }: Parts,
+  onOutcome: (outcome: Outcome) => void,
+): Disposable {
   const [schedule, evidence] = [{ ...HORIZON_SCHEDULE }, ORDER_EVIDENCE.entries];
   const run = Reflect.get(Comparison.prototype, 'run');
   Object.assign(HORIZON_SCHEDULE, EAGER);
@@ -56,13 +62,13 @@ export function compareBothWays(onOutcome: (outcome: Outcome) => void): Disposab
   };
 }
 
-let isOn = false;
+const changed = new WeakSet<Parts['Comparison']>();
 
-export function compareBothWaysIfAsked(): void {
+export function compareBothWaysIntoFile(parts: Parts): void {
   const file = process.env[bothWaysVariable];
-  if (file === undefined || isOn) return;
-  isOn = true;
-  compareBothWays((outcome) => {
+  if (file === undefined || changed.has(parts.Comparison)) return;
+  changed.add(parts.Comparison);
+  compareBothWays(parts, (outcome) => {
     appendFileSync(file, `${outcome}\n`);
   });
 }

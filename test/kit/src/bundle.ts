@@ -57,7 +57,7 @@ async function writeBundle(directory: string): Promise<void> {
     configFile: false,
     root: ROOT,
     logLevel: 'error',
-    plugins: [fileLocations(directory), ...('STRANDLINE_TEST_BOTH_WAYS' in process.env ? [bothWays()] : [])],
+    plugins: [fileLocations(directory)],
     ssr: { noExternal: INLINED },
     build: {
       ssr: true,
@@ -87,17 +87,6 @@ function fileLocations(directory: string): Plugin {
   return {
     name: 'file-locations',
     transform: { filter: { code: 'import.meta.', id: /\/packages\/[^/]+\/dist\// }, handler },
-  };
-}
-
-/** See `both-ways.ts`. */
-function bothWays(): Plugin {
-  const module = JSON.stringify(path.join(ROOT, 'test', 'kit', 'dist', 'both-ways.js'));
-  const first = `import { compareBothWaysIfAsked } from ${module}; compareBothWaysIfAsked();\n`;
-  return {
-    name: 'both-ways',
-    transform: (code, file) =>
-      Object.values<string>(BUILT_PROGRAMS).includes(file) ? first + code.replace(/^#!.*/, '') : null,
   };
 }
 
