@@ -21,8 +21,8 @@ type Compared = Awaited<ReturnType<Comparison['run']>>;
 /** A table with one row gets a horizon within a fraction of a second. */
 const EAGER = { rows: 1, share: 0, rest: 1, settle: 100, tick: 20, reload: 200 };
 
-/** With the usual number, the rows of a small table would all be read as evidence of their order. */
-const EVIDENCE = 2;
+/** With the usual number, the rows of a small table would all be read as evidence of their order. The suites' three keys need four. */
+const EVIDENCE = 4;
 
 /** Until it is disposed. */
 export function compareBothWays(

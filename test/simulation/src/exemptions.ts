@@ -45,7 +45,7 @@ export const EXEMPTIONS = {
   erasedWithoutKey: {
     page: 'docs/guides/changing-events.md',
     sentence:
-      'An event that was recorded without a readable key, and whose row is gone, is not found by any key.',
+      'An event whose key could not be read is found only if its row is still there and has been corrected.',
     neededBy: ['recovery', 3103105],
   },
   repeatedSuspect: {

@@ -117,7 +117,7 @@ export class Erasures {
 
   async #attempt(key: string, timeout: number): Promise<Outcome<EraseReport>> {
     const world = this.#world;
-    const { oracle, faults, rows } = world;
+    const { oracle, faults, rows, healedBelow } = world;
     const { rewinds } = faults;
     let before = rows.filter((row) => row.key === key && world.isInTable(row));
     const known = rows.length;
@@ -141,14 +141,11 @@ export class Erasures {
       return outcome;
     }
     // The list names ids, and an earlier or later row of the key can have had one of them.
-    const certain = listed.filter(
-      (row) =>
-        before.includes(row) ||
-        (row.n < known &&
-          world.isRecorded(row) &&
-          faults.rewinds === rewinds &&
-          !allowFor('erasedWithoutKey', row.fate === 'keyless')),
-    );
+    const isNamed = (row: Row): boolean =>
+      before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds);
+    const hasNoKey = (row: Row): boolean =>
+      row.fate === 'keyless' && !(before.includes(row) && row.n < healedBelow);
+    const certain = listed.filter((row) => isNamed(row) && !allowFor('erasedWithoutKey', hasNoKey(row)));
     for (const row of certain) this.#erased.add(row);
     for (const row of listed) this.#marked.add(row);
     for (const row of listed) if (world.isInTable(row)) this.#leftInTable.add(row);
