@@ -186,7 +186,7 @@ test('doctor warns of the time that a large table takes, and names the remedies'
     remedy: expect.stringContaining('It checks the rows beforehand') as string,
   });
   app.edit('  history:', '  prune: { keep: 0 },\n  history:');
-  expect((await repairCost(app))?.remedy).toMatch(/prune.* synchronized/);
+  expect((await repairCost(app)).remedy).toMatch(/prune.* synchronized/);
 });
 
 test('a counter that disagrees with the creation time is followed, with a warning', async () => {
