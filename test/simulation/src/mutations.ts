@@ -886,8 +886,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'the history leaves out an undeliverable event',
     file: 'recovery/history/recorder.js',
-    line: 'add(event, filtered) {',
-    becomes: 'add(event, filtered) { if (event.undeliverable) return;',
+    line: 'add(event, filtered, isErased = false) {',
+    becomes: 'add(event, filtered, isErased = false) { if (event.undeliverable) return;',
   },
   {
     name: 'a repair delivers old rows without asking',

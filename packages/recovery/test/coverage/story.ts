@@ -1,7 +1,7 @@
 import type { Offset, OutboxEvent, SourceStream } from '@strandline/core';
-import { completeSource } from '@strandline/delivery';
+import { completeHistory, completeSource } from '@strandline/delivery';
 import { memoryOffsets } from '@strandline/stores/local';
-import { onTestFinished, vi } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
 import { MemorySqlStore } from '../../../../test/kit/src/memory-sql-store.js';
 import type { PipelineConfig } from '../../../delivery/src/config/config.js';
 import { Background } from '../../../delivery/src/session/background.js';
@@ -36,7 +36,11 @@ export class Stage {
     source: completeSource(this.source),
     offsets: memoryOffsets(),
     deadLetters: { ...this.store, checkpoints: undefined },
-    history: { store: this.store.history?.('required'), retention: RETENTION, payloads: false },
+    history: {
+      store: completeHistory(this.store.history?.('required') ?? expect.fail('no history')),
+      retention: RETENTION,
+      payloads: false,
+    },
   } as unknown as PipelineConfig & Pick<TimelineRequest, 'history'>;
   owner: OpenedHistory | null = null;
 
