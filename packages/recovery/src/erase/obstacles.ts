@@ -105,10 +105,15 @@ async function obstacleOf(
   wanted: Wanted,
 ): Promise<Error | null> {
   const { pipeline, offset } = reader;
+  const hasSameTables =
+    compareIdentities(offset.identity, own.offset.identity, 'table', 'outboxes') === 'same';
+  // Its positions may mean other events here, and the rows that would show that must not be deleted first.
+  if (hasSameTables && (await isUnproven(context, reader)))
+    return unchecked(pipeline, 'it has not read from this server since a failover', advise`Start it.`);
   const heldBack = await context.pruner.heldBack(wanted.end, [{ pipeline, offset }], [pipeline]);
   if (!heldBack.some(({ who }) => who === `pipeline ${pipeline}`)) return null;
   // A position counts the rows of the pipeline's own tables, so this config cannot tell which events precede it.
-  if (compareIdentities(offset.identity, own.offset.identity, 'table', 'outboxes') !== 'same')
+  if (!hasSameTables)
     return unchecked(pipeline, 'it also reads other tables, and has not reached the end of the log');
   try {
     const event = await firstUnsettled(context, reader, wanted);
@@ -133,15 +138,29 @@ async function obstacleOf(
   }
 }
 
+async function isUnproven(context: EraseContext, reader: Reader): Promise<boolean> {
+  const [{ signal, log }, { pipeline, offset }] = [context, reader];
+  const recovery = await (await sourceOf(context, reader)).recovery?.({ pipeline, signal, log });
+  return (await recovery?.isUnproven(offset)) === true;
+}
+
+async function sourceOf(
+  { config, signal, log }: EraseContext,
+  { pipeline, offset }: Reader,
+): Promise<EraseContext['config']['source']> {
+  return pipeline === config.name
+    ? config.source
+    : config.source.sibling({ pipeline, signal, log, identity: offset.identity });
+}
+
 async function firstUnsettled(
-  { config, store, signal, log }: EraseContext,
+  context: EraseContext,
   of: Reader,
   { isWanted, end }: Wanted,
 ): Promise<OutboxEvent | undefined> {
-  const { pipeline, offset } = of;
+  const [{ store, signal, log }, { pipeline, offset }] = [context, of];
   const [{ identity, watermark: after }, opening] = [offset, { pipeline, signal, log }];
-  const source =
-    pipeline === config.name ? config.source : await config.source.sibling({ ...opening, identity });
+  const source = await sourceOf(context, of);
   await using reader = await source.reader({ ...opening, from: { after, identity }, isOffset: true });
   const settled = new AlreadySettled(offset, (a, b) => reader.compare(a, b));
   for await (const page of eventsUntil(reader, end, signal)) {

@@ -262,7 +262,11 @@ export class Oracle {
 
   /** Whether a repair has delivered `newer` without `older`, which it could not find, and the offset was set since. */
   #isBehindRepair(older: Row, newer: Row): boolean {
-    return this.#facts.wasOffsetSet && this.#metByRepair.has(newer) && !this.#metByRepair.has(older);
+    return (
+      this.#facts.wasOffsetSet &&
+      this.#metByRepair.has(newer) &&
+      (!this.#metByRepair.has(older) || this.#facts.isDisguised(older))
+    );
   }
 
   #noteTable(): void {

@@ -65,7 +65,11 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     outcome.code === 'REPLAY_FAILED' &&
     isPoisonSkipped &&
     world.rows.length === rowsBefore &&
-    !mayFail
+    !mayFail &&
+    !exempt(
+      'erasedWithoutHistory',
+      !world.hasHistory && world.rows.some((row) => row.fate === 'poison' && world.erasures.isMarked(row)),
+    )
   )
     broken('a skipped event stops a replay', outcome.message);
   if (outcome.kind !== 'done' || outcome.value.state !== 'completed') return outcome;

@@ -53,6 +53,30 @@ export const erasures: readonly Found[] = [
     ),
   },
   {
+    name: 'an erasure deleted the rows that would have shown that a new server has other positions',
+    scenario: scenario(
+      6403995,
+      { log: 'binlog', slowest: 40, checks: true },
+      {
+        commits: [
+          commit(253, 'b'),
+          commit(433, 'b'),
+          commit(533, 'aa'),
+          commit(1_063, 'bc'),
+          commit(2_463, 'B'),
+        ],
+        faults: [
+          { at: 778, down: 200, kind: 'shift positions', commits: -1 },
+          { at: 2_531, kind: 'lose log', down: 50 },
+        ],
+        commands: [
+          { ...erase(787, 'a', 'granted'), killAfter: 232 },
+          { at: 1_356, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'an erased row was corrected instead of deleted',
     scenario: scenario(
       3102782,
