@@ -96,7 +96,11 @@ export class Expiry {
       if (segment === null) break;
       const ids = new Set(await this.#committedIds(segment));
       const existing = await this.#existing([...ids]);
-      if (await this.#losesEvents(segment, ids, new Set(existing))) await this.#noteDeletion();
+      const found = new Set(existing);
+      if (await this.#losesEvents(segment, ids, found)) {
+        if (await this.#haveReturned([...ids].filter((id) => !found.has(id)))) continue;
+        await this.#noteDeletion();
+      }
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
@@ -122,6 +126,12 @@ export class Expiry {
     const rivals = records.filter((record) => !erased.has(record) || latest.get(record.id) === record);
     // The notes are read only if two records differ.
     return hasReusedId(rivals) && hasReusedId(rivals, (await this.#notes()).keysChangedAt);
+  }
+
+  /** A failover between two queries can undo an erasure, so that its rows were missing at the first and its marks at the second. */
+  async #haveReturned(gone: readonly string[]): Promise<boolean> {
+    if (gone.length === 0 || this.#owned.store.markErased === undefined) return false;
+    return (await this.#existing(gone)).length > 0;
   }
 
   /** Whether these remembered ids, whose rows are gone, are all those of erased events. */
@@ -169,7 +179,10 @@ export class Expiry {
       const existing = new Set(await this.#existing(ids));
       const gone = ids.filter((id) => !existing.has(id));
       if (gone.length > 0) {
-        if (!(await this.#wereErased(gone))) await this.#noteDeletion();
+        if (!(await this.#wereErased(gone))) {
+          if (await this.#haveReturned(gone)) continue;
+          await this.#noteDeletion();
+        }
         await store.forget(fence, gone);
       }
       this.#sweptTo = ids[SWEEP_PAGE - 1] ?? null;
