@@ -9,7 +9,7 @@ import {
   type Position,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { AlreadySettled, deadLettersCommand, parkable } from '@strandline/delivery';
+import { AlreadySettled, deadLettersCommand, parkable, type CompleteSource } from '@strandline/delivery';
 import { isPinned, pinningReplays } from '../history/pin.js';
 import { finishOrAbandon } from '../prune/history-guard.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -147,7 +147,7 @@ async function isUnproven(context: EraseContext, reader: Reader): Promise<boolea
 async function sourceOf(
   { config, signal, log }: EraseContext,
   { pipeline, offset }: Reader,
-): Promise<EraseContext['config']['source']> {
+): Promise<CompleteSource> {
   return pipeline === config.name
     ? config.source
     : config.source.sibling({ pipeline, signal, log, identity: offset.identity });
