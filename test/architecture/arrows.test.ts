@@ -134,23 +134,17 @@ describe('the console page', () => {
 });
 
 test('the core does no I/O and reads neither clock nor chance', () => {
-  for (const file of sourceFiles(path.join(root, 'packages/core/src'))) {
-    // These are separate entries and their own modules, which the rest of the core must not import.
-    const entries = [
-      './schemas.js',
-      './parse-config.js',
-      './config-issues.js',
-      './nearest-name.js',
-      './timing.js',
-      './files.js',
-    ];
-    if (entries.includes(`./${path.basename(file, '.ts')}.js`)) continue;
-    if (path.basename(path.dirname(file)) === 'mistakes') continue;
+  const src = path.join(root, 'packages/core/src');
+  // These are separate entries and their own modules, which the rest of the core must not import.
+  const isSeparate = (file: string): boolean =>
+    /^(?:mistakes\/|(?:schemas|timing|files|config\/(?:parse-config|config-issues|nearest-name))\.)/.test(
+      path.relative(src, file),
+    );
+  for (const file of sourceFiles(src)) {
+    if (isSeparate(file)) continue;
     const imports = importsOf(file).filter((name) => !['bytes', 'ms'].includes(name));
     expect(
-      imports.filter(
-        (name) => !name.startsWith('./') || entries.includes(name) || name.includes('mistakes/'),
-      ),
+      imports.filter((name) => !name.startsWith('.') || isSeparate(path.join(path.dirname(file), name))),
       file,
     ).toEqual([]);
     // Comments may name what the code must not use. A promise that is rejected from the start waits for nothing.

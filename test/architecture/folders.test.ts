@@ -14,7 +14,11 @@ const DATABASE =
  * everything. A package without folders needs no row.
  */
 const LAYERS: Readonly<Record<string, string>> = {
-  'packages/core/src': 'mistakes * remedy',
+  'packages/core/src':
+    '* mistakes scheduler pacing handler checksums ports events findings config errors remedy position.ts',
+  'packages/core/src/scheduler': '* batches groups strands watermark',
+  'packages/core/src/ports': 'sql-store source offsets *',
+
   'packages/admin/src': '* api guard audit health live page errors.ts',
 
   'packages/cli/src': 'main.ts commands admin setup init inspect command-kit config process output errors.ts',

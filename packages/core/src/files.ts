@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { StrandlineError } from './errors.js';
-import { decodeTextFile } from './text-file.js';
+import { StrandlineError } from './errors/errors.js';
+import { decodeTextFile } from './config/text-file.js';
 
 interface InvalidText {
   readonly files: Set<string>;

@@ -1,13 +1,19 @@
-export type { Batch } from './batch.js';
-export type { Bookmark, BookmarkStore } from './bookmarks.js';
-export type { CheckpointStore, StoredCheckpoint, StoredOwner } from './checkpoint.js';
-export { CircuitBreaker, FailingHead, type BreakerPolicy, type Probe } from './circuit-breaker.js';
-export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order } from './controls.js';
-export { recognizeAcrossCopies } from './across-copies.js';
-export { CALL_RECORD, callRecordOf, type CallRecord } from './call-record.js';
-export type { CrossKeyBatches } from './cross-key-batches.js';
-export { DeferError, deferralOf, inboxWait, isInboxWait } from './deferral.js';
-export type { DiagnosisRequest, StartDiagnosis } from './diagnosis.js';
+export type { Batch } from './scheduler/batches/batch.js';
+export type { Bookmark, BookmarkStore } from './ports/offsets/bookmarks.js';
+export type { CheckpointStore, StoredCheckpoint, StoredOwner } from './ports/sql-store/checkpoint.js';
+export { CircuitBreaker, FailingHead, type BreakerPolicy, type Probe } from './pacing/circuit-breaker.js';
+export {
+  NO_CONTROLS,
+  type Controls,
+  type ControlStore,
+  type HeldKey,
+  type Order,
+} from './ports/offsets/controls.js';
+export { recognizeAcrossCopies } from './errors/across-copies.js';
+export { CALL_RECORD, callRecordOf, type CallRecord } from './handler/call-record.js';
+export type { CrossKeyBatches } from './scheduler/batches/cross-key-batches.js';
+export { DeferError, deferralOf, inboxWait, isInboxWait } from './handler/deferral.js';
+export type { DiagnosisRequest, StartDiagnosis } from './ports/source/diagnosis.js';
 export type {
   CrashRecord,
   DeadLetter,
@@ -26,8 +32,8 @@ export type {
   NewDeadLetter,
   ParkedKey,
   ParkedKeyState,
-} from './dead-letters.js';
-export { CLOCK_WHY, clockVerdict, type ClockReading } from './clock-difference.js';
+} from './ports/sql-store/dead-letters.js';
+export { CLOCK_WHY, clockVerdict, type ClockReading } from './findings/clock-difference.js';
 export {
   invariant,
   isKnownOutage,
@@ -37,7 +43,7 @@ export {
   PermanentError,
   StrandlineError,
   type ErrorDetails,
-} from './errors.js';
+} from './errors/errors.js';
 export {
   CLOCK_TOLERANCE,
   comparableKey,
@@ -49,10 +55,15 @@ export {
   recordedTimeOf,
   SNAPSHOT_PREFIX,
   type EventOrigin,
-} from './event-identity.js';
-export { recordOf, restoreEvent, type EventRecord } from './event-record.js';
-export type { OutboxEvent, PayloadFormat, Transaction } from './event.js';
-export { Executor, type ExecutorCounts, type ExecutorOptions, type FailureDecision } from './executor.js';
+} from './checksums/event-identity.js';
+export { recordOf, restoreEvent, type EventRecord } from './events/event-record.js';
+export type { OutboxEvent, PayloadFormat, Transaction } from './events/event.js';
+export {
+  Executor,
+  type ExecutorCounts,
+  type ExecutorOptions,
+  type FailureDecision,
+} from './scheduler/executor.js';
 export {
   answerOf,
   fail,
@@ -64,7 +75,7 @@ export {
   type Check,
   type Finding,
   type Verdict,
-} from './finding.js';
+} from './findings/finding.js';
 export {
   advise,
   AS_ADMINISTRATOR,
@@ -92,17 +103,22 @@ export {
   type RemedyLike,
 } from './remedy/index.js';
 export { asSentence, gapRemedy, gapWaysOf, REPAIR_STEPS, type GapWays } from './remedy/index.js';
-export { CHECK_THE_SERVER, isServerAway } from './server-away.js';
-export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
-export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
-export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './causes.js';
-export { copyEvent, originalOf } from './event-copy.js';
-export { markAsRouter, routerKindOf, type UntypedTransaction } from './router-mark.js';
-export { keepingOrder } from './keeping-order.js';
-export type { Mistake } from './mistake.js';
-export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
-export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
-export { IS_GUARDED, type HandlerDiagnosisRequest, type HandlerParts } from './handler-parts.js';
+export { CHECK_THE_SERVER, isServerAway } from './errors/server-away.js';
+export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './errors/failure-history.js';
+export type { KeyMapping, KeyMappingStore } from './ports/source/key-mapping.js';
+export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './errors/causes.js';
+export { copyEvent, originalOf } from './events/event-copy.js';
+export { markAsRouter, routerKindOf, type UntypedTransaction } from './handler/router-mark.js';
+export { keepingOrder } from './handler/keeping-order.js';
+export type { Mistake } from './handler/mistake.js';
+export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './events/lazy-event.js';
+export type {
+  BatchContext,
+  HandlerContext,
+  ReplayRun,
+  RetryAfterOptions,
+} from './handler/handler-context.js';
+export { IS_GUARDED, type HandlerDiagnosisRequest, type HandlerParts } from './handler/handler-parts.js';
 export type {
   DiscardedEvent,
   EntryPlace,
@@ -124,15 +140,15 @@ export type {
   RecordedEntry,
   RecordedId,
   RememberedId,
-} from './history.js';
-export { UNDELIVERABLE_CHECKSUM } from './history.js';
-export { keyChecksumOf, keyStampOf } from './key-stamp.js';
-export { isPermanent, withoutEventText } from './invalid-json.js';
-export type { IdListStore } from './id-lists.js';
-export { canonicalJson, hasSpelling } from './json-spellings.js';
-export type { GapKind, KeptLog, LogRecovery, LogRelation, RepairLock } from './log-recovery.js';
-export type { Logger } from './logger.js';
-export type { IdentityMismatch, IdentityRequest } from './identity-check.js';
+} from './ports/sql-store/history.js';
+export { UNDELIVERABLE_CHECKSUM } from './ports/sql-store/history.js';
+export { keyChecksumOf, keyStampOf } from './checksums/key-stamp.js';
+export { isPermanent, withoutEventText } from './events/invalid-json.js';
+export type { IdListStore } from './ports/sql-store/id-lists.js';
+export { canonicalJson, hasSpelling } from './checksums/json-spellings.js';
+export type { GapKind, KeptLog, LogRecovery, LogRelation, RepairLock } from './ports/source/log-recovery.js';
+export type { Logger } from './ports/logger.js';
+export type { IdentityMismatch, IdentityRequest } from './ports/source/identity-check.js';
 export {
   compareIdentities,
   identityKey,
@@ -141,12 +157,12 @@ export {
   parseIdentity,
   relationToOutbox,
   serverOf,
-} from './saved-identity.js';
-export type { UrlDatabase, UrlDatabaseFacts } from './url-database.js';
-export type { ControlRecord, MergePoint, StateStore } from './state-store.js';
-export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './instances.js';
-export { integerText } from './integer-text.js';
-export type { LogReader, LogReaderRequest, LogStart, LogState } from './log-reader.js';
+} from './ports/source/saved-identity.js';
+export type { UrlDatabase, UrlDatabaseFacts } from './ports/source/url-database.js';
+export type { ControlRecord, MergePoint, StateStore } from './ports/sql-store/state-store.js';
+export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './ports/offsets/instances.js';
+export { integerText } from './events/integer-text.js';
+export type { LogReader, LogReaderRequest, LogStart, LogState } from './ports/source/log-reader.js';
 export type {
   CommitResult,
   Offset,
@@ -155,16 +171,16 @@ export type {
   OffsetStore,
   RegisteredPipeline,
   ReplacedOffset,
-} from './offset.js';
+} from './ports/offsets/offset.js';
 export {
   partOf,
   readPart,
   type JoinRequest,
   type Membership,
   type PartitionedSource,
-} from './partitioned-source.js';
-export type { ParkedStrand } from './parked-strand.js';
-export { Permits, type PermitWaiter } from './permits.js';
+} from './ports/source/partitioned-source.js';
+export type { ParkedStrand } from './scheduler/parked-strand.js';
+export { Permits, type PermitWaiter } from './pacing/permits.js';
 export type { Position, PositionRange } from './position.js';
 export type {
   HeldBack,
@@ -178,7 +194,7 @@ export type {
   RowTime,
   PrunerRequest,
   ServerLoad,
-} from './outbox-pruner.js';
+} from './ports/source/outbox-pruner.js';
 export type {
   OrderedRows,
   OutboxReader,
@@ -187,26 +203,39 @@ export type {
   ScannedRows,
   ScanReason,
   TableSize,
-} from './outbox-reader.js';
-export { PAGE_BYTES, pagesOf, rowBytes } from './paging.js';
-export { PROBE_RULES, probeGroupOf } from './probe-choice.js';
-export { Ramp } from './ramp.js';
-export { RateLimiter } from './rate-limiter.js';
-export { isPresumedLimit, presumedLimit, RateRefusals, suspectDelay, type Blame } from './rate-refusals.js';
+} from './ports/source/outbox-reader.js';
+export { PAGE_BYTES, pagesOf, rowBytes } from './ports/source/paging.js';
+export { PROBE_RULES, probeGroupOf } from './scheduler/probe-choice.js';
+export { Ramp } from './pacing/ramp.js';
+export { RateLimiter } from './pacing/rate-limiter.js';
+export {
+  isPresumedLimit,
+  presumedLimit,
+  RateRefusals,
+  suspectDelay,
+  type Blame,
+} from './pacing/rate-refusals.js';
 export {
   delayCeiling,
   isRetryable,
   nextDelay,
   type FailureCharge,
   type RetryPolicy,
-} from './retry-policy.js';
-export { isSameError, shortError, type ShortError } from './short-error.js';
-export type { SourceBatch } from './source-batch.js';
-export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './source-identity.js';
-export type { OpenRequest, RetentionStatus, Source, SourceStatus, Hazard, SourceStream } from './source.js';
-export { Strand, type Group, type HeadAttempts, type StrandState } from './strand.js';
-export { decodeTextFile } from './text-file.js';
-export { readThrown, type Thrown } from './thrown.js';
+} from './pacing/retry-policy.js';
+export { isSameError, shortError, type ShortError } from './errors/short-error.js';
+export type { SourceBatch } from './ports/source/source-batch.js';
+export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './ports/offsets/source-identity.js';
+export type {
+  OpenRequest,
+  RetentionStatus,
+  Source,
+  SourceStatus,
+  Hazard,
+  SourceStream,
+} from './ports/source/source.js';
+export { Strand, type Group, type HeadAttempts, type StrandState } from './scheduler/strands/strand.js';
+export { decodeTextFile } from './config/text-file.js';
+export { readThrown, type Thrown } from './errors/thrown.js';
 export {
   bytesOf,
   bytesText,
@@ -215,38 +244,38 @@ export {
   requireDuration,
   type Duration,
   type Size,
-} from './units.js';
-export { Mark, Watermark } from './watermark.js';
-export { redactedFailure, withoutCredentials } from './without-credentials.js';
-export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './newer-format.js';
+} from './config/units.js';
+export { Mark, Watermark } from './scheduler/watermark/watermark.js';
+export { redactedFailure, withoutCredentials } from './errors/without-credentials.js';
+export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './errors/newer-format.js';
 export {
   isUndeliverable,
   markUndeliverable,
   type EventFault,
   type ReadOptions,
   type UndeliverableEvent,
-} from './undeliverable.js';
-export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './reloadable.js';
-export type { PipelineResource, ResourcesRequest, SourceResources } from './resources.js';
+} from './events/undeliverable.js';
+export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './config/reloadable.js';
+export type { PipelineResource, ResourcesRequest, SourceResources } from './ports/source/resources.js';
 export type {
   DeadLetterFailure,
   DeadLetterOutcome,
   DeadLetterOverview,
   WaitingKey,
-} from './letter-overview.js';
-export { eventsIn } from './events-in.js';
-export type { GroupOptions, Groups } from './groups.js';
-export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
-export { LinkedSet, type Linked } from './linked-set.js';
-export type { Progress } from './progress.js';
+} from './ports/sql-store/letter-overview.js';
+export { eventsIn } from './handler/events-in.js';
+export type { GroupOptions, Groups } from './scheduler/groups/groups.js';
+export { formatJsonPath, parseJsonPath, type JsonPath } from './events/json-path.js';
+export { LinkedSet, type Linked } from './scheduler/watermark/linked-set.js';
+export type { Progress } from './scheduler/strands/progress.js';
 export {
   clearsOnRebuild,
   REMOTE_CLEARING,
   remoteClearingOf,
   type RemoteClearing,
-} from './remote-clearing.js';
-export { SENDS_EVENTS, sendsEvents, type ReplayNotes } from './replay-notes.js';
-export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './inbox-needs.js';
+} from './handler/remote-clearing.js';
+export { SENDS_EVENTS, sendsEvents, type ReplayNotes } from './handler/replay-notes.js';
+export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './handler/inbox-needs.js';
 export {
   databaseOf,
   defaultsOf,
@@ -265,8 +294,14 @@ export {
   type SourceDefaults,
   type SourceDemands,
   type SourceSettings,
-} from './source-database.js';
-export { isRouteRefusal, routeCheckOf, setRouteCheck, type RouteCheck } from './route-check.js';
-export { markAsSharing, MAX_SHARED, sharingOf, type SharedCall, type Sharing } from './sharing.js';
-export { addTallies, NO_ROWS, type HorizonOutbox, type RecentPage, type RowTally } from './horizon-outbox.js';
-export type { StampedOutbox, TableStamp } from './stamped-outbox.js';
+} from './ports/sql-store/source-database.js';
+export { isRouteRefusal, routeCheckOf, setRouteCheck, type RouteCheck } from './handler/route-check.js';
+export { markAsSharing, MAX_SHARED, sharingOf, type SharedCall, type Sharing } from './handler/sharing.js';
+export {
+  addTallies,
+  NO_ROWS,
+  type HorizonOutbox,
+  type RecentPage,
+  type RowTally,
+} from './ports/source/horizon-outbox.js';
+export type { StampedOutbox, TableStamp } from './ports/source/stamped-outbox.js';

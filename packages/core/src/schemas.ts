@@ -1,9 +1,9 @@
 // The entry `@strandline/core/schemas`. It is separate so that worker threads, which import the main entry, do not load zod.
 import { z } from 'zod';
-import { bytesOf, millisecondsOf } from './units.js';
+import { bytesOf, millisecondsOf } from './config/units.js';
 
-export { nearestName } from './nearest-name.js';
-export { invalidOptionsOf, parseConfig, safeParseConfig } from './parse-config.js';
+export { nearestName } from './config/nearest-name.js';
+export { invalidOptionsOf, parseConfig, safeParseConfig } from './config/parse-config.js';
 
 /** Lets a schema of milliseconds also accept text such as `'30s'`. Its limits apply to the converted number. */
 export function duration(milliseconds: z.ZodType<number>): z.ZodType<number> {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BackoffHeap } from '../src/backoff-heap.js';
-import { Strand } from '../src/strand.js';
+import { BackoffHeap } from '../src/scheduler/strands/backoff-heap.js';
+import { Strand } from '../src/scheduler/strands/strand.js';
 
 function due(at: number, key = String(at)): Strand {
   const strand = new Strand(key);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { withCauses, joinCauses, splitCauses } from '../src/causes.js';
-import { shortError } from '../src/short-error.js';
+import { withCauses, joinCauses, splitCauses } from '../src/errors/causes.js';
+import { shortError } from '../src/errors/short-error.js';
 
 const refused = (address: string): Error =>
   Object.assign(new Error(`connect ECONNREFUSED ${address}`), { code: 'ECONNREFUSED' });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { invalidOptions } from '../src/config-issues.js';
+import { invalidOptions } from '../src/config/config-issues.js';
 
 describe('a config error names the field and the rule, and never prints a secret', () => {
   it.each<[field: string, value: unknown, message: string, expected: string]>([

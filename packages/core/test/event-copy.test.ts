@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { copyEvent, originalOf } from '../src/event-copy.js';
-import { recordOf, restoreEvent } from '../src/event-record.js';
-import type { OutboxEvent } from '../src/event.js';
-import { LazyEvent } from '../src/lazy-event.js';
+import { copyEvent, originalOf } from '../src/events/event-copy.js';
+import { recordOf, restoreEvent } from '../src/events/event-record.js';
+import type { OutboxEvent } from '../src/events/event.js';
+import { LazyEvent } from '../src/events/lazy-event.js';
 import { event as plainEvent } from './fixtures.js';
 
 const ROW = {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { recordOf, restoreEvent, type EventRecord } from '../src/event-record.js';
+import { recordOf, restoreEvent, type EventRecord } from '../src/events/event-record.js';
 import { event } from './fixtures.js';
 
 function restored(texts: Partial<EventRecord>): ReturnType<typeof restoreEvent> {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PermanentError } from '../src/errors.js';
-import { Executor } from '../src/executor.js';
-import type { RetryPolicy } from '../src/retry-policy.js';
-import type { Strand } from '../src/strand.js';
+import { PermanentError } from '../src/errors/errors.js';
+import { Executor } from '../src/scheduler/executor.js';
+import type { RetryPolicy } from '../src/pacing/retry-policy.js';
+import type { Strand } from '../src/scheduler/strands/strand.js';
 import { event, executorOptions, position } from './fixtures.js';
 import { naiveWatermark } from './naive-watermark.js';
 

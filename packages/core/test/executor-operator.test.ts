@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { PermanentError } from '../src/errors.js';
-import { Executor, type ExecutorOptions } from '../src/executor.js';
-import type { Strand } from '../src/strand.js';
+import { PermanentError } from '../src/errors/errors.js';
+import { Executor, type ExecutorOptions } from '../src/scheduler/executor.js';
+import type { Strand } from '../src/scheduler/strands/strand.js';
 import { event, executorOptions, position } from './fixtures.js';
 
 /** An executor that has admitted one event per letter. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { InvariantError, PermanentError } from '../src/errors.js';
-import { Executor, type ExecutorOptions } from '../src/executor.js';
-import type { Strand } from '../src/strand.js';
+import { InvariantError, PermanentError } from '../src/errors/errors.js';
+import { Executor, type ExecutorOptions } from '../src/scheduler/executor.js';
+import type { Strand } from '../src/scheduler/strands/strand.js';
 import { event, executorOptions, position, STEADY } from './fixtures.js';
 
 const failure = new Error('the handler failed');

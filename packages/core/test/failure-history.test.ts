@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { timedBy, withAttempt, type FailureHistory } from '../src/failure-history.js';
-import { HeadFailures } from '../src/head-failures.js';
-import { shortError, type ShortError } from '../src/short-error.js';
+import { timedBy, withAttempt, type FailureHistory } from '../src/errors/failure-history.js';
+import { HeadFailures } from '../src/scheduler/strands/head-failures.js';
+import { shortError, type ShortError } from '../src/errors/short-error.js';
 
 const named = (message: string): ShortError => ({ name: 'Error', code: null, message });
 

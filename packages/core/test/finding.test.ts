@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { clockVerdict } from '../src/clock-difference.js';
-import { answerOf, fail, findingsOf, pass, type Asked, type Check } from '../src/finding.js';
+import { clockVerdict } from '../src/findings/clock-difference.js';
+import { answerOf, fail, findingsOf, pass, type Asked, type Check } from '../src/findings/finding.js';
 
 interface Facts {
   readonly a: Asked<number>;

@@ -1,7 +1,7 @@
-import type { ExecutorOptions } from '../src/executor.js';
-import type { OutboxEvent } from '../src/event.js';
+import type { ExecutorOptions } from '../src/scheduler/executor.js';
+import type { OutboxEvent } from '../src/events/event.js';
 import type { Position } from '../src/position.js';
-import type { RetryPolicy } from '../src/retry-policy.js';
+import type { RetryPolicy } from '../src/pacing/retry-policy.js';
 
 /** The n-th position of a made-up log, in a form that sorts neither as text nor as a number. */
 export function position(n: number): Position {

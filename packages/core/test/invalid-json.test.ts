@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { recordOf, restoreEvent } from '../src/event-record.js';
-import { isPermanent, withoutEventText } from '../src/invalid-json.js';
-import { readThrown } from '../src/thrown.js';
+import { recordOf, restoreEvent } from '../src/events/event-record.js';
+import { isPermanent, withoutEventText } from '../src/events/invalid-json.js';
+import { readThrown } from '../src/errors/thrown.js';
 import { event } from './fixtures.js';
 
 const invalid = restoreEvent({

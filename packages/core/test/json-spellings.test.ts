@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { canonicalJson, hasSpelling } from '../src/json-spellings.js';
+import { canonicalJson, hasSpelling } from '../src/checksums/json-spellings.js';
 
 function spellings(text: string | null): string[] {
   const all: string[] = [];

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LinkedSet, type Linked } from '../src/linked-set.js';
+import { LinkedSet, type Linked } from '../src/scheduler/watermark/linked-set.js';
 
 class Member implements Linked<Member> {
   older: Member | null = null;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LiveStrands } from '../src/live-strands.js';
-import { Strand } from '../src/strand.js';
+import { LiveStrands } from '../src/scheduler/strands/live-strands.js';
+import { Strand } from '../src/scheduler/strands/strand.js';
 
 const keysOf = (strands: Iterable<Strand>): string[] => [...strands].map(({ key }) => key);
 

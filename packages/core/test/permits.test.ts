@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Executor } from '../src/executor.js';
-import { Permits } from '../src/permits.js';
+import { Executor } from '../src/scheduler/executor.js';
+import { Permits } from '../src/pacing/permits.js';
 import { event, executorOptions } from './fixtures.js';
 
 interface Taker {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { registerReloadable, reloadable, reloadableOptions } from '../src/reloadable.js';
+import { registerReloadable, reloadable, reloadableOptions } from '../src/config/reloadable.js';
 
 test('keeps the last version while the file is empty or missing', () => {
   const versions = ['second', '', null, 'third'];

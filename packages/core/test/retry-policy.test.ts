@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PermanentError } from '../src/errors.js';
-import { delayCeiling, nextDelay, type RetryPolicy } from '../src/retry-policy.js';
+import { PermanentError } from '../src/errors/errors.js';
+import { delayCeiling, nextDelay, type RetryPolicy } from '../src/pacing/retry-policy.js';
 import { STEADY } from './fixtures.js';
 
 const failure = new Error('the handler failed');

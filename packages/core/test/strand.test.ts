@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { InvariantError } from '../src/errors.js';
-import { Entry, Strand, type StrandState } from '../src/strand.js';
+import { InvariantError } from '../src/errors/errors.js';
+import { Entry, Strand, type StrandState } from '../src/scheduler/strands/strand.js';
 import { event } from './fixtures.js';
 
 const STATES: readonly StrandState[] = [

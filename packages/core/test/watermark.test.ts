@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { InvariantError } from '../src/errors.js';
-import { Mark, Watermark } from '../src/watermark.js';
+import { InvariantError } from '../src/errors/errors.js';
+import { Mark, Watermark } from '../src/scheduler/watermark/watermark.js';
 import { position } from './fixtures.js';
 import { naiveWatermark } from './naive-watermark.js';
 

@@ -1,8 +1,8 @@
 import { types } from 'node:util';
-import { callRecordOf } from '../call-record.js';
-import type { OutboxEvent } from '../event.js';
-import type { HandlerContext } from '../handler-context.js';
-import { LazyEvent } from '../lazy-event.js';
+import { callRecordOf } from '../handler/call-record.js';
+import type { OutboxEvent } from '../events/event.js';
+import type { HandlerContext } from '../handler/handler-context.js';
+import { LazyEvent } from '../events/lazy-event.js';
 import { report } from './report.js';
 
 /** The `mistakes` of each pipeline that has had the warning, and need not compare any more. */

@@ -1,6 +1,6 @@
 import { types } from 'node:util';
-import { callRecordOf } from '../call-record.js';
-import type { HandlerContext } from '../handler-context.js';
+import { callRecordOf } from '../handler/call-record.js';
+import type { HandlerContext } from '../handler/handler-context.js';
 import { followsFrom, isOfMissingValue, markAsUsers } from './blame.js';
 import { needsWriteWatch, watchingWrites } from './follow-ups.js';
 import { unfinishedOf, unwrapped, withOwnCalls } from './own-handler.js';

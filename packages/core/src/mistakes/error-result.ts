@@ -1,5 +1,5 @@
-import { callRecordOf } from '../call-record.js';
-import type { HandlerContext } from '../handler-context.js';
+import { callRecordOf } from '../handler/call-record.js';
+import type { HandlerContext } from '../handler/handler-context.js';
 import { report, type Finding } from './report.js';
 
 const ERROR_RESULT: Finding = [

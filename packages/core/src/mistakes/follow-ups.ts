@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { callRecordOf } from '../call-record.js';
-import type { HandlerContext } from '../handler-context.js';
-import type { ReplayNotes } from '../replay-notes.js';
+import { callRecordOf } from '../handler/call-record.js';
+import type { HandlerContext } from '../handler/handler-context.js';
+import type { ReplayNotes } from '../handler/replay-notes.js';
 import { errorOf, type Finding } from './report.js';
 import { isThenable } from './results.js';
 

@@ -1,8 +1,8 @@
 import { types } from 'node:util';
-import { CALL_RECORD } from '../call-record.js';
-import { StrandlineError } from '../errors.js';
-import type { HandlerContext } from '../handler-context.js';
-import { readThrown } from '../thrown.js';
+import { CALL_RECORD } from '../handler/call-record.js';
+import { StrandlineError } from '../errors/errors.js';
+import type { HandlerContext } from '../handler/handler-context.js';
+import { readThrown } from '../errors/thrown.js';
 import { followsFrom, isOfMissingValue, isUsers } from './blame.js';
 import { trapInherited } from './reads.js';
 import { errorOf, report, type Finding } from './report.js';

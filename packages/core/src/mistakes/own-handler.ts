@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { callRecordOf } from '../call-record.js';
-import type { HandlerContext } from '../handler-context.js';
-import { ownMarkOf, setOwnMark } from '../own-mark.js';
+import { callRecordOf } from '../handler/call-record.js';
+import type { HandlerContext } from '../handler/handler-context.js';
+import { ownMarkOf, setOwnMark } from '../handler/own-mark.js';
 import { explaining, lackOf } from './incomplete.js';
 import { report, type Finding } from './report.js';
 

@@ -1,7 +1,7 @@
-import { callRecordOf } from '../call-record.js';
-import { PermanentError } from '../errors.js';
-import type { HandlerContext } from '../handler-context.js';
-import type { MistakeErrorCode } from '../mistake.js';
+import { callRecordOf } from '../handler/call-record.js';
+import { PermanentError } from '../errors/errors.js';
+import type { HandlerContext } from '../handler/handler-context.js';
+import type { MistakeErrorCode } from '../handler/mistake.js';
 
 export type Finding = readonly [code: MistakeErrorCode, problem: string, remedy: string];
 

@@ -1,5 +1,5 @@
 import { inspect, types } from 'node:util';
-import type { HandlerContext } from '../handler-context.js';
+import type { HandlerContext } from '../handler/handler-context.js';
 import { warnOfErrorResult } from './error-result.js';
 import { NOT_AWAITED, unfinishedOf, unwrapped } from './own-handler.js';
 import { report, type Finding } from './report.js';

@@ -1,10 +1,10 @@
-import { callRecordOf } from '../call-record.js';
-import type { OutboxEvent } from '../event.js';
-import { eventsIn } from '../events-in.js';
-import type { HandlerContext } from '../handler-context.js';
-import { keepingOrder } from '../keeping-order.js';
-import { REMOTE_CLEARING, type RemoteClearing } from '../remote-clearing.js';
-import { SENDS_EVENTS } from '../replay-notes.js';
+import { callRecordOf } from '../handler/call-record.js';
+import type { OutboxEvent } from '../events/event.js';
+import { eventsIn } from '../handler/events-in.js';
+import type { HandlerContext } from '../handler/handler-context.js';
+import { keepingOrder } from '../handler/keeping-order.js';
+import { REMOTE_CLEARING, type RemoteClearing } from '../handler/remote-clearing.js';
+import { SENDS_EVENTS } from '../handler/replay-notes.js';
 import { ownHandler } from './own-handler.js';
 
 /** `ownHandler` for a webhook or relay. A replay learns of its events, because it cannot see in which order the destination applies them. */

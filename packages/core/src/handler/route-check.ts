@@ -1,0 +1,25 @@
+import type { OutboxEvent } from '../events/event.js';
+import { ownMarkOf, setOwnMark } from './own-mark.js';
+
+/**
+ * Says why a route would refuse the event, such as `payload.currency is missing`, or null if it would not. It calls the schemas and no
+ * handler, and rejects if a schema throws.
+ */
+export type RouteCheck = (event: OutboxEvent) => Promise<string | null>;
+
+/** The same in any copy of Strandline. */
+const ROUTE_CHECK = Symbol.for('strandline.routeCheck');
+
+export function setRouteCheck(handler: object, check: RouteCheck | null): void {
+  setOwnMark(handler, ROUTE_CHECK, check);
+}
+
+/** Null unless the handler is a route, or an inbox with one. A user's wrapper or proxy may convert or drop events, and so has none. */
+export function routeCheckOf(handler: object | undefined): RouteCheck | null {
+  return (ownMarkOf(handler, ROUTE_CHECK) ?? null) as RouteCheck | null;
+}
+
+/** Whether a stored error is that of a route which did not accept its event's type or payload. */
+export function isRouteRefusal({ code }: { readonly code: string | null }): boolean {
+  return code === 'EVENT_TYPE' || code === 'EVENT_PAYLOAD';
+}

@@ -1,0 +1,21 @@
+import type { OutboxEvent } from '../../events/event.js';
+
+/** How a source derives `event.key`. Dead letters hold back only events with the same key, so they depend on it. */
+export interface KeyMapping {
+  /** Stored, compared and shown in errors: `column order_id of outbox`. */
+  readonly description: string;
+  /** A function computes the key, so the same description does not prove the same keys. */
+  readonly isComputed: boolean;
+  /** By table, a text that changes with the mapping of the type or the payload. */
+  readonly contents?: Readonly<Record<string, string>>;
+  /** False if the event's table, or the form of its key, shows that it came from another mapping. */
+  couldProduce(event: Pick<OutboxEvent, 'table' | 'key'>): boolean;
+}
+
+/** Records the key mapping of each pipeline. Both calls throw `LETTERS_SCHEMA` if its table cannot be created or used. */
+export interface KeyMappingStore {
+  /** The recorded description; null if there is none. Creates the table, unless `readOnly` is set. */
+  load(pipeline: string, options?: { readonly readOnly: boolean }): Promise<string | null>;
+  /** Does nothing if a later epoch has saved one. */
+  save(fence: { readonly pipeline: string; readonly epoch: number }, description: string): Promise<void>;
+}

@@ -1,0 +1,147 @@
+import type { StoredOwner } from './checkpoint.js';
+import type { DeadLetterStore } from './dead-letters.js';
+import type { LogReaderRequest } from '../source/log-reader.js';
+import type { OffsetSeed } from '../offsets/offset.js';
+import type { SourceIdentity } from '../offsets/source-identity.js';
+import type { Source } from '../source/source.js';
+
+/*
+ * What `postgres()` and `mysql()` offer beyond the port `Source`, for the option `defaults`, for `setup` and for `testPipeline`.
+ * None of it is public. The symbols are registered, because a config and a command may load different copies of this package.
+ */
+
+export const SOURCE_DATABASE: unique symbol = Symbol.for('strandline.sourceDatabase');
+/** A pipeline with `defaults` adds this member to each request. A user's wrapper of the source passes it on unawares. */
+export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefaults');
+/** Likewise, an operation adds a signal that aborts when it ends. Its requests then share their sessions with one server. */
+export const SOURCE_OPERATION: unique symbol = Symbol.for('strandline.sourceOperation');
+/** The `server` that a source offers with its claim has this member: `SourceDatabase.runningServer`, on the connection that is open. */
+export const SOURCE_SERVER: unique symbol = Symbol.for('strandline.sourceServer');
+
+/** Each call first checks where the store's address leads, which takes a login. An operation may have done that already. */
+export interface OperationCheckpoints {
+  /** @param operation `any server` is for a fact that a former primary knows as well, such as the name of the slot */
+  load(pipeline: string, operation?: AbortSignal | 'any server'): Promise<StoredOwner | null>;
+  /** @param operation null checks the address even inside one */
+  server?(operation?: AbortSignal | null): Promise<string>;
+  /** Throws `LETTERS_SCHEMA` if this user may not read the checkpoints. MySQL hides such a table, so `load` finds none. */
+  refuseHidden?(): Promise<void>;
+}
+
+export interface SourceDefaults {
+  readonly pipeline: string;
+  /** The set has protections that could stop a working program. */
+  readonly isGuarded?: boolean;
+  /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
+  savedIdentity(pipeline: string): Promise<SourceIdentity | null>;
+  /** The offset that the pipeline has from before `defaults`, if it is another database's. */
+  sharedOffset(): Promise<OffsetSeed | null>;
+}
+
+export interface SourceDatabase {
+  readonly kind: 'postgres' | 'mysql';
+  /** A function, so that logging a source prints no password. */
+  settings(): SourceSettings;
+  /** A new SQL store on the source's connection: in Strandline's own schema, or among the application's tables. */
+  store(place: 'own' | 'application'): DeadLetterStore;
+  /** The schema, or on MySQL the database, in which `store('own')` lies for a database of this name. */
+  storeSchema?(database: string): string;
+  /** Needs only a login. */
+  identify(request: Omit<LogReaderRequest, 'from'>): Promise<DatabaseIdentity>;
+  /** The connection's hosts with their ports, sorted and joined by commas. It has no credentials. */
+  readonly address?: string;
+  /** A text that is equal for two connections exactly if they reach one running server. A restart changes it. Needs only a login. */
+  runningServer?(request: Omit<LogReaderRequest, 'from'>): Promise<string>;
+  /** A source of the same tables on another connection. */
+  at(url: string): Source;
+  /** A source of the same tables that starts from now, and shares no slot or server id with this one. */
+  throwaway(publication: string | null): Source;
+}
+
+export interface SourceSettings {
+  /** Null if the connection is given as the driver's options. */
+  readonly url: string | null;
+  readonly user: string | null;
+  readonly password: string | null;
+  readonly database: string | null;
+  /** The names and patterns of `outbox` and `outboxes`, in that order. */
+  readonly tables: readonly string[];
+  readonly hasSeveral: boolean;
+  /** The mapped columns, beginning with the first table's id. */
+  readonly columns: readonly string[];
+  /** The first start that the options ask for; null if they leave it open. */
+  readonly start: 'now' | 'earliest' | 'snapshot' | null;
+  readonly slot: string | null;
+  readonly publication: string | null;
+  /** Absent from the source of an earlier release. */
+  readonly demands?: SourceDemands;
+}
+
+/** The options that add or waive a requirement on the server. Each database has some of them, and an absent one has its default. */
+export interface SourceDemands {
+  readonly metadata?: 'full' | 'minimal';
+  readonly undecidedXa?: 'refuse' | 'ignore';
+  /** MySQL's `start`, which unlike `firstStart` leaves no record. */
+  readonly start?: SourceSettings['start'];
+  readonly create?: boolean;
+}
+
+export interface DatabaseIdentity {
+  readonly name: string;
+  /** Tells apart the databases of one name on different servers. On MySQL and MariaDB, a failover changes it. */
+  readonly server: string;
+  /** Equal for two connections exactly if they reach the same database on the same running server. */
+  readonly place: string;
+  /** The user that has logged in, as the server names it. Absent from the source of an earlier release. */
+  readonly user?: string;
+  /**
+   * Whose position this is.
+   *
+   * - `same`: this database's, also from before a failover.
+   * - `former`: that of a database that this one may have replaced. It has this name on another server, or its outbox is gone.
+   * - `other`: that of any other database.
+   */
+  relate(saved: OffsetSeed): Promise<'same' | 'former' | 'other'>;
+  /** Servers from one machine image all call a position `same`. This says what else the server knows of it. */
+  traceOf?(saved: OffsetSeed): Promise<ServerTrace>;
+}
+
+export interface ServerTrace {
+  /** Whether the position was read from this server since its last start, or from another one that ran at the same time. */
+  readonly server: 'this' | 'other' | 'unknown';
+  /** The start of the server that it was read from, if the identity has it. */
+  readonly serverStart?: string | undefined;
+  /**
+   * - `slot at position`: the database has the position's slot, which is confirmed up to exactly there.
+   * - `slot`: it has a slot of that name.
+   * - `binlog`: the binlog does not end before the position.
+   */
+  readonly log: 'slot at position' | 'slot' | 'binlog' | 'none';
+}
+
+/** What the built-in SQL store's lists offer beyond the port. */
+export interface NotesOnce {
+  /** Like `setNote`, but keeps an existing note. */
+  addNote?(pipeline: string, list: string, note: string): Promise<void>;
+}
+
+export function databaseOf(source: unknown): SourceDatabase | undefined {
+  return (source as { readonly [SOURCE_DATABASE]?: SourceDatabase } | null | undefined)?.[SOURCE_DATABASE];
+}
+
+/** The option `schema` of `deadLetters()`; null without it, and undefined for a user's own store. */
+export function schemaOf(store: DeadLetterStore): string | null | undefined {
+  return (store as { readonly schema?: string | null }).schema;
+}
+
+export function defaultsOf(request: unknown): SourceDefaults | undefined {
+  return (request as { readonly [SOURCE_DEFAULTS]?: SourceDefaults } | undefined)?.[SOURCE_DEFAULTS];
+}
+
+export function runningServerOf(server: unknown): Promise<string> | undefined {
+  return (server as { [SOURCE_SERVER]?(): Promise<string> } | undefined)?.[SOURCE_SERVER]?.();
+}
+
+export function operationOf(request: unknown): AbortSignal | undefined {
+  return (request as { readonly [SOURCE_OPERATION]?: AbortSignal } | undefined)?.[SOURCE_OPERATION];
+}

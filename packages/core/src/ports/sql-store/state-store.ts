@@ -1,0 +1,38 @@
+import type { Controls } from '../offsets/controls.js';
+import type { RenewingInstanceStore } from '../offsets/instances.js';
+
+/**
+ * What the offset store's copy of the controls held when it was last merged. Older releases read and change only that
+ * copy. Entries are named by digest.
+ */
+export interface MergePoint {
+  /** The revision in the offset store. */
+  readonly revision: number;
+  /** ISO 8601 UTC. */
+  readonly mergedAt: string;
+  /** Entries that the copy has, or is about to get. Any other entry is a new command. */
+  readonly known: readonly string[];
+  /** Entries that the copy has and should keep. If one is missing, a command has lifted it. */
+  readonly kept: readonly string[];
+}
+
+export interface ControlRecord extends Controls {
+  /** Null if the offset store never had controls of the pipeline. */
+  readonly merged: MergePoint | null;
+}
+
+/** Pause, holds and instance reports in a pipeline's SQL store. Errors are those of `DeadLetterStore`. */
+export interface StateStore {
+  /**
+   * Null if the tables can be used, and otherwise the error that says why not: they are missing, or the role lacks a
+   * privilege. With `create` it first tries to create them.
+   */
+  open(options: { readonly create: boolean }): Promise<Error | null>;
+  /** Null if the pipeline has no record. Returns `known` itself, without transferring it, if its revision is current. */
+  loadControls(pipeline: string, known: ControlRecord | null): Promise<ControlRecord | null>;
+  /** Does nothing if the pipeline has a record. */
+  createControls(pipeline: string, record: ControlRecord): Promise<void>;
+  /** Replaces the record of the preceding revision. False if that is no longer the stored one. */
+  replaceControls(pipeline: string, record: ControlRecord): Promise<boolean>;
+  readonly instances: RenewingInstanceStore;
+}
