@@ -14,11 +14,11 @@ export { removeBacklog, saveBacklog } from './key-replay/backlog.js';
 export { pruneOnce, type PruneReport, type PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
 export { planLost, RepairPlan } from './repair/plan.js';
-export { holdReportOf } from './replay/hold-receipts.js';
+export { holdReportOf } from './replay/holds/hold-receipts.js';
 export { partitionedOpener } from './replay/open-partitioned.js';
-export { openWork } from './replay/open-work.js';
-export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './replay/options.js';
-export { RecordedLog } from './replay/recorded-log.js';
+export { openWork } from './replay/work/open-work.js';
+export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './replay/request/options.js';
+export { RecordedLog } from './replay/reading/recorded-log.js';
 export type {
   IncompleteKey,
   KeyCounts,
@@ -27,10 +27,10 @@ export type {
   ReplayState,
   ReplayStatus,
   ReplaySummary,
-} from './replay/replay.js';
+} from './replay/report/replay.js';
 export { tail, type TailOptions } from './replay/tail.js';
-export type { NamedCount } from './replay/tally.js';
-export { checkTarget, resolveTarget, startOf, targetOf } from './replay/targets.js';
+export type { NamedCount } from './replay/report/tally.js';
+export { checkTarget, resolveTarget, startOf, targetOf } from './replay/request/targets.js';
 export {
   normalTime,
   parseTime,
@@ -38,7 +38,7 @@ export {
   TIME_EXAMPLES,
   type ParsedTime,
   type TimeProblem,
-} from './replay/time.js';
+} from './replay/request/time.js';
 export { Replays } from './replays.js';
 export { OwnerRecovery, RECOVERY } from './runner-recovery.js';
 export { isNew } from './start-from/first-start.js';

@@ -1,4 +1,4 @@
-import { logWarning } from './replay/replay-warning.js';
+import { logWarning } from './replay/report/replay-warning.js';
 import { makePasteable, warning, type Logger } from '@strandline/core';
 import {
   inOperation,
@@ -9,24 +9,24 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
-import { apartFrom, type HoldNote, type LivePipeline } from './replay/hold-store.js';
-import { LiveHold } from './replay/live-hold.js';
-import { isRebuild } from './replay/mode.js';
-import type { OpenWork } from './replay/open-work.js';
+import { apartFrom, type HoldNote, type LivePipeline } from './replay/holds/hold-store.js';
+import { LiveHold } from './replay/holds/live-hold.js';
+import { isRebuild } from './replay/request/mode.js';
+import type { OpenWork } from './replay/work/open-work.js';
 import {
   parseRebuildOptions,
   parseReplayOptions,
   type RebuildOptions,
   type ReplayOptions,
   type ReplayRequest,
-} from './replay/options.js';
-import { withPlannedRows } from './replay/planned-rows.js';
+} from './replay/request/options.js';
+import { withPlannedRows } from './replay/reading/planned-rows.js';
 import { ReplayRecovery } from './replay/recovery.js';
-import { previewOf, type Replay, type ReplayPreview } from './replay/replay.js';
+import { previewOf, type Replay, type ReplayPreview } from './replay/report/replay.js';
 import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
-import { notesOf, refusePartial, warningsOf } from './replay/start-hook.js';
-import { Tally } from './replay/tally.js';
+import { notesOf, refusePartial, warningsOf } from './replay/work/start-hook.js';
+import { Tally } from './replay/report/tally.js';
 import type { UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */

@@ -11,8 +11,8 @@ import {
 import * as strandline from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { importText } from '../../../packages/pipeline/src/operations/offset-text.js';
-import { comparableRequest } from '../../../packages/recovery/src/replay/open-replay.js';
-import { savedRange } from '../../../packages/recovery/src/replay/range.js';
+import { comparableRequest } from '../../../packages/recovery/src/replay/reading/open-replay.js';
+import { savedRange } from '../../../packages/recovery/src/replay/request/range.js';
 import { DATABASE, GoldenDatabase } from '../../upgrade/database.js';
 import { fixture, PIPELINE, releases, type Delivery } from '../../upgrade/fixtures.js';
 import { deliveryOf, keyTexts, presetPipeline, REPLAY } from '../../upgrade/scenarios.js';

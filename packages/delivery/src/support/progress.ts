@@ -11,7 +11,7 @@ import { decodePosition, type DecodedPosition } from './position.js';
 /*
  * The stored format of an offset has one extensible part, its `identity`: a map of texts that describes the source's log. The
  * pipeline keeps records of its own in further fields of that map. This file is the only one that knows their names and texts.
- * A replay's offset has its range there too (`recovery`'s `replay/range.ts`), and a span of the history has three fields in its own
+ * A replay's offset has its range there too (`recovery`'s `replay/request/range.ts`), and a span of the history has three fields in its own
  * copy of the map (`history/spans.ts` and `generations.ts`).
  */
 

@@ -5,8 +5,8 @@ import type { PipelineConfig } from '../../../delivery/src/config/config.js';
 import type { HistoryConfig } from '../../../delivery/src/config/history.js';
 import { BookmarkOperations } from '../../src/operations/bookmarks.js';
 import type { OperationsContext } from '../../../delivery/src/commands/context.js';
-import { openReplay } from '../../../recovery/src/replay/open-replay.js';
-import { parseReplayOptions, type ReplayOptions } from '../../../recovery/src/replay/options.js';
+import { openReplay } from '../../../recovery/src/replay/reading/open-replay.js';
+import { parseReplayOptions, type ReplayOptions } from '../../../recovery/src/replay/request/options.js';
 import { position } from '../../../delivery/test/helpers/fixtures.js';
 import { ReplayHarness } from './replay-harness.js';
 

@@ -11,8 +11,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
 import type { BatchHandler, Handler, PipelineOptions } from '../../../delivery/src/config/options.js';
-import type { ReplayOptions } from '../../../recovery/src/replay/options.js';
-import type { Replay } from '../../../recovery/src/replay/replay.js';
+import type { ReplayOptions } from '../../../recovery/src/replay/request/options.js';
+import type { Replay } from '../../../recovery/src/replay/report/replay.js';
 import { event, gate, recordingLog, STEADY, type Gate } from '../../../delivery/test/helpers/fixtures.js';
 import { ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
 

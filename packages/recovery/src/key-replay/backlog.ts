@@ -9,8 +9,8 @@ import {
 } from '@strandline/delivery';
 import { PagedList, type ListOf } from '../ledger/ledger.js';
 import { BACKLOG } from '../ledger/records.js';
-import type { LogTarget } from '../replay/options.js';
-import { withTakenAt } from '../replay/targets.js';
+import type { LogTarget } from '../replay/request/options.js';
+import { withTakenAt } from '../replay/request/targets.js';
 
 /**
  * The events that had committed at some point, and were handled only later or not yet. A bookmark's position divides the commits,

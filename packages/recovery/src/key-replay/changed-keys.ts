@@ -5,12 +5,12 @@ import { entriesOf, type Stretch } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { uncheckedAmong } from '../coverage/coverage.js';
 import { stretchesOf, type Range } from '../coverage/divide.js';
-import { withCorrections } from '../replay/corrected-log.js';
-import { gapError, type Omissions } from '../replay/incomplete.js';
-import { readThrough } from '../replay/log-slice.js';
-import { refuseDuringRepair, startIn } from '../replay/recorded-log.js';
-import { isReleased, keepLog, skippingTo } from '../replay/released-log.js';
-import { timelinePosition } from '../replay/replay-start.js';
+import { withCorrections } from '../replay/reading/corrected-log.js';
+import { gapError, type Omissions } from '../replay/report/incomplete.js';
+import { readThrough } from '../replay/reading/log-slice.js';
+import { refuseDuringRepair, startIn } from '../replay/reading/recorded-log.js';
+import { isReleased, keepLog, skippingTo } from '../replay/reading/released-log.js';
+import { timelinePosition } from '../replay/reading/replay-start.js';
 import type { Backlog } from './backlog.js';
 
 const NOT_NOTED =

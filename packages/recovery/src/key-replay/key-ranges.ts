@@ -1,4 +1,4 @@
-import { lastResort, sentenceFrom } from '../replay/advice.js';
+import { lastResort, sentenceFrom } from '../replay/report/advice.js';
 import type { LogReader, OutboxEvent, Position } from '@strandline/core';
 import {
   decodePosition,
@@ -9,12 +9,12 @@ import {
   type PipelineError,
 } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
-import { isMissing, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
-import { isStrict } from '../replay/mode.js';
-import type { OpenReplayRequest } from '../replay/open-replay.js';
-import { isEvent, referencesAt } from '../replay/range-start.js';
-import { openPinned, refuseDuringRepair } from '../replay/recorded-log.js';
-import { timelinePosition } from '../replay/replay-start.js';
+import { isMissing, noTable, rowError, sentenceOf } from '../replay/report/incomplete.js';
+import { isStrict } from '../replay/request/mode.js';
+import type { OpenReplayRequest } from '../replay/reading/open-replay.js';
+import { isEvent, referencesAt } from '../replay/reading/range-start.js';
+import { openPinned, refuseDuringRepair } from '../replay/reading/recorded-log.js';
+import { timelinePosition } from '../replay/reading/replay-start.js';
 import { coverage, type Omission } from '../coverage/coverage.js';
 import { judgeOlderEvents } from '../coverage/older-events.js';
 import type { PlanSettings } from './plan.js';

@@ -1,7 +1,7 @@
 import { pause } from '@strandline/core/timing';
 import type { InstanceReporter } from '@strandline/delivery';
-import { heartbeatOf, heartbeats } from '../replay/hold-store.js';
-import { taken } from '../replay/open-replay.js';
+import { heartbeatOf, heartbeats } from '../replay/holds/hold-store.js';
+import { taken } from '../replay/reading/open-replay.js';
 import type { UnitsRequest } from '../replay/unit-loop.js';
 
 /** Milliseconds. The report of a process that has crashed expires within this time. */

@@ -3,7 +3,7 @@ import type { IdListStore } from '@strandline/core';
 import type { ItemOf, NoteOf } from '../ledger/kind.js';
 import { PagedList, type ListOf } from '../ledger/ledger.js';
 import { KEY_FINDINGS, KEY_PLAN } from '../ledger/records.js';
-import type { IncompleteKey } from '../replay/replay.js';
+import type { IncompleteKey } from '../replay/report/replay.js';
 
 const PAGE = 400;
 /** The most characters of a stored page, and of the keys that are held together. */

@@ -12,10 +12,10 @@ import {
   sharedLimits,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { openWork, type OpenedWork, type OpenWork } from './open-work.js';
-import type { LogTarget } from './options.js';
-import type { ReplayWork } from './replay.js';
-import { resolveTarget } from './targets.js';
+import { openWork, type OpenedWork, type OpenWork } from './work/open-work.js';
+import type { LogTarget } from './request/options.js';
+import type { ReplayWork } from './report/replay.js';
+import { resolveTarget } from './request/targets.js';
 
 /**
  * Opens a replay of each partition that both ends of the range name. Their offsets go to the configured store and not to the

@@ -7,8 +7,15 @@ import {
   replayHolds,
   type ReplayHold,
 } from '@strandline/delivery';
-import { editHolds, heartbeats, noteOf, withNote, type HoldNote, type LivePipeline } from './hold-store.js';
-import type { ReplayOptions } from './options.js';
+import {
+  editHolds,
+  heartbeats,
+  noteOf,
+  withNote,
+  type HoldNote,
+  type LivePipeline,
+} from './holds/hold-store.js';
+import type { ReplayOptions } from './request/options.js';
 
 /** Milliseconds between checks. */
 const CHECK = 5_000;

@@ -1,7 +1,7 @@
-import { withFlags } from './advice.js';
+import { withFlags } from './report/advice.js';
 import { makePasteable } from '@strandline/core';
 import { errorWarning } from '@strandline/delivery';
-import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './replay.js';
+import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './report/replay.js';
 import { UnitLoop, type OpenedUnits, type UnitsRequest } from './unit-loop.js';
 
 export class RunningReplay implements Replay {

@@ -1,9 +1,9 @@
 import { isUndeliverable, type Logger, type OutboxEvent } from '@strandline/core';
 import { errorFields, parkedError, validated, type PipelineConfig } from '@strandline/delivery';
 import { z } from 'zod';
-import { LogSlice, readOptionsOf } from './log-slice.js';
-import { filterSchema, startSchema, type EventFilter, type LogTarget } from './options.js';
-import { resolveTarget, startOf } from './targets.js';
+import { LogSlice, readOptionsOf } from './reading/log-slice.js';
+import { filterSchema, startSchema, type EventFilter, type LogTarget } from './request/options.js';
+import { resolveTarget, startOf } from './request/targets.js';
 import { Erasures } from '../history/erasures.js';
 
 export interface TailOptions extends EventFilter {

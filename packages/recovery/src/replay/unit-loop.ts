@@ -1,12 +1,12 @@
 import type { Position } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
-import type { LivePipeline } from './hold-store.js';
-import type { LiveHold } from './live-hold.js';
-import type { OpenReplayRequest } from './open-replay.js';
-import type { OpenWork } from './open-work.js';
-import type { ReplayRange } from './range.js';
-import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork } from './replay.js';
-import type { Tally } from './tally.js';
+import type { LivePipeline } from './holds/hold-store.js';
+import type { LiveHold } from './holds/live-hold.js';
+import type { OpenReplayRequest } from './reading/open-replay.js';
+import type { OpenWork } from './work/open-work.js';
+import type { ReplayRange } from './request/range.js';
+import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork } from './report/replay.js';
+import type { Tally } from './report/tally.js';
 
 /** The part of a replay that runs in one session, under one hold: its whole range, or a group of its keys. */
 export interface Unit {

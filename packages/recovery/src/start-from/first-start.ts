@@ -28,7 +28,7 @@ import { entryOf } from '../history/entries.js';
 import { listsOf } from '../history/notes.js';
 import { LISTING_TTL } from '../prune/settlement.js';
 import { StartPlan } from '../repair/start-plan.js';
-import { LogSlice } from '../replay/log-slice.js';
+import { LogSlice } from '../replay/reading/log-slice.js';
 import { Origin } from './origin.js';
 import { Erasures } from '../history/erasures.js';
 

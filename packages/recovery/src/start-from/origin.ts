@@ -1,4 +1,4 @@
-import { sentenceFrom, splitAdvice, withCommands } from '../replay/advice.js';
+import { sentenceFrom, splitAdvice, withCommands } from '../replay/report/advice.js';
 import {
   compareIdentities,
   forPipeline,
@@ -20,9 +20,9 @@ import {
   type StartFromConfig,
 } from '@strandline/delivery';
 import { z } from 'zod';
-import { startSchema } from '../replay/options.js';
-import { RecordedLog, type OpenedRange } from '../replay/recorded-log.js';
-import { noBookmark, resolveTarget, startOf } from '../replay/targets.js';
+import { startSchema } from '../replay/request/options.js';
+import { RecordedLog, type OpenedRange } from '../replay/reading/recorded-log.js';
+import { noBookmark, resolveTarget, startOf } from '../replay/request/targets.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 

@@ -2,13 +2,13 @@ import { forPipeline, pasteable, strandline, type Remedy } from '@strandline/cor
 import { problemOf } from '@strandline/delivery';
 import { expect, test } from 'vitest';
 import { blockers } from '../../src/prune/blockers.js';
-import { sentenceFrom, withFlags } from '../../src/replay/advice.js';
+import { sentenceFrom, withFlags } from '../../src/replay/report/advice.js';
 import {
   gapError,
   partialRebuildError,
   sentenceOf,
   unclearDiscardError,
-} from '../../src/replay/incomplete.js';
+} from '../../src/replay/report/incomplete.js';
 
 const stretch = { step: null, after: '1', through: '2' };
 const argsOf = ({ commands = [] }: Remedy): string[] => commands.map(({ args }) => args.join(' '));

@@ -16,8 +16,8 @@ import {
 } from '@strandline/delivery';
 import { describe, expect, test } from 'vitest';
 import { entryOf } from '../../src/history/entries.js';
-import { DiscardedEvents } from '../../src/replay/discarded-events.js';
-import { unclearDiscards } from '../../src/replay/unclear-discards.js';
+import { DiscardedEvents } from '../../src/replay/handover/discarded-events.js';
+import { unclearDiscards } from '../../src/replay/reading/unclear-discards.js';
 
 const TABLE = 'snapshot:["outbox","7"]';
 const REPAIR = repairPosition({ plan: '0123456789abcdef', row: 1, log: '9' });

@@ -1,9 +1,9 @@
 import type { HeldKey } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
-import { beginTurn, joinQueue, type Holder } from '../../src/replay/hold-queue.js';
-import { noteOf } from '../../src/replay/hold-store.js';
-import { hasSavedSince } from '../../src/replay/live-handlers.js';
-import { clearsKeys, isRebuild, modeOf } from '../../src/replay/mode.js';
+import { beginTurn, joinQueue, type Holder } from '../../src/replay/holds/hold-queue.js';
+import { noteOf } from '../../src/replay/holds/hold-store.js';
+import { hasSavedSince } from '../../src/replay/holds/live-handlers.js';
+import { clearsKeys, isRebuild, modeOf } from '../../src/replay/request/mode.js';
 
 test.each([
   ['no hook', false, false, false, 'resend', false, false],

@@ -2,7 +2,7 @@ import type { HeldKey } from '@strandline/core';
 import { hashedKey, type HistoryConfig, type Session } from '@strandline/delivery';
 import { describe, expect, test } from 'vitest';
 import { nextGroupSize } from '../../src/key-replay/group-size.js';
-import { busyDigest, groupName, holdReportOf, receiptsFor } from '../../src/replay/hold-receipts.js';
+import { busyDigest, groupName, holdReportOf, receiptsFor } from '../../src/replay/holds/hold-receipts.js';
 
 test.each([
   { story: 'is small at first', size: 0, handling: 0, holding: 0, next: 32 },

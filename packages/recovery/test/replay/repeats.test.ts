@@ -1,7 +1,7 @@
 import type { HistoryRead } from '@strandline/core';
 import type { PipelineConfig } from '@strandline/delivery';
 import { expect, test } from 'vitest';
-import { Repeats } from '../../src/replay/repeats.js';
+import { Repeats } from '../../src/replay/handover/repeats.js';
 
 const ENTRIES = Array.from({ length: 5_000 }, (_, n) => ({ id: String(n), key: `k${String(n % 2_500)}` }));
 const keysBelow = (count: number): string[] => ENTRIES.slice(0, count).map(({ key }) => key);

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { startSchema } from '../../src/replay/options.js';
-import { targetText } from '../../src/replay/targets.js';
-import { normalTime, parseTime } from '../../src/replay/time.js';
+import { startSchema } from '../../src/replay/request/options.js';
+import { targetText } from '../../src/replay/request/targets.js';
+import { normalTime, parseTime } from '../../src/replay/request/time.js';
 
 const NOW = Date.parse('2026-12-25T12:00:00.250Z');
 

@@ -1,0 +1,128 @@
+import {
+  isSameTime,
+  UNDELIVERABLE_CHECKSUM,
+  type DeadLetter,
+  type DiscardedEvent,
+  type HistoryEntry,
+  type OutboxEvent,
+  type RecordedId,
+} from '@strandline/core';
+import {
+  discardedAmong,
+  discardMarksOf,
+  identify,
+  isLogPosition,
+  recordedPosition,
+  repairOf,
+  storedAs,
+  UNKNOWN_KEY,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { entryOf, pairOf } from '../../history/entries.js';
+import { isSnapshotRow, SnapshotInserts } from './snapshot-inserts.js';
+import { hasPredecessor } from '../reading/unclear-discards.js';
+
+/** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
+export class DiscardedEvents {
+  readonly #config: PipelineConfig;
+  /** The marks that the dead letters will get. */
+  readonly #coming = new Set<string>();
+  /** Those of the dead letters that the start snapshot has read, by `nameOf`. */
+  readonly #ofSnapshot = new Map<string, HistoryEntry>();
+  readonly #inserts = new SnapshotInserts();
+
+  constructor(config: PipelineConfig) {
+    this.#config = config;
+  }
+
+  add(letter: DeadLetter): void {
+    for (const mark of discardMarksOf(letter.event, letter)) this.#coming.add(nameOf(mark));
+    if (isSnapshotRow(letter.event)) this.#ofSnapshot.set(nameOf(letter.event), entryOf(letter.event, false));
+  }
+
+  /**
+   * Unknown counts as discarded. A rebuild, which would lose such an event, makes an exception of one that has a predecessor.
+   *
+   * @param backlog in a rebuild: the events that the live pipeline has yet to deliver
+   */
+  async without(
+    events: readonly OutboxEvent[],
+    backlog?: { has(event: OutboxEvent): boolean },
+  ): Promise<readonly OutboxEvent[]> {
+    const [{ history }, name] = [this.#config, storedAs(this.#config)];
+    // A row may have been corrected after it was discarded without a key.
+    const asked = events.flatMap((event) =>
+      [event.key, UNKNOWN_KEY].map((key) => ({ id: event.id, key, event })),
+    );
+    const marked = events.length === 0 ? [] : await this.#marked(name, asked);
+    if (marked.length === 0) return events;
+    const ids = marked.map(({ id }) => id);
+    const recorded = await history?.store.lookUp(name, ids, { entries: true });
+    const accepted = await history?.store.accepted(name, ids);
+    const candidates = marked.flatMap(({ id, key, event }) => {
+      const entry = { ...entryOf(event, false), key, event };
+      const own = recordsOf(event, recorded?.get(id), accepted?.get(id));
+      const records = own.length > 0 ? own : this.#snapshotRowsOf(event, key, recorded?.get(id));
+      const stored = recorded?.get(id)?.entries?.find((one) => records.includes(one));
+      const isLater =
+        backlog !== undefined &&
+        hasPredecessor({ id, key }, stored ?? entry, recorded?.get(id), !stored && !backlog.has(event));
+      return [entry, ...records].map((record) => ({ ...entry, ...record, key, isLater }));
+    });
+    const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
+    const discarded = new Set(
+      [...found].flatMap(([{ event, isLater }, verdict]) => (verdict === 'unknown' && isLater ? [] : event)),
+    );
+    return events.filter((event) => !discarded.has(event));
+  }
+
+  /** How the start snapshot read the row of an insert that the live pipeline never saw. */
+  #snapshotRowsOf(
+    event: OutboxEvent,
+    key: string,
+    recorded: RecordedId | undefined,
+  ): Partial<HistoryEntry>[] {
+    const rows = [this.#ofSnapshot.get(nameOf({ id: event.id, key })) ?? [], recorded?.entries ?? []].flat();
+    return rows.filter((row) => row.key === key && this.#inserts.isInsertOf(row, event));
+  }
+
+  readonly #marked = async <Mark extends DiscardedEvent>(
+    name: string,
+    marks: readonly Mark[],
+  ): Promise<Mark[]> => {
+    const stored = new Set(await this.#config.history?.store.discarded(name, marks));
+    return marks.filter(
+      (mark) => stored.has(mark) || (this.#coming.size > 0 && this.#coming.has(nameOf(mark))),
+    );
+  };
+}
+
+/**
+ * How an event was recorded, which is how it was discarded. Its row may have been corrected or reformatted since. A row that the
+ * replay has read from the table has no recorded position, and is the latest event with its id.
+ */
+function recordsOf(
+  event: OutboxEvent,
+  recorded: RecordedId | undefined,
+  accepted: number | null | undefined,
+): { readonly checksum?: number }[] {
+  const position = recordedPosition(event.position);
+  if (isLogPosition(position) || repairOf(position) !== null)
+    return (recorded?.entries ?? []).filter(
+      (entry) =>
+        entry.position === position &&
+        entry.transaction !== undefined &&
+        isSameTime(entry.transaction, event.transaction),
+    );
+  const latest = recorded?.entries?.toSorted((a, b) => a.span - b.span).at(-1) ?? {
+    checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
+  };
+  const { checksum = UNDELIVERABLE_CHECKSUM } = latest;
+  // Unknown counts as the corrected row.
+  return identify({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
+}
+
+/** Positions cannot be matched, because a row that is replayed from the table has a different one. */
+export function nameOf({ key, id }: Pick<OutboxEvent, 'key' | 'id'>): string {
+  return JSON.stringify([key, id]);
+}

@@ -1,0 +1,48 @@
+import type { OutboxEvent } from '@strandline/core';
+import { isLogPosition, type PipelineConfig } from '@strandline/delivery';
+import { isLogSpan } from '../../history/spans.js';
+import { maxReadKeys } from '../../history/stretches.js';
+import { markOf } from '../../history/rebuilt-events.js';
+import { nameOf } from './discarded-events.js';
+
+/**
+ * After a reset, a second snapshot or `startFrom` gives the handler its events again, and the history records them again. This
+ * recognizes those copies. It remembers only events that were read from the table after something else was recorded.
+ */
+export class Repeats {
+  /** By `nameOf`: the contents that the rebuild has seen. */
+  readonly #seen = new Map<string, string[]>();
+
+  /** @param keys undefined for all */
+  static async read(
+    { history, name }: PipelineConfig,
+    keys: readonly string[] | undefined,
+  ): Promise<Repeats> {
+    const repeats = new Repeats();
+    const spans = (await history?.store.state(name))?.spans ?? [];
+    const step = maxReadKeys({ history });
+    const wanted = keys && new Set(keys);
+    for (const { id: span } of spans.slice(1).filter((one) => !isLogSpan(one)))
+      for (let from = 0; from < (keys?.length ?? 1); from += step) {
+        const read = { span, keys: keys?.slice(from, from + step), content: false };
+        // A store may ignore `keys`.
+        for await (const page of history?.store.read(name, read) ?? [])
+          for (const entry of page)
+            if (wanted?.has(entry.key) !== false) repeats.#seen.set(nameOf(entry), []);
+      }
+    return repeats;
+  }
+
+  get arePossible(): boolean {
+    return this.#seen.size > 0;
+  }
+
+  /** Ask for each event once, in order. An event of the log is never a copy, but one that reuses an id. */
+  isCopy(event: OutboxEvent): boolean {
+    const marks = this.arePossible ? this.#seen.get(nameOf(event)) : undefined;
+    if (marks === undefined) return false;
+    if (marks.includes(markOf(event))) return !isLogPosition(event.position);
+    marks.push(markOf(event));
+    return false;
+  }
+}

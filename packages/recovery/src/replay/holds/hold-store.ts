@@ -1,0 +1,162 @@
+import {
+  advise,
+  strandline,
+  type Controls,
+  type HeldKey,
+  type InstanceReport,
+  type Logger,
+  type OffsetStore,
+} from '@strandline/core';
+import {
+  editControls,
+  InstanceReporter,
+  NAMED_HANDLERS,
+  PipelineError,
+  replayHolds,
+  type ReplayHold,
+  type Session,
+} from '@strandline/delivery';
+import { z } from 'zod';
+import { isStrict } from '../request/mode.js';
+import { endSchema, startSchema, type ReplayRequest } from '../request/options.js';
+
+/** The parts of a pipeline that a replay through the live handler coordinates with. */
+export interface LivePipeline {
+  readonly name: string;
+  readonly offsets: OffsetStore;
+  /** The id under which this process reports. */
+  readonly instance: string;
+  sessions(): readonly Session[];
+  /** Whether a process holds the source's lock. False if the source cannot tell. */
+  isOwned(): Promise<boolean>;
+  mayStoreKeys(): Promise<boolean>;
+  checkIdentity(dryRun: boolean): Promise<void>;
+}
+
+const noteSchema = z.object({
+  from: startSchema,
+  to: endSchema,
+  type: z.string().optional(),
+  handler: z.string().optional(),
+  allowIncomplete: z.boolean().default(false),
+  fromTable: z.boolean().default(false),
+  /** It is a replay of several keys, whose list is in the SQL store. */
+  several: z.literal(true).optional(),
+  /** Names the entries that were placed in one write. An owner that has one of them has all, and confirms them with one receipt. */
+  group: z.string().optional(),
+  /** Its mode is a strict one, which the config alone does not show for `rebuild`. */
+  strict: z.literal(true).optional(),
+  /** The destination clears the keys. An owner that began before the config got `clearsOnRebuild` must finish it as a rebuild too. */
+  remote: z.literal(true).optional(),
+  /**
+   * The saved progress no longer matches the projection, so the next attempt starts over. It names the process that has
+   * spoiled it: another replay that has cleared some of the keys, or an attempt that may not end cleanly.
+   */
+  spoiledBy: z.string().optional(),
+  /** Whether the pipeline's owner finishes the replay if its process disappears. */
+  automatic: z.boolean(),
+  /** The replay has joined the queue of replays for the same keys. Later ones wait for it. */
+  queued: z.boolean().optional(),
+});
+
+/** The note of a replay hold, as JSON: with the entry's name and key, all that is needed to resume the replay. */
+export type HoldNote = z.infer<typeof noteSchema>;
+
+/** The thousands of entries of a group have the same note. */
+let lastNote: { readonly text: string; readonly parsed: HoldNote } | undefined;
+
+export function noteOf({ note }: HeldKey): HoldNote | null {
+  try {
+    if (lastNote?.text !== note) lastNote = { text: note, parsed: noteSchema.parse(JSON.parse(note)) };
+    return lastNote.parsed;
+  } catch {
+    return null;
+  }
+}
+
+export function withNote(entry: HeldKey, change: Partial<HoldNote>): HeldKey {
+  return { ...entry, note: JSON.stringify({ ...noteOf(entry), ...change }) };
+}
+
+/** `withNote` for the entries of a group. */
+export function withNotes(entries: Iterable<HeldKey>, change: Partial<HoldNote>): HeldKey[] {
+  const changed = new Map<string, string>();
+  return Array.from(entries, (entry) => {
+    const note = changed.get(entry.note) ?? withNote(entry, change).note;
+    changed.set(entry.note, note);
+    return { ...entry, note };
+  });
+}
+
+/** Changes the held keys, at once for this process's sessions. `edit` returns null for no change, and may run again. */
+export async function editHolds(
+  live: LivePipeline,
+  edit: (held: readonly HeldKey[]) => readonly HeldKey[] | null,
+): Promise<void> {
+  await editControls(live.offsets.controls, live.name, live.sessions(), (read: Controls) => {
+    const held = edit(read.held);
+    return held && { paused: read.paused, held };
+  });
+}
+
+const heartbeatSchema = z.object({ replay: z.string(), by: z.string() });
+
+/** A process that runs a replay through the live handler. `by` is the same as in its hold, or the id of a `NameLock`. */
+export type Heartbeat = z.infer<typeof heartbeatSchema> & Pick<InstanceReport, 'host' | 'pid'>;
+
+/** Replays report under a name of their own, because they are not processes of the pipeline. */
+export function heartbeatName({ name }: LivePipeline): string {
+  return name.endsWith(NAMED_HANDLERS) ? name : name + NAMED_HANDLERS;
+}
+
+/** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */
+export function apartFrom(live: LivePipeline): LivePipeline {
+  return { ...live, name: heartbeatName(live), sessions: () => [], isOwned: () => Promise.resolve(false) };
+}
+
+/** It is not started yet. */
+export function heartbeatOf(
+  live: LivePipeline,
+  details: Pick<Heartbeat, 'replay' | 'by'>,
+  log: Logger,
+): InstanceReporter {
+  return new InstanceReporter({
+    register: live.offsets.instances,
+    pipeline: heartbeatName(live),
+    log,
+    snapshot: () => ({ state: 'replaying', epoch: null, details }),
+  });
+}
+
+export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat[]> {
+  const reports = await live.offsets.instances.list(heartbeatName(live));
+  return reports.flatMap(({ host, pid, details }) => {
+    const { data } = heartbeatSchema.safeParse(details);
+    return data === undefined ? [] : [{ ...data, host, pid }];
+  });
+}
+
+/**
+ * The keys that an unfinished replay of the same name holds. Taking its name releases those that the new one does not cover. They
+ * may be half rebuilt, so a strict replay throws `REPLAY_UNFINISHED` instead.
+ */
+export async function keysLeftHeld(
+  live: LivePipeline,
+  { name, mode, isLive, handlerName }: ReplayRequest,
+  covers: (key: string | undefined) => boolean,
+): Promise<Set<string>> {
+  const handler = handlerName === '' ? [] : ['--handler', handlerName];
+  const as = name === `${live.name}-replay` ? [] : ['--as', name];
+  const holds = replayHolds(await live.offsets.controls.load((isLive ? live : apartFrom(live)).name)).filter(
+    ({ replay }) => replay === name,
+  );
+  const isCovered = ({ key, entry }: ReplayHold): boolean =>
+    covers(key) && (isLive || noteOf(entry)?.handler === handlerName);
+  if (isStrict(mode) && !holds.every(isCovered))
+    throw new PipelineError(
+      'REPLAY_UNFINISHED',
+      `The unfinished replay ${name} holds other keys, which may be half rebuilt.`,
+      advise`Repeat its request, or rebuild all keys with ${strandline('rebuild', '--restart', ...handler, ...as)}. To run this one beside it, name it with as (--as).`,
+    );
+  return new Set(holds.flatMap(({ key }) => key ?? []));
+}

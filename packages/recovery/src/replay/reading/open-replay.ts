@@ -1,0 +1,292 @@
+import {
+  StrandlineError,
+  warning,
+  type Logger,
+  type LogReader,
+  type LogReaderRequest,
+  type LogState,
+  type Offset,
+  type OffsetSeed,
+  type OffsetStore,
+} from '@strandline/core';
+import {
+  checkpointsOf,
+  decodeProgress,
+  errorFields,
+  isLogPosition,
+  keyDigest,
+  loadProgress,
+  PipelineError,
+  storedAs,
+  type PipelineConfig,
+  type SharedLimits,
+} from '@strandline/delivery';
+import { v7 as uuidv7 } from 'uuid';
+import { openUpTo } from '../../history/open-log.js';
+import { pinWhileUnfinished, unpin } from '../../history/pin.js';
+import { Restorer } from '../../history/restore.js';
+import { withCorrections } from './corrected-log.js';
+import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
+import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from '../report/incomplete.js';
+import { clearsKeys } from '../request/mode.js';
+import type { ReplayRequest } from '../request/options.js';
+import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from '../request/range.js';
+import { RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
+import { timelinePosition } from './replay-start.js';
+import { checkTarget, startOf, withTakenAt } from '../request/targets.js';
+
+export interface OpenReplayRequest {
+  readonly config: PipelineConfig;
+  readonly request: ReplayRequest;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+  /** Set for one partition of a replay. */
+  readonly shared?: SharedLimits;
+  /** Likewise. It has the live offset of the partition, of which `config.offsets` has only an older copy. */
+  readonly liveOffsets?: OffsetStore;
+}
+
+export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {
+  readonly range: ReplayRange;
+  /** The claimed offset; null for a dry run. */
+  readonly offset: Offset | null;
+  /** The replay has no saved progress. */
+  readonly isNew: boolean;
+  /** It resumes before events that it has handled already. */
+  readonly repeats: boolean;
+}
+
+const LOG_ONLY = 'There is no history, and the log may have discarded earlier events.';
+
+/**
+ * Resolves the range, opens its reader, and only then claims the replay's offset. Throws the `REPLAY_…` errors, and
+ * those of the source and offset store.
+ */
+export async function openReplay(replay: OpenReplayRequest): Promise<OpenedReplay> {
+  const { config, request, signal, log } = replay;
+  let asked = await resolveRange(request, config);
+  const saved = request.dryRun ? null : await config.offsets.load(offsetNameOf(replay));
+  // Checked even for a restart, because the offset may belong to a pipeline.
+  const unfinished = saved === null ? null : savedRange(saved, request.name);
+  const resumed =
+    saved === null || unfinished === null || request.restart
+      ? null
+      : rangeOf(saved, request, comparableRequest(unfinished.asked, asked.text, config));
+  const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
+  const server = request.dryRun ? undefined : await checkpointsOf(config)?.server?.();
+  // An attempt that never began has held no keys since, so its end may lie before events that were handled live.
+  if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
+    const isSameServer = (resumed.server ?? server) === server;
+    const opened = isSameServer
+      ? await resume(replay, saved, resumed).catch(unlessStartsOver(request))
+      : null;
+    if (opened !== null) return opened;
+    const why = isSameServer
+      ? 'The range of this replay is no longer whole'
+      : 'The SQL store has failed over or restarted, and may lack effects of this replay';
+    log.warn({}, `${why}; starting it over.`);
+    asked = withSameInstants(asked, resumed, saved);
+  }
+  const state = await config.source.inspect(opening);
+  const recorded = await RecordedLog.of(config, opening, state);
+  if (recorded === null) {
+    if (request.fromTable) throw noTable();
+    await checkTarget(asked.to, state, config, opening);
+    if (asked.from === 'earliest' || 'time' in asked.from) await refuseDuringSnapshot(config);
+  }
+  const end = await endOf(asked, state, recorded);
+  const from = startOf(asked.from, state);
+  const opened = await (recorded?.open({ ...request, ...end, from }) ??
+    openLog(replay, from, { identity: state.identity, watermark: end.until }, state));
+  const { reader, omissions } = opened;
+  return closeOnError(reader, async () => {
+    // A start beyond `now` is a position of another log, of which the replay would deliver nothing and report success.
+    const bound = asked.to === 'now' && isLogPosition(reader.start) ? asked.from : asked.to;
+    if (typeof bound === 'object' && !('time' in bound) && state.compare(reader.start, end.until) > 0)
+      throw invalidRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
+    const range = {
+      ...end,
+      until: (await state.stamp?.(end.until)) ?? end.until,
+      asked: storedRequest(asked.text, config),
+      after: reader.start,
+      run: uuidv7(),
+      omissions,
+      server,
+    };
+    // The plan of a rebuild is a dry run, and refuses what the rebuild would.
+    const mustBeWhole = request.dryRun ? request.mode === 'strict rebuild' : clearsKeys(request.mode);
+    if (opened.isPartialRebuild && mustBeWhole && !request.allowIncomplete)
+      throw partialRebuildError(omissions, request);
+    if (request.dryRun) return { ...opened, range, offset: null, isNew: true, repeats: false };
+    if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
+      throw taken(request.name);
+    return claimOffset(replay, opened, range, false);
+  });
+}
+
+/**
+ * The end of a rebuild can lie in a log that was lost since, and only a longer range has the repair. An owner that finishes the rebuild
+ * has nobody to advise a restart to.
+ */
+function unlessStartsOver(request: ReplayRequest): (error: unknown) => null {
+  return (error) => {
+    const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
+    if (isIncomplete && request.mode === 'strict rebuild') return null;
+    throw error;
+  };
+}
+
+async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRange): Promise<OpenedReplay> {
+  const { config, request, signal, log } = replay;
+  const opening = { pipeline: config.name, signal, log };
+  const identity = withTakenAt(withoutRange(saved.identity), saved.savedAt);
+  const from = { after: saved.watermark, identity };
+  const recorded =
+    config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));
+  const until = recorded
+    ? await timelinePosition(recorded.timeline, { identity, watermark: range.until })
+    : range.until;
+  const opened = await (
+    recorded?.open({ ...request, from, until, before: range.before, isResumed: true }) ??
+    openLog(replay, from, { identity, watermark: until }, null)
+  ).catch((error: unknown) => adviseRestart(error, request));
+  const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
+  return closeOnError(opened.reader, async () => {
+    const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
+    // The log may have begun another generation since, or a former process may have committed after the load. A reader that
+    // cannot order its positions would never find that watermark, and pass over every event.
+    const { watermark } = found.offset;
+    const isSame = watermark === opened.reader.start || (watermark !== saved.watermark && opened.isOrdered);
+    if (isSame) return found;
+    return {
+      ...found,
+      repeats: true,
+      offset: { ...found.offset, watermark: opened.reader.start, completed: [] },
+    };
+  });
+}
+
+/**
+ * For a pipeline that has recorded nothing. Without a history in the config, `onReplayStart` still runs, with
+ * `complete: false` if events may be missing.
+ */
+async function openLog(
+  { config, signal, log }: OpenReplayRequest,
+  from: RangeRequest['from'],
+  end: OffsetSeed,
+  state: LogState | null,
+): Promise<OpenedRange> {
+  let mayLackEarlier = from === 'earliest' && state?.isWhole !== true && (await hasRun(config));
+  const opening = { pipeline: config.name, signal, log };
+  const source = await openUpTo(config.source, { ...opening, from }, end);
+  const reader = withCorrections(source, new Restorer(config.source, opening, ''));
+  // A purge may have come between `state` and the reader.
+  if (from === 'earliest' && state?.isWhole === true)
+    mayLackEarlier = (await closeOnError(reader, () => config.source.inspect(opening))).isWhole !== true;
+  const omissions = mayLackEarlier || source.mayLackEarlier === true ? [LOG_ONLY] : [];
+  const isPartialRebuild = mayLackEarlier && config.history !== undefined;
+  return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };
+}
+
+/** If the offset is lost, the SQL store still knows. */
+async function hasRun(config: PipelineConfig): Promise<boolean> {
+  return (
+    (await config.offsets.load(storedAs(config))) !== null || (await loadProgress(config)).behind !== null
+  );
+}
+
+export function offsetNameOf({ config, request }: Pick<OpenReplayRequest, 'config' | 'request'>): string {
+  return storedAs({ name: request.name, partition: config.partition });
+}
+
+/**
+ * Removes the offset of a finished replay, unless another process has resumed it.
+ *
+ * @param alsoRemove removes further state of the replay
+ */
+export async function forgetOffset(
+  replay: OpenReplayRequest,
+  epoch: number,
+  alsoRemove?: () => Promise<void>,
+): Promise<void> {
+  const { config, request, log } = replay;
+  const name = offsetNameOf(replay);
+  try {
+    const saved = await config.offsets.load(name);
+    if (saved?.epoch !== epoch) return;
+    await unpin(config, request.name);
+    await config.offsets.replace(name, saved, null);
+    await alsoRemove?.();
+  } catch (error) {
+    if (!(error instanceof StrandlineError)) throw error;
+    log.warn(
+      {
+        err: errorFields(error),
+        ...warning('REPLAY_UNFINISHED', 'Run the same replay again, which only removes it.'),
+      },
+      'cannot remove the offset of the finished replay',
+    );
+  }
+}
+
+/** The history has no span of the log yet, and the log alone would leave out the rows that were delivered so far. */
+async function refuseDuringSnapshot({ history, partition, offsets, name }: PipelineConfig): Promise<void> {
+  if (history === undefined || partition !== undefined) return;
+  const offset = await offsets.load(name);
+  if (offset !== null && !isLogPosition(offset.watermark)) throw inSnapshotError();
+}
+
+async function closeOnError<T>(reader: LogReader, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    await reader.close();
+    throw error;
+  }
+}
+
+async function claimOffset(
+  replay: OpenReplayRequest,
+  opened: OpenedRange,
+  range: ReplayRange,
+  isResuming: boolean,
+): Promise<OpenedReplay & { readonly offset: Offset }> {
+  const seed = { identity: withRange(opened.reader.identity, range), watermark: range.after };
+  const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
+  const isNew = isUntouched(offset, range);
+  await pinWhileUnfinished(replay.config, replay.request.name);
+  // Another process has begun or finished it since its offset was loaded, so the reader is at the wrong position.
+  if (isResuming === isNew) throw taken(replay.request.name);
+  // Rows of the table and events of an earlier log have no order, so those that were settled above the watermark are
+  // handled again. So is everything after them: a key must not end with such a row when it has later events.
+  const isKept = opened.isOrdered && !offset.completed.some(({ first }) => !isLogPosition(first));
+  const repeats = !isKept && offset.completed.length > 0;
+  return { ...opened, range, isNew, repeats, offset: isKept ? offset : { ...offset, completed: [] } };
+}
+
+function isUntouched(offset: Offset, { after }: ReplayRange): boolean {
+  return !decodeProgress(offset).isCommitted && offset.completed.length === 0 && offset.watermark === after;
+}
+
+export function taken(name: string): PipelineError {
+  return new PipelineError(
+    'REPLAY_TAKEN',
+    `Another process is running the replay ${name}.`,
+    'Wait for it to finish, or give this replay another name with as (--as).',
+  );
+}
+
+type Settings = Pick<PipelineConfig, 'name' | 'logKeys' | 'deadLetters'>;
+
+/** A replay's request as it is saved with its offset. The offset store gets a key only where it may hold keys anyway. */
+function storedRequest(request: string, settings: Settings): string {
+  const fields = JSON.parse(request) as { readonly key?: string };
+  if (fields.key === undefined || (settings.deadLetters === undefined && settings.logKeys === 'plain'))
+    return request;
+  return JSON.stringify({ ...fields, key: { digest: keyDigest(settings, fields.key) } });
+}
+
+/** The request in the form to compare with a saved one. Older releases saved the key itself. */
+export function comparableRequest(saved: string, request: string, settings: Settings): string {
+  return saved === request ? request : storedRequest(request, settings);
+}

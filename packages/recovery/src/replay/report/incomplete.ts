@@ -1,0 +1,210 @@
+import { advise, joined, strandline, type HistoryEntry, type RemedyLike } from '@strandline/core';
+import { PipelineError, problemOf, recordedPosition } from '@strandline/delivery';
+import { REFORMATTED, type Unrestorable } from '../../history/restore.js';
+import type { Stretch } from '../../history/stretches.js';
+import { isDoubt, type Omission } from '../../coverage/coverage.js';
+import {
+  lastResort,
+  LIST_MISSED,
+  REPAIR_FIRST,
+  sentenceFrom,
+  splitAdvice,
+  withoutDiscarded,
+} from './advice.js';
+import { isStrict, type ReplayMode } from '../request/mode.js';
+
+const ANYWAY = 'add --allow-incomplete to replay what there is.';
+
+/** The replay that meets an omission. */
+export interface Asker {
+  readonly mode: ReplayMode;
+  readonly name: string;
+}
+
+/**
+ * A hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs.
+ *
+ * @param asker undefined outside a replay, which alone has these flags
+ */
+function lastAdvice(asker: Asker | undefined, lenient = ANYWAY): RemedyLike {
+  if (asker === undefined) return '';
+  if (asker.mode === 'resend') return `Otherwise ${lenient}`;
+  return isStrict(asker.mode) ? lastResort(asker.name) : `If the config has no onReplayStart, ${lenient}`;
+}
+
+/** Whether the omission stands for missing events. A doubt does only in a strict mode, and is otherwise just reported. */
+export function isMissing(omission: Omission, mode: ReplayMode): boolean {
+  return isStrict(mode) || !isDoubt(omission);
+}
+
+/** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
+export class Omissions implements Asker {
+  readonly sentences: string[] = [];
+  readonly mode: ReplayMode;
+  readonly name: string;
+
+  constructor(
+    { mode, name }: Asker,
+    readonly areAllowed: boolean,
+  ) {
+    this.mode = mode;
+    this.name = name;
+  }
+
+  add(error: PipelineError): void {
+    if (!this.areAllowed) throw error;
+    this.sentences.push(sentenceFrom(error));
+  }
+
+  judge(omission: Omission): void {
+    if (isMissing(omission, this.mode)) this.add(omissionError(omission, this));
+    else this.sentences.push(sentenceOf(omission));
+  }
+}
+
+const OLDER_EVENTS = {
+  'earlier repair':
+    'A repair on a new server lies just before the range, and may have rows that committed within it. Start before that failover.',
+  'unchecked log':
+    "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others.",
+  'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
+  'rows left out': 'The key has events that are older than the history.',
+  'rows deleted': 'Outbox rows that are older than the history have been deleted.',
+  'rows unknown': `Outbox rows may have been deleted before the history was turned on, or have changed, or were replaced by others with their ids. ${REFORMATTED.remedy}`,
+  'rows untracked':
+    'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
+} as const;
+
+export function omissionError(omission: Omission, asker?: Asker): PipelineError {
+  if (omission.cause === 'gap') return gapError(omission.stretch, asker);
+  const { problem, advice } = splitAdvice(sentenceOf(omission));
+  return new PipelineError('REPLAY_INCOMPLETE', problem, joined([advice, lastAdvice(asker)]));
+}
+
+export function sentenceOf(omission: Omission): string {
+  if (omission.cause === 'gap') return `${problemOf(gapError(omission.stretch))} ${REPAIR_FIRST.remedy}`;
+  if (omission.cause === 'doubtful repair') return `A repair in the range is incomplete. ${omission.problem}`;
+  if (omission.cause === 'row missed')
+    return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. ${LIST_MISSED.remedy}`;
+  if (omission.cause === 'order unknown')
+    return `The order of outbox rows that are older than the history is unknown. ${omission.problem}`;
+  return OLDER_EVENTS[omission.cause];
+}
+
+export function gapError({ after, through }: Stretch, asker?: Asker): PipelineError {
+  const around = `use --to '${after}' or --from '${through}', or add --allow-incomplete.`;
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
+    joined([
+      REPAIR_FIRST,
+      'A range is also missing if it is past history.retention, history was off, or its rows were deleted.',
+      lastAdvice(asker, around),
+    ]),
+    { position: after },
+  );
+}
+
+export function rowError(id: string, asker?: Asker): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,
+    advise`Correct the row. ${lastAdvice(asker)}`,
+  );
+}
+
+/** @param since the time from which the history is complete */
+export function tooEarlyError(time: string, since: string | null): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Neither the history nor the log reaches back to ${time}.${since === null ? '' : ` The history is complete from ${since}.`}`,
+    'Use a later time, or --from earliest. To reach further back in future, raise history.retention.',
+  );
+}
+
+export function inSnapshotError(): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
+    advise`Let it finish, and replay then. Start the pipeline if it is stopped. It also waits for the holds in ${strandline('keys', 'list')}.`,
+  );
+}
+
+/** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */
+export function adviseRestart(error: unknown, asker?: Asker): never {
+  if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;
+  const { problem, advice } = splitAdvice(sentenceFrom(error, error.key), { key: error.key });
+  throw new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The interrupted replay cannot continue. ${problem}`,
+    joined([advice, 'Start it from the beginning with restart (--restart).', lastAdvice(asker)]),
+    { cause: error, key: error.key, position: error.position },
+  );
+}
+
+/** The error for a range that has no gap, but may not begin with the pipeline's first event. */
+export function partialRebuildError(
+  omissions: readonly string[],
+  { name, fromTable }: { readonly name: string; readonly fromTable: boolean },
+): PipelineError {
+  const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table.';
+  const { problem, advice } = splitAdvice(omissions.join(' '));
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `${problem} Nothing was cleared, because the replay could not restore all of it.`,
+    joined([advice, table, lastResort(name)]),
+  );
+}
+
+const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
+  'no table': 'it has no outbox row',
+  deleted: 'its outbox row was deleted',
+  changed: 'its outbox row has changed, or its id was reused',
+};
+
+/** It names no command, because pasting one would also erase the key's other events. */
+const ERASED_BY_HAND =
+  'If its key was erased on purpose, record that: see docs/guides/changing-events.md#if-you-have-deleted-the-rows-by-hand.';
+
+/** @param others further such events in the same part of the range */
+export function unrestorableError(
+  { entry: { id, key, position }, why }: Unrestorable,
+  others = 0,
+  asker?: Asker,
+): PipelineError {
+  const future = 'To replay such events in future, set history: { payloads: true }.';
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
+      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`),
+    joined([
+      why === 'changed' ? REFORMATTED : '',
+      'Restore the row if you can.',
+      why === 'no table' ? '' : ERASED_BY_HAND,
+      future,
+      lastAdvice(asker),
+    ]),
+    { key, position },
+  );
+}
+
+export function unclearDiscardError({
+  id,
+  key,
+  position,
+}: Pick<HistoryEntry, 'id' | 'key' | 'position'>): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `Several events of one key have the id ${id}. One was discarded before version 0.5.0, and its mark does not say which.`,
+    advise`${withoutDiscarded(key)} Otherwise correct the key by hand: see docs/guides/projections.md#keys-that-cannot-be-rebuilt.`,
+    { key, position },
+  );
+}
+
+export function noTable(): Error {
+  return new PipelineError(
+    'REPLAY_CONFIG',
+    'fromTable (--from-table) needs an outbox table, and a pipeline that has run with history.',
+    "Replay without it. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
+  );
+}

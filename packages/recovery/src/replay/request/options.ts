@@ -1,0 +1,316 @@
+import { advise, remoteClearingOf, strandline, type Position, type SourceIdentity } from '@strandline/core';
+import { checked } from '@strandline/core/mistakes';
+import {
+  PipelineError,
+  pipelineName,
+  validated,
+  withOwnEvents,
+  type BatchHandler,
+  type Handler,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { z } from 'zod';
+import { listsOf } from '../../history/notes.js';
+import { modeOf, type ReplayMode } from './mode.js';
+import { requireTime } from './time.js';
+
+/** A point in a pipeline's log. */
+export type LogTarget =
+  /** A bookmark of the pipeline, by its name. */
+  | { readonly bookmark: string }
+  /** An event's position, and the log that it belongs to (default: the current log). */
+  | { readonly position: Position; readonly identity?: SourceIdentity | undefined }
+  /**
+   * Before the first transaction that committed at this time or later, by the server's clock: `7d`, `2h ago`,
+   * `2026-12-18 10:00` in this process's zone, or ISO 8601. `typed` is the relative text that `time` was computed from:
+   * an interrupted replay is recognized by it.
+   */
+  | { readonly time: string; readonly typed?: string | undefined };
+
+/** Selects events. */
+export interface EventFilter {
+  /** Only the events of this key. */
+  readonly key?: string | undefined;
+  /** Only the events of this type. */
+  readonly type?: string | undefined;
+}
+
+export interface ReplayOptions extends EventFilter {
+  /** Replays the events after this point, or from the oldest available one. A `time` is `7d`, `2h ago`, a local time or ISO 8601. */
+  readonly from: LogTarget | 'earliest';
+  /**
+   * Replays up to this point, inclusive. `now` (default) is the end of the log when the replay first starts.
+   */
+  readonly to?: LogTarget | 'now';
+  /**
+   * Replays these keys, each as if with `key`. Live events wait only for the keys whose turn it is. A key whose range lacks
+   * events is listed in `incompleteKeys` and left as it is. Needs `history`, and excludes `key`, `type` and `to`.
+   */
+  readonly keys?: readonly string[] | undefined;
+  /** Like `keys`, for the keys that have an event after this point. */
+  readonly keysChangedSince?: LogTarget | undefined;
+  /** One of the pipeline's `handlers` by its name, or a function. Default: the pipeline's own. */
+  readonly handler?: string | Handler | BatchHandler;
+  /**
+   * The replay's name: 1 to 50 of a-z, 0-9, - and _. It names the replay's offset and is `ctx.pipeline`.
+   * Default: `<pipeline>-replay`.
+   */
+  readonly as?: string;
+  /** Discards an interrupted replay of this name and starts over. */
+  readonly restart?: boolean;
+  /** Only counts: no handler is called, and nothing is saved. */
+  readonly dryRun?: boolean;
+  /** Runs `onReplayStart` and the replay even if the range lacks events. */
+  readonly allowIncomplete?: boolean;
+  /** Begins with the outbox rows that are older than the history. Only from `earliest` to `now`. */
+  readonly fromTable?: boolean;
+}
+
+/** Selects all keys, or those of one of `key`, `keys` and `keysChangedSince`. */
+export type RebuildOptions = Pick<
+  ReplayOptions,
+  'key' | 'keys' | 'keysChangedSince' | 'handler' | 'as' | 'restart' | 'dryRun'
+>;
+
+/** The validated options. */
+export interface ReplayRequest {
+  readonly name: string;
+  readonly from: LogTarget | 'earliest';
+  readonly to: LogTarget | 'now';
+  readonly filter: EventFilter;
+  /** For a replay of several keys. `stored` are those of an unfinished one. */
+  readonly keys?: readonly string[] | { readonly since: LogTarget } | 'stored' | undefined;
+  readonly handle: Handler | BatchHandler;
+  /** The same as the user gave it; undefined for the pipeline's own. */
+  readonly userHandler?: object | undefined;
+  /** The handler's name in `handlers`; empty for the pipeline's own, and for a function. */
+  readonly handlerName: string;
+  /** Whether the handler is the pipeline's own, however it was chosen. */
+  readonly isLive: boolean;
+  readonly restart: boolean;
+  readonly dryRun: boolean;
+  readonly allowIncomplete: boolean;
+  readonly fromTable: boolean;
+  readonly mode: ReplayMode;
+  /** It is a rebuild without a hook, in which the handler's destination clears the keys. */
+  readonly isClearedRemotely?: boolean;
+}
+
+/** An operator's hold stops the live handler, unless the operator has named the key in the request. */
+export function obeysHolds({ isLive, filter, keys }: ReplayRequest): boolean {
+  return isLive && filter.key === undefined && !Array.isArray(keys);
+}
+
+const text = z.string().min(1, 'must not be empty');
+
+const targetSchema = z.union(
+  [
+    z.strictObject({ bookmark: text }),
+    z.strictObject({ position: text, identity: z.record(z.string(), z.string()).optional() }),
+    z.strictObject({ time: z.string(), typed: text.optional() }),
+  ],
+  'must be { bookmark }, { position } or { time }',
+);
+
+/** Runs after the union has matched, which would otherwise replace the message. */
+function withInstant<End extends string>(target: LogTarget | End, context: z.RefinementCtx): LogTarget | End {
+  if (typeof target === 'string' || !('time' in target)) return target;
+  const time = requireTime(target.time);
+  if ('instant' in time) return { time: time.instant, typed: time.relative ? target.time : target.typed };
+  context.addIssue({ code: 'custom', path: ['time'], message: time.problem });
+  return z.NEVER;
+}
+
+/** The start and the end of a replay or tail. */
+export const startSchema = z.union([z.literal('earliest'), targetSchema]).transform(withInstant<'earliest'>);
+export const endSchema = z.union([z.literal('now'), targetSchema]).transform(withInstant<'now'>);
+export const filterSchema = { key: z.string().optional(), type: z.string().optional() };
+
+const schema = z.strictObject({
+  ...filterSchema,
+  from: startSchema,
+  to: endSchema.default('now'),
+  keys: z.array(z.string()).optional(),
+  keysChangedSince: targetSchema.transform(withInstant<never>).optional(),
+  handler: z
+    .union(
+      [z.string(), z.custom<Handler>((value) => typeof value === 'function')],
+      'must be a name or a function',
+    )
+    .optional(),
+  as: pipelineName.optional(),
+  restart: z.boolean().default(false),
+  dryRun: z.boolean().default(false),
+  allowIncomplete: z.boolean().default(false),
+  fromTable: z.boolean().default(false),
+});
+
+/**
+ * Throws `REPLAY_CONFIG` with field, value and rule. The handlers must be loaded, except for a dry run.
+ *
+ * @param known facts of the mode that do not come from the config
+ */
+export function parseReplayOptions(
+  options: ReplayOptions,
+  config: PipelineConfig,
+  known: {
+    readonly hasHook?: true;
+    readonly isStrict?: true | undefined;
+    readonly isClearedRemotely?: boolean | undefined;
+  } = {},
+): ReplayRequest {
+  const remedy = 'Correct the replay options.';
+  const parsed = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
+  const { key, type, handler, as, keys: listed, keysChangedSince: since, ...rest } = parsed;
+  const keys = listed ?? (since && { since });
+  if (keys !== undefined && ((key ?? type ?? (listed && since)) !== undefined || rest.to !== 'now')) {
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A replay of several keys gives each key all its events up to now.',
+      'Use one of keys (--keys-file, or --key repeated) and keysChangedSince (--keys-changed-since), without key, type and to.',
+    );
+  }
+  if (rest.fromTable && (rest.from !== 'earliest' || rest.to !== 'now')) {
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'fromTable (--from-table) needs the whole range, because rows of the table have no position in the log.',
+      'Replay from earliest to now (--from earliest, without --to).',
+    );
+  }
+  const isPartial = rest.from !== 'earliest' || rest.to !== 'now' || type !== undefined;
+  const { current } = config.code;
+  const chosen = typeof handler === 'string' ? current?.handlers[handler] : handler;
+  const isClearedRemotely = known.isClearedRemotely === true;
+  const hasHook = known.hasHook ?? (isClearedRemotely || current?.onReplayStart !== undefined);
+  const isStrict = known.isStrict ?? (hasHook && config.onPartialReplay === 'refuse');
+  if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
+  return {
+    ...rest,
+    filter: { key, type },
+    ...(keys && { keys }),
+    mode: modeOf({ hasHook, isPartial, isStrict }),
+    isClearedRemotely,
+    name: replayName(config.name, as),
+    handle: handlerFor(config, handler),
+    userHandler: chosen,
+    handlerName: typeof handler === 'string' ? handler : '',
+    isLive: handler === undefined || (current !== null && chosen === current.handle),
+  };
+}
+
+const REPLAY_ALL = strandline('replay', '--from', 'earliest');
+
+const rebuildSchema = schema.pick({
+  key: true,
+  keys: true,
+  keysChangedSince: true,
+  handler: true,
+  as: true,
+  restart: true,
+  dryRun: true,
+});
+
+/** A rebuild is a strict replay of everything that the table, the history and the log have. Throws `REPLAY_CONFIG`. */
+export function parseRebuildOptions(options: RebuildOptions, config: PipelineConfig): ReplayRequest {
+  const remedy = 'Correct the rebuild options.';
+  const { key, keys, keysChangedSince, handler } = validated(
+    rebuildSchema,
+    options,
+    'rebuild',
+    'REPLAY_CONFIG',
+    remedy,
+  );
+  if ([key, keys, keysChangedSince].filter((one) => one !== undefined).length > 1)
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A rebuild selects its keys in one way.',
+      'Use at most one of key, keys and keysChangedSince.',
+    );
+  const { current } = config.code;
+  const isClearedRemotely = current !== null && current.onReplayStart === undefined;
+  if (isClearedRemotely) {
+    const chosen = typeof handler === 'string' ? namedHandler(current.handlers, handler) : handler;
+    refuseUncleared(config.name, chosen ?? current.handle, typeof handler === 'string' ? handler : undefined);
+  }
+  if (config.partitioned !== undefined || listsOf(config) === undefined)
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A rebuild needs the history of a Postgres, MySQL or MariaDB source.',
+      advise`Add history: {} beside deadLetters. For another source, run ${REPLAY_ALL}.`,
+    );
+  if (keys?.length === 0) throw noKeys();
+  const selection = key === undefined ? {} : { key: undefined, keys: [key] };
+  const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
+  return parseReplayOptions(replay, config, { hasHook: true, isStrict: true, isClearedRemotely });
+}
+
+/** For a config without a hook. Throws `REPLAY_CONFIG`, unless the handler's destination clears the keys. */
+function refuseUncleared(pipeline: string, handler: object, name: string | undefined): void {
+  const remote = remoteClearingOf(handler);
+  if (remote?.isDeclared === true) return;
+  const resend = strandline(
+    'replay',
+    '--from',
+    'earliest',
+    ...(name === undefined ? [] : ['--handler', name]),
+  );
+  const clear =
+    remote?.remedy ??
+    'Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined.';
+  throw new PipelineError(
+    'REPLAY_CONFIG',
+    remote === undefined
+      ? `The pipeline ${pipeline} has no onReplayStart, so a rebuild could not clear its projection.`
+      : `Nothing in the config of ${pipeline} clears a key at the destination, so a rebuild would be dropped as duplicates or applied twice.`,
+    advise`${clear} To send all events again without clearing, run ${resend}.`,
+  );
+}
+
+function noKeys(): PipelineError {
+  return new PipelineError(
+    'REPLAY_CONFIG',
+    'The list of keys is empty.',
+    'Name at least one key. Check the command that wrote the list.',
+  );
+}
+
+function replayName(pipeline: string, as: string | undefined): string {
+  const name = as ?? `${pipeline}-replay`;
+  if (name === pipeline) {
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      `A replay cannot be named ${name}: it would overwrite the offset of the pipeline with that name.`,
+      'Give the replay another name with as (--as).',
+    );
+  }
+  if (pipelineName.safeParse(name).success) return name;
+  throw new PipelineError(
+    'REPLAY_CONFIG',
+    `The replay would be named ${name}, which is longer than 50 characters.`,
+    'Give the replay a shorter name with as (--as).',
+  );
+}
+
+function handlerFor(
+  { handle, code: { current } }: PipelineConfig,
+  chosen: string | Handler | undefined,
+): Handler | BatchHandler {
+  if (chosen === undefined) return handle;
+  if (typeof chosen === 'function') return withOwnEvents(checked(chosen));
+  // A dry run loads no handler, and calls none.
+  if (current === null) return handle;
+  return withOwnEvents(checked(namedHandler(current.handlers, chosen)).bind(current.handlers));
+}
+
+function namedHandler(handlers: Readonly<Record<string, Handler>>, chosen: string): Handler {
+  const handler = Object.hasOwn(handlers, chosen) ? handlers[chosen] : undefined;
+  if (handler !== undefined) return handler;
+  const names = Object.keys(handlers);
+  throw new PipelineError(
+    'REPLAY_CONFIG',
+    `The pipeline has no handler named ${JSON.stringify(chosen)}.`,
+    names.length === 0
+      ? 'Add it to the option handlers in the config.'
+      : `Use one of its named handlers: ${names.join(', ')}.`,
+  );
+}
