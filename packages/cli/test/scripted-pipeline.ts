@@ -13,7 +13,6 @@ export class ScriptedPipeline implements Pipeline {
   readonly control!: Pipeline['control'];
   readonly log!: Pipeline['log'];
   readonly destroy!: Pipeline['destroy'];
-  readonly erase!: Pipeline['erase'];
   readonly errors!: Pipeline['errors'];
   readonly retryAll!: Pipeline['retryAll'];
   readonly waitFor!: Pipeline['waitFor'];

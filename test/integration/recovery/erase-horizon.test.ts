@@ -13,9 +13,9 @@ async function erased(site: Site): Promise<EraseReport> {
   await site.check();
   await site.sql(site.row({ key: 'ann' }));
   await site.resumes();
-  const report = await site.pipeline.erase({ key: 'ann' });
+  const report = await site.pipeline.erase?.({ key: 'ann' });
   expect(report).toMatchObject({ rows: 2, remainingRows: 2 });
-  return report;
+  return report as EraseReport;
 }
 
 /** A check that began before the rows were deleted can fail, and the next one reads them all. */

@@ -30,9 +30,9 @@ async function erase(
   shop: RecoveryPipeline,
   key: string,
   options: Options = {},
-): Promise<strandline.EraseReport> {
+): Promise<strandline.EraseReport | undefined> {
   await using pipeline = shop.define(options);
-  return await pipeline.erase({ key });
+  return await pipeline.erase?.({ key });
 }
 
 async function expireAll(shop: RecoveryPipeline): Promise<void> {
@@ -111,11 +111,13 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await shop.insert({ 1: 'a', 2: 'b', 3: 'a', 4: 'c' });
     await untilParked(first, 2);
     await untilParked(second, 4);
-    const plan = await first.erase({ key: 'a', dryRun: true });
-    expect([plan.remainingRows, await rowIds(shop)]).toEqual([2, ['1', '2', '3', '4']]);
+    const plan = await first.erase?.({ key: 'a', dryRun: true });
+    expect([plan?.remainingRows, await rowIds(shop)]).toEqual([2, ['1', '2', '3', '4']]);
     // This row commits after the list was made.
-    const { pipelines } = await first.erase({ key: 'a', review: () => shop.insert({ 5: 'a' }) });
-    expect(pipelines).toEqual(['other', PIPELINE].map((name) => ({ name, entries: 2, deadLetters: 2 })));
+    const report = await first.erase?.({ key: 'a', review: () => shop.insert({ 5: 'a' }) });
+    expect(report?.pipelines).toEqual(
+      ['other', PIPELINE].map((name) => ({ name, entries: 2, deadLetters: 2 })),
+    );
     await Promise.all([shop.untilHandled(5), other.untilHandled(5)]);
     expect([shop.idsOf('a'), other.live, await rowIds(shop)]).toEqual([
       ['5'],
@@ -199,9 +201,9 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
         async () => (await pipeline.deadLetters?.counts())?.waiting === 3,
         { deadlineMs: 60_000 },
       );
-      await expect(pipeline.erase({ key: 'a' })).rejects.toThrow('dead-letters discard --key a');
+      await expect(pipeline.erase?.({ key: 'a' })).rejects.toThrow('dead-letters discard --key a');
       await pipeline.deadLetters?.discard('a');
-      expect(await pipeline.erase({ key: 'a' })).toMatchObject({ rows: 3, remainingRows: 0 });
+      expect(await pipeline.erase?.({ key: 'a' })).toMatchObject({ rows: 3, remainingRows: 0 });
       await pipeline.control.release('a');
       await shop.insert({ 5: 'a' });
       await shop.untilHandled(5);
@@ -269,10 +271,10 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     const slow = gate();
     await using pipeline = shop.define({ handlers: { slow: () => slow.promise } });
     const replay = await pipeline.replay({ from: 'earliest', handler: 'slow' });
-    await expect(pipeline.erase({ key: 'a' })).rejects.toThrow('is running or unfinished');
+    await expect(pipeline.erase?.({ key: 'a' })).rejects.toThrow('is running or unfinished');
     slow.open();
     await replay.finished;
-    expect(await pipeline.erase({ key: 'a' })).toMatchObject({ remainingRows: 0 });
+    expect(await pipeline.erase?.({ key: 'a' })).toMatchObject({ remainingRows: 0 });
   });
 
   test('finds a key of several columns in several tables, by ids in the payload', async () => {
@@ -293,7 +295,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
           `insert into ${table} values (${shard}, '2020-01-01 00:00:0${String(id)}.5', '${key}', '{"id": "e${String(id)}"}')`,
         );
     await waitUntil('all are handled', () => shop.live.length === 4);
-    const report = await pipeline.erase({ key: JSON.stringify(["ä'\\", 'a']) });
+    const report = await pipeline.erase?.({ key: JSON.stringify(["ä'\\", 'a']) });
     expect(report).toMatchObject({ rows: 2, remainingRows: 0 });
     expect(await shop.db.run('select k from outbox union all select k from second')).toEqual([
       { k: 'b' },

@@ -133,9 +133,10 @@ export interface Pipeline extends AsyncDisposable {
   /**
    * Gives up the events that one key has now in every pipeline of the outbox, and deletes their dead letters, stored payloads and outbox
    * rows. Check `remainingRows` in the result. It works from any process, and can be repeated. Throws `PIPELINE_CONFIG` without `history`
-   * or an outbox table, and `PIPELINE_ERASE`.
+   * or an outbox table, and `PIPELINE_ERASE`. Every pipeline of `definePipeline` has it, but one that was built by hand or by
+   * an older release may not.
    */
-  erase(options: EraseOptions): Promise<EraseReport>;
+  erase?(options: EraseOptions): Promise<EraseReport>;
   /**
    * Finds the committed outbox rows that were never delivered and that the stream will not deliver. Unless it accepts something, it changes
    * nothing. It works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.

@@ -132,8 +132,11 @@ export class Erasures {
     };
     // Replays wait for its deletion as for one of pruning.
     world.isPruning = true;
-    const outcome = await world.runIn(new Client(world, 'erase'), timeout, (pipeline) =>
-      pipeline.erase({ key, review }),
+    const outcome = await world.runIn(
+      new Client(world, 'erase'),
+      timeout,
+      (pipeline) =>
+        pipeline.erase?.({ key, review }) ?? Promise.reject(new Error('The pipeline cannot erase.')),
     );
     world.isPruning = false;
     if (outcome.kind !== 'done') {

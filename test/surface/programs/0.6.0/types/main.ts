@@ -80,3 +80,21 @@ insertEvent(executor, { type: 'Paid' }, { schemas });
 // Operations
 pipeline.history?.ofKey('a', { describe: true }).then(({ events }) => events.map(({ type }) => type?.trim()));
 pipeline.deadLetters?.discardGroup?.('tenant') satisfies Promise<number> | undefined;
+
+// A pipeline that is built by hand, as in a mock, has only the members of this release.
+type Lifecycle = 'start' | 'stop' | 'finished' | 'destroy' | typeof Symbol.asyncDispose;
+type Parts = 'name' | 'source' | 'offsets' | 'handlerParts' | 'log' | 'deadLetters' | 'control' | 'bookmarks';
+type Reports =
+  | 'status'
+  | 'details'
+  | 'totals'
+  | 'strands'
+  | 'errors'
+  | 'key'
+  | 'payload'
+  | 'offset'
+  | 'diagnose';
+type Recovery = 'replay' | 'previewReplay' | 'rebuild' | 'repair' | 'verify' | 'prune' | 'tail' | 'bookmark';
+(
+  mock: Pick<Pipeline, Lifecycle | Parts | Reports | Recovery | 'waitFor' | 'retryAll' | 'resolveKey'>,
+): Pipeline => mock;
