@@ -300,7 +300,7 @@ export const EXEMPTIONS = {
   },
   prunedUnderOldId: {
     page: 'docs/guides/cleaning-up.md',
-    sentence: 'Ids must not be reused.',
+    sentence: 'Ids must not be [reused](verify.md#reused-ids).',
     neededBy: ['recovery', 'a skipped row is pruned under the id and key of an expired, undeliverable one'],
   },
   failedDeletion: {
