@@ -6,7 +6,8 @@ export const EXEMPTIONS = {
   // Delivery
   resumeAtCheckpoint: {
     page: 'docs/reference/rare-faults.md',
-    sentence: 'Those events are repeated if the pipeline restarts before the next checkpoint.',
+    sentence:
+      'The events that were handled since the last checkpoint are repeated if the pipeline restarts before it has saved the next one.',
     neededBy: [
       'delivery',
       'seed 54033984: a checkpoint that had timed out arrived while the next owner was starting',
@@ -182,7 +183,7 @@ export const EXEMPTIONS = {
   disguisedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'A new row can be mistaken for the old row with its id in two cases: the old row is older than the history; or it was undeliverable, its entry has expired, and it had the same key as the new row or no key.',
+      "A new row can be mistaken in this way for any old row that is older than the history. It can also be mistaken for an old row that was undeliverable, if that row's entry has expired and it had the same key as the new row or no key.",
     neededBy: ['recovery', 'a row in a lost log has the id and key of an expired, undeliverable one'],
   },
   takenForSkipped: {
@@ -194,7 +195,7 @@ export const EXEMPTIONS = {
   uncheckedLog: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'Replay instead of moving the offset back over a change of server, because only the log after the offset is checked against the table.',
+      "Some events do not come again, because the new server's log omits them. The pipeline has not noticed that: when it first connected to the new server, it checked only the log after its offset.",
     neededBy: ['recovery', 'the offset was moved back over a parked event that the new log omits'],
   },
   undeletedRow: {
@@ -251,7 +252,8 @@ export const EXEMPTIONS = {
   },
   readAfterRepair: {
     page: 'docs/reference/rare-faults.md',
-    sentence: 'The handler gets it after the rows of the repair, even if those are newer.',
+    sentence:
+      'The handler gets the event from the log after the rows of the repair, even if those are newer.',
     neededBy: ['recovery', 3109704],
   },
   unplacedLoss: {
@@ -275,7 +277,7 @@ export const EXEMPTIONS = {
   restoredSetOffset: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'An offset that an operator has set overrides the checkpoint, also when a restore of the offset store brings it back.',
+      'But an offset that you have set overrides the checkpoint, also when a restore of the offset store brings it back.',
     neededBy: ['recovery', 'a restore brought back an offset that an operator had set'],
   },
   unnoticedRestore: {
