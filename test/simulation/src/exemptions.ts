@@ -189,7 +189,7 @@ export const EXEMPTIONS = {
   takenForSkipped: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      "After `offsets set` has skipped rows, a row that a new server's log omits can be mistaken for one of the skipped rows, and the pipeline then only warns.",
+      'The pipeline can mistake the omitted row for one of those that you skipped, and then only warns.',
     neededBy: ['recovery', 'a new log omits a row with an old id, after an operator has skipped another'],
   },
   uncheckedLog: {
@@ -241,7 +241,7 @@ export const EXEMPTIONS = {
   lateInReplay: {
     page: 'docs/reference/rare-faults.md',
     sentence:
-      'If a repair has warned that a row follows newer events of its key, a replay can deliver the row after those events, even if the handler first got it before them.',
+      'The replay can deliver the row of that warning after the newer events of its key, as 2, 1, because the history has the row where the repair put it.',
     neededBy: ['recovery', 'a confirmed repair records a dead letter that the offset was moved past'],
   },
   omittedInReplay: {
@@ -264,8 +264,7 @@ export const EXEMPTIONS = {
   },
   expiredLoss: {
     page: 'docs/reference/rare-faults.md',
-    sentence:
-      'If the history entry of a lost commit had already expired, its row counts as deleted, which prevents rebuilds.',
+    sentence: 'The row of the lost event counts as deleted, which prevents rebuilds.',
     neededBy: ['recovery', 'a repair parked a row, its entry expired, and a failover lost it'],
   },
   lostDeadLetter: {
@@ -312,8 +311,7 @@ export const EXEMPTIONS = {
   },
   undoneDeletion: {
     page: 'docs/reference/rare-faults.md',
-    sentence:
-      'If a failover or restore takes the SQL store back to the middle of a deletion by pruning, a replay waits for up to a minute.',
+    sentence: 'The replay waits for up to a minute before it begins.',
     neededBy: [
       'recovery',
       'a failover brings back the announcement of a deletion, and a replay waits until it has lapsed',
