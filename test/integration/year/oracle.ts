@@ -1,6 +1,14 @@
 /**
  * Judges one environment by what the team did there, and by the table that its handler writes. It imports nothing.
  *
+ * After each step it requires:
+ *
+ * - Every event since the set-up takes effect once, in order for its key.
+ * - No event of another environment does, and no row from before the set-up, unless a rebuild asks for it.
+ * - The environment stops only if the step has touched it.
+ * - Each pipeline resumes within three remedies. A statement, a changed variable and bringing the SQL store along count as one each.
+ * - Only a preview or a copy gives up events, and only by a command that said so.
+ *
  * Time is counted in serials. The application gives each event the next one, in all environments together, and commits the
  * events of an environment one at a time. So "up to 41" means the events that were written before some moment.
  */

@@ -1,3 +1,23 @@
+/*
+ * The oracle of the delivery simulation, whose rules also apply to the schedules of bursts, overflow, groups and waits. It checks
+ * promises 1 to 6, the operator's holds, and that no event is suspected or blamed after too few crashes.
+ *
+ * A schedule runs one or two processes against a scripted source, stores and handlers. Its seed selects up to nine faults, followed by
+ * a quiet period in which all work must finish:
+ *
+ * - A process is killed at any step or by a handler, stopped, frozen, disconnected, or given a wrong clock.
+ * - The offset store or the dead-letter store is unreachable or slow. A request is lost, applied without a reply, or applied after its
+ *   timeout.
+ * - A handler fails, fails permanently, or hangs with or without observing its signal.
+ * - The operator retries, parks, skips, discards, holds and pauses.
+ *
+ * One seed in eight uses the default failure policy with outages, poison keys, deferrals and a rate limit. In those schedules the
+ * pipeline must recover without an operator. In half of the schedules with dead letters, the store keeps checkpoints and can skip a
+ * stored event.
+ *
+ * A schedule of overflow has about 40 events on three keys, and a window of 4 or 12. Its seed selects `onFailure` and up to twelve
+ * faults: crashes, unreachable stores, and an operator who retries, skips or discards dead letters.
+ */
 import type { Offset, OutboxEvent, Position, StoredCheckpoint } from '@strandline/core';
 import type { Machine } from './clock.js';
 import { allowFor, exempt } from './exemptions.js';

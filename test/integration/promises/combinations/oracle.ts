@@ -1,4 +1,10 @@
-// What the manual promises about effects. It imports nothing from the product.
+/*
+ * What the manual promises about effects. It imports nothing from the product.
+ *
+ * Four keys fail at their first, second and last event, or not at all. Each effect must happen once and in order, and no event may
+ * settle without it. A destination that does not deduplicate may see events again only after a batch has thrown, or from an inbox's
+ * effect that was rolled back. Only `inbox` and `webhook` may refuse, when they are given an array.
+ */
 import { FAILS_AT, KEYS, ORDINALS, type Step } from './journal.js';
 
 export type Policy = 'retry' | 'park' | 'skip' | 'halt';

@@ -1,3 +1,11 @@
+/*
+ * The checker compares what committed with the start and end of every handler call. It reports missed, reordered, overlapping and
+ * unexpected calls, and duplicates that no crash explains. It learns what committed from the database's own tools: a second slot with
+ * `test_decoding`, `mysqlbinlog` or `mariadb-binlog`.
+ *
+ * It checks only the id and key of a row. It does not detect two owners that alternate without overlapping on a key, unless one is
+ * known to have been frozen.
+ */
 import type { HistoryEntry } from '../history.js';
 import { CommitOrder, type Committed } from './commit-order.js';
 import { Findings } from './findings.js';

@@ -1,3 +1,7 @@
+/*
+ * The copy has a wrong clock, and restarts in a loop through production's crashes and deploys. It then gets an offset store of its
+ * own, or becomes the primary.
+ */
 import { SOURCE_SERVER, StrandlineError, type OffsetStore } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { Clock } from '../clock.js';

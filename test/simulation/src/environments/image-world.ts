@@ -1,3 +1,7 @@
+/*
+ * The two servers are sometimes behind one address, and their processes switch between the sets of defaults. At the end each loses its
+ * SQL store.
+ */
 import { StrandlineError, type OffsetStore, type ServerTrace, type SourceDatabase } from '@strandline/core';
 import { recordSetup, type Pipeline } from '@strandline/pipeline';
 import { Clock } from '../clock.js';

@@ -1,3 +1,7 @@
+/*
+ * Two databases run one config with `defaults`, and share an offset store. Crashes, failovers, lost logs, lost offsets and deploys
+ * that add or remove the option cluster around the first start. Only a log that is lost before the first delivery may stop a pipeline.
+ */
 import { StrandlineError, type OffsetStore } from '@strandline/core';
 import { recordSetup, type Pipeline } from '@strandline/pipeline';
 import { Clock } from '../clock.js';

@@ -1,3 +1,30 @@
+/*
+ * The rules for groups. A schedule has 2 to 31 groups, keys whose events name different groups, and events without a group. Five
+ * schedules in eight have the faults of the delivery simulation too, with limits, 429s and outages of a group. In one of eight, a
+ * limited group overflows during crashes and operator commands. In every schedule:
+ *
+ * - A batch has one group. A group stays within its cap, and within its rate plus 2% and one call in any second, also across a
+ *   takeover. It gets no call in the session before the time that a 429 asked for.
+ * - The pipeline's breaker does not open for one group, nor for fewer than `breaker.keys` groups beside a healthy one.
+ *
+ * Every fourth schedule is timed. Up to three groups have a burst, within or beyond the window, and are slow, capped, rate-limited,
+ * throttled, down or poisoned. The others write now and then. Except during a crash, stop, freeze, disconnect or pause:
+ *
+ * - A group that has an event to run, and is within its limits, starts a call within one round of turns plus 450 ms. An event in the
+ *   table, or behind keys that must overflow, has another round, 2.5 s, and 2 s for each window of events before it.
+ * - In a window that holds every event, no slot is free while an event could start, and no group takes more than half the slots plus
+ *   one while another waits.
+ * - A group that is down gets only probes, has no key parked or halted once 10 of them fail, and resumes by itself.
+ * - An outage of all groups opens the pipeline's breaker, and moves nothing to the table.
+ *
+ * One schedule in 32 lasts 150 seconds on default settings. Up to 12 groups hang, and others are throttled or never return, until an
+ * operator discards their dead letters:
+ *
+ * - A group that has timed out starts no call while such groups have a quarter of the slots, and a healthy event waits at most 5 s for
+ *   a free one.
+ * - While healthy groups flow, the saved watermark is at most a minute old.
+ * - The discard of a group excuses only that group's events.
+ */
 import type { OutboxEvent } from '@strandline/core';
 import type { Grouping, PlannedFault } from '../scenario.js';
 import type { Call } from '../world/handlers.js';

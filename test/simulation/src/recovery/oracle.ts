@@ -1,3 +1,34 @@
+/*
+ * The rules of the recovery simulation. `replay-oracle.ts` checks the one for replays, and `erasures.ts` the one for erasures.
+ *
+ * - Every committed event has its effect, and each key ends on its newest event, unless the operator skipped it or was told of the
+ *   loss or the order.
+ * - When `verify` or a repair says `complete`, no row is undelivered and out of reach.
+ * - A complete replay has every event that the live handler took, in order, and no commit that a failover discarded.
+ * - Pruning deletes no row that either pipeline has not read.
+ * - An erasure deletes only the rows that it has listed. Their events are never delivered or stored again, and do not count as lost.
+ * - A crash, a prepared failover or a lost offset needs no operator, and `verify` stays `complete`. Nor does a lost log with `onGap:
+ *   'repair'`, if the rows are kept. A whole history can be replayed.
+ *
+ * A schedule runs one or two pipeline processes and an operator's commands against a log, an outbox table, an offset store and a SQL
+ * store, all in memory. The log is a slot, which is released when it is confirmed, or a binlog. The SQL store is separate or part of
+ * the source database, and holds the handler's effects, as with an inbox. When the pipeline stops, the operator repairs it and starts
+ * it again.
+ *
+ * A third of the schedules have `onGap: 'repair'` and lose the log at least once. In some, rows have transaction ids as on Postgres,
+ * so that the owner stores a horizon. Those ids can look wrapped, and the rows that a log omits can look old. The faults and commands
+ * are:
+ *
+ * - The log fails over, with or without a synchronous standby. It is lost or purged in part, or moves to a cluster with smaller
+ *   positions.
+ * - The SQL store is restored from a backup, or taken back by a failover. Its history expires.
+ * - The offset store is restored from a backup, or lost.
+ * - The application writes old ids and times, deletes its rows, truncates the table and reuses ids, or runs a second pipeline that
+ *   stops.
+ * - The pipeline, a repair or a replay is killed. A store call is lost, or applied without a reply.
+ * - The operator verifies, repairs, accepts, prunes, erases, replays, holds, retries, skips, moves the offset and switches the
+ *   history.
+ */
 import { allowFor, exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 

@@ -1,3 +1,13 @@
+/*
+ * The rules for waiting keys. A schedule lasts 130 seconds, and its waiting keys have short or long calls and delays. Up to three
+ * faults or commands strike, half of them while the first keys overflow.
+ *
+ * - While healthy keys flow, the saved watermark is at most a minute old. That minute starts again after a takeover, a pause or an
+ *   outage.
+ * - Within a session, a waiting key is not called before its time, and keeps its count of attempts. It is never parked.
+ * - An outage moves no healthy key to the table.
+ * - The lag covers every dead letter that is on its way, and none of a held key.
+ */
 import type { Call } from '../world/handlers.js';
 import type { Row } from '../world/log.js';
 import { PIPELINE } from '../world/member.js';

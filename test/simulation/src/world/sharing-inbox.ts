@@ -1,3 +1,12 @@
+/*
+ * Some schedules of delivery, overflow, groups and rebuilds have an inbox with `shareTransactions`. It keeps changing the size and
+ * number of its calls, commits a prefix, fails for one event or for all, and abandons effects that hang. The pipeline must follow
+ * these rules:
+ *
+ * - An event may spend an attempt only on its own failure, and must then run alone.
+ * - A failing group gets single events.
+ * - Only the hanging key waits for an abandoned call.
+ */
 import {
   callRecordOf,
   DeferError,

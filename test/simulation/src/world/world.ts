@@ -1,3 +1,11 @@
+/*
+ * Besides the rules of `Promises`, the world checks those of a burst.
+ *
+ * A burst has two to four times as many failing keys as the window holds. Its seed selects explicit retry options, `onFailure`,
+ * batches and up to three faults, such as a crash or a pause. While the failing keys still fail, every healthy event must be delivered
+ * within 10 s of the last fault, plus 4 s for each window of events in the log. In one schedule of ten, all keys fail for 20 s
+ * instead, and no event may reach the dead-letter table.
+ */
 import { StrandlineError, type Controls, type Offset, type OffsetStore } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import type { PipelineConfig } from '@strandline/delivery';

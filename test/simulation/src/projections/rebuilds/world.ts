@@ -1,3 +1,7 @@
+/*
+ * Rebuilds meet lost logs, failovers and pruning. The operator does only what an error advises, and every key must end with its whole
+ * sequence. In the schedules with routes, rebuilds check their events first, and new owners retry the parked keys.
+ */
 import type { Clock } from '../../clock.js';
 import type { Row } from '../../recovery/database.js';
 import { rowNumberOf } from '../../recovery/events.js';
