@@ -19,8 +19,8 @@ permissions:
 jobs:
   long-suite:
     runs-on: ubuntu-24.04
-    # The suite takes 90 minutes or more on two cores, without the downloads. Its time on a GitHub runner is unknown.
-    timeout-minutes: 120
+    # The suite can take two hours on two cores, without the downloads. Its time on a GitHub runner is unknown.
+    timeout-minutes: 240
     strategy:
       fail-fast: false
       matrix:
@@ -36,7 +36,10 @@ jobs:
       image: node:${{ matrix.node }}-bookworm
       options: --init --privileged --shm-size=2g
     steps:
+      # Some tests build earlier releases from the history.
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       # The tests download the servers themselves, with micromamba, apt and Maven.
       - uses: mamba-org/setup-micromamba@v2
         with:
