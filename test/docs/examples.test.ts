@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { changedConfig, changesOf } from './init-config.js';
 import { allPages, parsePage, root, type Page } from './pages.js';
 
 const USER_PAGE = /^(README\.md|docs\/.*|(packages|examples)\/[^/]+\/README\.md)$/;
@@ -9,6 +10,10 @@ const USER_PAGE = /^(README\.md|docs\/.*|(packages|examples)\/[^/]+\/README\.md)
 const FILE_NAME = /^\/\/ ([\w.-]+\.ts)$/m;
 /** A block that quotes a file of an example names it in its first line. */
 const QUOTED_FILE = /^\/\/ (examples\/\S+)\n/;
+
+/** These need an ORM, so `integration/orms/orm-inbox-app` compiles them, or `integration/guides/orms` runs them. */
+const NEEDS_ORM = /from '(\.\/db\.ts'|drizzle-orm)/;
+const CONFIG = 'strandline.config.ts';
 
 /** The settings of a user's strict project. `strandline` resolves to the build, through the package's `exports`. */
 const compilerOptions = {
@@ -33,10 +38,7 @@ function writeExamples(folder: string, page: Page): void {
   const names = new Set<string>();
   for (const { language, text, line } of page.blocks) {
     if (language !== 'ts' && language !== 'typescript') continue;
-    // These need an ORM, so `integration/orms/orm-inbox-app` compiles them.
-    if (text.includes("from './db.ts'")) continue;
-    // `integration/guides/orms` runs this one.
-    if (text.includes("from 'drizzle-orm")) continue;
+    if (NEEDS_ORM.test(text)) continue;
     // `integration/packaging/package-nest` compiles these.
     if (QUOTED_FILE.test(text)) continue;
     const named = FILE_NAME.exec(text.split('\n', 1).join())?.[1];
@@ -47,6 +49,15 @@ function writeExamples(folder: string, page: Page): void {
   }
 }
 
+/** Writes the config as the page's `diff` blocks leave it. */
+function writeChangedConfig(folder: string, page: Page): void {
+  if (changesOf(page, CONFIG).length === 0) return;
+  const config = changedConfig(page, CONFIG);
+  if (NEEDS_ORM.test(config)) return;
+  mkdirSync(path.join(folder, page.file), { recursive: true });
+  writeFileSync(path.join(folder, page.file, CONFIG), config);
+}
+
 test('every TypeScript example compiles against the package', { timeout: 300_000 }, () => {
   mkdirSync(path.join(root, '.cache'), { recursive: true });
   const folder = mkdtempSync(path.join(root, '.cache', 'doc-examples-'));
@@ -55,6 +66,7 @@ test('every TypeScript example compiles against the package', { timeout: 300_000
   });
   const pages = allPages().filter(({ file }) => USER_PAGE.test(file));
   for (const page of [...pages, WRONG_EXAMPLE]) writeExamples(folder, page);
+  for (const page of pages) writeChangedConfig(folder, page);
   writeFileSync(path.join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
 
   const tsc = path.join(root, 'node_modules', '.bin', 'tsc');
@@ -62,11 +74,18 @@ test('every TypeScript example compiles against the package', { timeout: 300_000
   const errors = (stdout + stderr)
     .split('\n')
     .filter((line) => /^\S/.test(line))
-    .map((line) => line.replace(/\.md\/[^(]+\((\d+),\d+\)/, '.md:$1'));
+    // The lines of a changed config are not those of its page, so its errors keep the file's name.
+    .map((line) => line.replace(/\.md\/(?!strandline\.config)[^(]+\((\d+),\d+\)/, '.md:$1'));
 
   expect(errors.filter((error) => !error.startsWith('wrong.md'))).toEqual([]);
   // The planted mistake shows that the types were resolved and checked.
   expect(errors).toEqual([expect.stringMatching(/^wrong\.md:5: .*'uri'/)]);
+});
+
+test('every change of a YAML config fits the one that init writes', () => {
+  const pages = allPages().filter((page) => changesOf(page, 'strandline.yaml').length > 0);
+  expect(pages).not.toEqual([]);
+  for (const page of pages) expect(() => changedConfig(page, 'strandline.yaml'), page.file).not.toThrow();
 });
 
 test('a quoted file is shown as it is', () => {

@@ -2,7 +2,7 @@
  * Follows the example of a guide as pasted, on a new Postgres. CONTRIBUTING.md says how each kind of block is read.
  */
 import { freePort, startPostgres } from '@strandline/servers';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createConnection } from 'mysql2/promise';
@@ -11,6 +11,7 @@ import { readPage, root, type CodeBlock } from '../../docs/pages.js';
 import { blocksOf, DocShell } from '../packaging/package/doc-shell.js';
 import { Project } from '../packaging/package/project.js';
 import type { StrandlineCommand } from '../shared/strandline-command.js';
+import { applyChanges } from '../../docs/shown-changes.js';
 import { missingLine } from '../../docs/shown-output.js';
 
 const FILE_NAME = /^(?:\/\/|#) ([\w./-]+\.\w+)\n/;
@@ -106,6 +107,8 @@ class Reader {
       this.#output = '';
       if (!text.startsWith('-- MySQL')) await this.#step(text, () => this.#query(text));
     } else if (file === undefined) throw new Error(`This block does not name its file:\n${text}`);
+    else if (language === 'diff')
+      this.#project.write(file, applyChanges(text, readFileSync(this.#project.file(file), 'utf8')));
     else {
       mkdirSync(path.dirname(this.#project.file(file)), { recursive: true });
       this.#project.write(file, text);

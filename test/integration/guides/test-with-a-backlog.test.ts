@@ -2,7 +2,8 @@ import { symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { testDatabase } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
-import { root } from '../../docs/pages.js';
+import { changedConfig } from '../../docs/init-config.js';
+import { readPage, root } from '../../docs/pages.js';
 import { blocksOf } from '../packaging/package/doc-shell.js';
 import { Project } from '../packaging/package/project.js';
 import { exampleOf } from './reader.js';
@@ -16,10 +17,11 @@ test('the test with a backlog passes as pasted', async () => {
   const blocks = [...exampleOf(GUIDE), ...blocksOf(GUIDE, 'Test with a backlog')];
   const sql = [...blocksOf('docs/first-steps.md').slice(0, 1), ...blocks].map(({ text }) => text).join('\n');
   for (const [table] of sql.matchAll(/^create table [^;]+/gm)) await db.pool.query(table);
-  for (const { text } of blocks) {
-    const file = /^\/\/ (\S+\.ts)\n/.exec(text)?.[1];
-    if (file !== undefined) project.write(file, text);
-  }
+  project.write('strandline.config.ts', changedConfig(readPage(GUIDE), 'strandline.config.ts'));
+  project.write(
+    'backlog.test.ts',
+    blocks.find(({ text }) => text.startsWith('// backlog.test.ts'))?.text ?? '',
+  );
   const { stdout } = await project.run(project.file('node_modules/.bin/jiti'), ['backlog.test.ts'], {
     STRANDLINE_DATABASE_URL: db.url,
   });
