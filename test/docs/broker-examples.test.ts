@@ -10,8 +10,8 @@ const FILES = readdirSync(FOLDER).filter((name) => /\.(mjs|sql)$/.test(name));
 test.each(FILES)('the guide to brokers links to %s, or has it as it is', (name) => {
   const page = readPage('docs/guides/brokers.md');
   const blocks = page.blocks.map(({ text }) => text);
-  // The opening example has a simpler effect.mjs, which the guide then replaces.
-  const block = blocks.findLast((text) => text.split('\n', 1).join().endsWith(` ${name}`));
-  if (block === undefined) expect(page.text).toContain(`/examples/brokers/${name})`);
+  const block = blocks.find((text) => text.split('\n', 1).join().endsWith(` ${name}`));
+  // The opening example has a simpler effect.mjs of its own.
+  if (block === undefined || name === 'effect.mjs') expect(page.text).toContain(`/examples/brokers/${name})`);
   else expect(block.replace(/.*\n/, '')).toBe(readFileSync(path.join(FOLDER, name), 'utf8').trimEnd());
 });

@@ -77,17 +77,20 @@ export interface AppOptions {
   readonly edit?: ((source: string) => string) | undefined;
 }
 
-/** The code of the guides' block that begins with `// <name>.ts`, or of the one with the pool's listeners. */
+/** The code of the guides' block that begins with `// <name>.ts`, or of the one with the pool's listeners. `shared` is Prisma's with `shareTransactions`. */
 export function snippet(name: string | null): string {
-  const blocks = [
-    'guides/effects-once',
-    'guides/orms',
-    'guides/shared-transactions',
-    'reference/orm-inbox',
-  ].flatMap((page) => readPage(`docs/${page}.md`).blocks);
+  if (name === 'shared') return withSharing(snippet('prisma'));
+  const blocks = ['guides/effects-once', 'guides/orms', 'reference/orm-inbox'].flatMap(
+    (page) => readPage(`docs/${page}.md`).blocks,
+  );
   const found = blocks.find(({ text }) => text.startsWith(name === null ? 'pool.on(' : `// ${name}.ts`));
   if (found === undefined) throw new Error(`The guides have no example for ${name ?? 'the listeners'}.`);
   return found.text;
+}
+
+function withSharing(handler: string): string {
+  if (!handler.endsWith('});')) throw new Error(`This example does not end with its effect:\n${handler}`);
+  return handler.replace(/\);$/, ', { shareTransactions: true });');
 }
 
 /** A project beside the installed ORMs: `db.ts`, and the guide's example as `handle.ts`. */
