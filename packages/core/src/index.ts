@@ -55,7 +55,7 @@ export {
   recordedTimeOf,
   SNAPSHOT_PREFIX,
   type EventOrigin,
-} from './checksums/event-identity.js';
+} from './checksums/event-fingerprint.js';
 export { recordOf, restoreEvent, type EventRecord } from './events/event-record.js';
 export type { OutboxEvent, PayloadFormat, Transaction } from './events/event.js';
 export {

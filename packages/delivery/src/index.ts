@@ -70,7 +70,7 @@ export {
   identifyByContent,
   identifyByKey,
   identifyLetter,
-} from './support/identity.js';
+} from './support/row-match.js';
 export { deadLetterError } from './dead-letters/failure.js';
 export { previewKeyMapping } from './dead-letters/key-mapping-guard.js';
 export { BatchCallContext, succeededIn } from './engine/batch-context.js';

@@ -861,7 +861,7 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'an expired id matches a row of any key',
-    file: 'delivery/support/identity.js',
+    file: 'delivery/support/row-match.js',
     line: 'recorded === keyChecksumOf(key)',
     becomes: 'true',
   },

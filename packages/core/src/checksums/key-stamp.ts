@@ -1,4 +1,4 @@
-import { comparableKey } from './event-identity.js';
+import { comparableKey } from './event-fingerprint.js';
 import type { HistoryEntry, KeyStamp } from '../ports/sql-store/history.js';
 
 /** FNV-1a, which is part of the stored format. It is 0 for an event without a key. */

@@ -6,7 +6,7 @@ import {
   traitsOfLetter,
   type Candidate,
   type Verdict,
-} from '../support/identity.js';
+} from '../support/row-match.js';
 
 /*
  * The history marks a discarded event by its id and key. After a failover has lost that event, a new row can have both. So the

@@ -8,7 +8,7 @@ import {
   type RowReference,
 } from '@strandline/core';
 import type { CompleteOutbox } from './complete-ports.js';
-import { identify } from './identity.js';
+import { identify } from './row-match.js';
 import { parkable } from './undeliverable.js';
 
 /** The most rows that are read per query. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { identityOf } from '../src/checksums/event-identity.js';
+import { identityOf } from '../src/checksums/event-fingerprint.js';
 import { event } from './fixtures.js';
 
 describe('the identity of an event', () => {

@@ -17,7 +17,7 @@ import {
   identifyLetter,
   type Candidate,
   type Verdict,
-} from '../../src/support/identity.js';
+} from '../../src/support/row-match.js';
 import { UNKNOWN_KEY } from '../../src/support/undeliverable.js';
 
 const time = (second: number): string => new Date(second * 1_000).toISOString();
