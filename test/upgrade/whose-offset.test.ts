@@ -103,7 +103,7 @@ function askPostgres(identity: SourceIdentity, here: onPostgres.PostgresIdentity
 
 function askMysql(identity: SourceIdentity, here: onMysql.MysqlIdentity) {
   const [database = '', table = ''] = here.table.split('.');
-  const { flavour, server } = here as Pick<mysqlPruner.OutboxIdentity, 'flavour' | 'server'>;
+  const { flavour, server } = here as Pick<mysqlPruner.OutboxLocation, 'flavour' | 'server'>;
   return {
     start: () => {
       onMysql.checkIdentity({ identity, watermark: '' }, here);

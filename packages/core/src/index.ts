@@ -47,7 +47,7 @@ export {
 export {
   CLOCK_TOLERANCE,
   comparableKey,
-  identityOf,
+  eventFingerprint,
   isOtherRow,
   isRedelivery,
   isReusableId,
@@ -287,7 +287,7 @@ export {
   runningServerOf,
   operationOf,
   type OperationCheckpoints,
-  type DatabaseIdentity,
+  type IdentifiedDatabase,
   type NotesOnce,
   type ServerTrace,
   type SourceDatabase,

@@ -66,10 +66,10 @@ export { discardedAmong, discardMarksOf } from './dead-letters/discard-marks.js'
 export {
   areOfSeveralRows,
   checksumOf,
-  identify,
-  identifyByContent,
-  identifyByKey,
-  identifyLetter,
+  matchRow,
+  matchByContent,
+  matchByKey,
+  matchLetter,
 } from './support/row-match.js';
 export { deadLetterError } from './dead-letters/failure.js';
 export { previewKeyMapping } from './dead-letters/key-mapping-guard.js';

@@ -5,7 +5,7 @@ import {
   SOURCE_SERVER,
   StrandlineError,
   warning,
-  type DatabaseIdentity,
+  type IdentifiedDatabase,
   type DiagnosisRequest,
   type Finding,
   type IdentityMismatch,
@@ -188,7 +188,7 @@ export class MysqlSource implements Source {
     return this.#inSession(request, (sql) => compareIdentity(sql, this.#config, request.saved));
   }
 
-  identify(request: Pick<LogReaderRequest, 'signal'>): Promise<DatabaseIdentity> {
+  identify(request: Pick<LogReaderRequest, 'signal'>): Promise<IdentifiedDatabase> {
     return identifyDatabase(this.#config, (operation) => this.#inSession(request, operation));
   }
 

@@ -5,7 +5,7 @@ import {
   SOURCE_SERVER,
   StrandlineError,
   warning,
-  type DatabaseIdentity,
+  type IdentifiedDatabase,
   type DiagnosisRequest,
   type Finding,
   type IdentityMismatch,
@@ -159,7 +159,7 @@ export class PostgresSource implements Source {
     }
   }
 
-  identify(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<DatabaseIdentity> {
+  identify(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<IdentifiedDatabase> {
     return this.#asObserver(open, ({ connector }) =>
       withSession(connector, (sql) => identifyDatabase(connector, sql)),
     );

@@ -162,7 +162,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
         child: null,
         columns: [column('id'), column('key')],
         uniqueKeys: unique('id'),
-        withoutIdentity: [],
+        withoutReplicaIdentity: [],
         exists: true,
         mayUseSchema: true,
         maySelect: true,
@@ -266,7 +266,7 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'postgres-replica-identity',
     'pass',
     'none, and none needed',
-    { table: { withoutIdentity: ['public.outbox'] } },
+    { table: { withoutReplicaIdentity: ['public.outbox'] } },
   ],
   ['postgres-publication', 'fail', 'dropped after a run', { facts: { publication: { answer: null } } }],
   [

@@ -97,7 +97,7 @@ export {
 
 // Dead-letter stores
 export {
-  identityOf,
+  eventFingerprint as identityOf,
   type CheckpointStore,
   type CrashRecord,
   type DeadLetter,

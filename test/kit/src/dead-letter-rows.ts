@@ -1,6 +1,6 @@
 import {
   joinCauses,
-  identityOf as identityInPipeline,
+  eventFingerprint,
   isOtherRow,
   recordOf,
   restoreEvent,
@@ -143,7 +143,7 @@ export class DeadLetterRows {
     const { reason, failure } = letter;
     const parkedAt = this.#now();
     const stored = { id: this.#lastId, event, reason, failure, state, handledIn: NaN, place, parkedAt };
-    entry.letters.set(identityOf(letter.event), stored);
+    entry.letters.set(letterFingerprint(letter.event), stored);
   }
 
   handled(entry: StoredPipeline, letters: readonly DeadLetter[]): DeadLetterResult {
@@ -160,7 +160,8 @@ export class DeadLetterRows {
   remove(entry: StoredPipeline, letters: readonly DeadLetter[]): DeadLetterResult {
     if (entry.restore !== 'none') return 'fenced';
     const ids = new Set(letters.map(({ id }) => id));
-    for (const [identity, { id }] of entry.letters) if (ids.has(String(id))) entry.letters.delete(identity);
+    for (const [fingerprint, { id }] of entry.letters)
+      if (ids.has(String(id))) entry.letters.delete(fingerprint);
     return 'stored';
   }
 
@@ -193,7 +194,7 @@ export class DeadLetterRows {
     const events = discarded.map(({ event }) => event);
     if (discarded.length > 0 && (await recordDiscarded?.(events, discarded)) === 'fenced') return 0;
     const pruned = this.write(fence, (entry) => {
-      for (const [identity] of deleted) entry.letters.delete(identity);
+      for (const [fingerprint] of deleted) entry.letters.delete(fingerprint);
       return deleted.length;
     });
     return pruned === 'fenced' ? 0 : pruned;
@@ -247,7 +248,7 @@ export class DeadLetterRows {
     )
       return 'released';
     this.resolve(pipeline, ids, 'discard');
-    for (const [identity] of chosen) entry?.letters.delete(identity);
+    for (const [fingerprint] of chosen) entry?.letters.delete(fingerprint);
     return 'erased';
   }
 
@@ -280,12 +281,14 @@ export class DeadLetterRows {
     const letter = byId(entry, id);
     if (entry === undefined || letter === undefined) return;
     letter.event = restoreEvent({ ...recordOf(letter.event), position });
-    dropIdentity(entry, letter);
+    dropFingerprint(entry, letter);
   }
 
   backUp(into: DeadLetterRows = this): () => void {
     const copies = [...this.pipelines].map(([name, entry]): [string, StoredPipeline] => {
-      const letters = new Map([...entry.letters].map(([identity, letter]) => [identity, { ...letter }]));
+      const letters = new Map(
+        [...entry.letters].map(([fingerprint, letter]) => [fingerprint, { ...letter }]),
+      );
       return [name, { ...entry, letters, keys: new Map(entry.keys) }];
     });
     const lastId = this.#lastId;
@@ -333,28 +336,29 @@ function crashesAfter({ running, suspect, crashes }: StoredPipeline, isStalled: 
 
 function unseen(entry: StoredPipeline, letters: readonly NewDeadLetter[]): NewDeadLetter[] {
   for (const letter of letters) {
-    const identity = identityOf(letter.event);
-    const known = entry.letters.get(identity);
-    if (known?.state === 'handled' && known.handledIn < entry.epoch) entry.letters.delete(identity);
-    else if (known !== undefined && isOtherRow(known, letter)) dropIdentity(entry, known);
+    const fingerprint = letterFingerprint(letter.event);
+    const known = entry.letters.get(fingerprint);
+    if (known?.state === 'handled' && known.handledIn < entry.epoch) entry.letters.delete(fingerprint);
+    else if (known !== undefined && isOtherRow(known, letter)) dropFingerprint(entry, known);
   }
-  const fresh = new Map(letters.toReversed().map((letter) => [identityOf(letter.event), letter]));
+  const fresh = new Map(letters.toReversed().map((letter) => [letterFingerprint(letter.event), letter]));
   return letters.filter(
     (letter) =>
-      fresh.get(identityOf(letter.event)) === letter && !entry.letters.has(identityOf(letter.event)),
+      fresh.get(letterFingerprint(letter.event)) === letter &&
+      !entry.letters.has(letterFingerprint(letter.event)),
   );
 }
 
 /** No event counts as a repetition of it afterwards. The map is rebuilt, because it is in the order of the ids. */
-function dropIdentity({ letters }: StoredPipeline, letter: StoredLetter): void {
+function dropFingerprint({ letters }: StoredPipeline, letter: StoredLetter): void {
   const rows = [...letters];
   letters.clear();
-  for (const [identity, one] of rows)
-    letters.set(one === letter ? `repositioned ${String(one.id)}` : identity, one);
+  for (const [fingerprint, one] of rows)
+    letters.set(one === letter ? `repositioned ${String(one.id)}` : fingerprint, one);
 }
 
-function identityOf(event: OutboxEvent): string {
-  return JSON.stringify([event.key, ...identityInPipeline(event)]);
+function letterFingerprint(event: OutboxEvent): string {
+  return JSON.stringify([event.key, ...eventFingerprint(event)]);
 }
 
 export function waitingOf(entry: StoredPipeline, key: string): StoredLetter[] {

@@ -1,4 +1,4 @@
-import { databaseOf, StrandlineError, type DatabaseIdentity, type SourceDatabase } from '@strandline/core';
+import { databaseOf, StrandlineError, type IdentifiedDatabase, type SourceDatabase } from '@strandline/core';
 import { SetupError, type ConnectionTarget, type Database } from '@strandline/source-kit/setup';
 import type { Configured } from '../init/configured.js';
 import { leadsTo, mayHaveSuffix, roleAt } from '../init/login-suffix.js';
@@ -11,7 +11,7 @@ export async function placeOf(database: SourceDatabase, url?: string): Promise<s
   return (await identify((url === undefined ? undefined : databaseOf(database.at(url))) ?? database)).place;
 }
 
-function identify(database: SourceDatabase): Promise<DatabaseIdentity> {
+function identify(database: SourceDatabase): Promise<IdentifiedDatabase> {
   return database.identify({
     pipeline: 'setup',
     signal: new AbortController().signal,

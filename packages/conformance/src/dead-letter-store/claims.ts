@@ -187,15 +187,15 @@ export function claimCases(each: Each): void {
       const result = await store.claim({ pipeline: PIPELINE, epoch }, 'w0');
       return result === 'fenced' ? result : result.crashes.suspect;
     };
-    const identity = 'störung\0 \ud83e [1]';
+    const fingerprint = 'störung\0 \ud83e [1]';
     assert.equal(await store.suspect(fence, 'other'), 'stored');
-    assert.equal(await store.suspect(fence, identity), 'stored');
-    assert.equal(await claim(2), identity);
+    assert.equal(await store.suspect(fence, fingerprint), 'stored');
+    assert.equal(await claim(2), fingerprint);
     assert.equal(await store.suspect({ ...fence, epoch: 2 }, 'later'), 'stored');
     assert.equal(await store.suspect({ ...fence, epoch: 2 }, null), 'stored');
-    assert.equal(await claim(2), identity); // A repeated call has the same result.
+    assert.equal(await claim(2), fingerprint); // A repeated call has the same result.
     assert.equal(await claim(3), null);
-    assert.equal(await store.suspect({ ...fence, epoch: 3 }, identity), 'stored');
+    assert.equal(await store.suspect({ ...fence, epoch: 3 }, fingerprint), 'stored');
     await store.release({ ...fence, epoch: 3 });
     assert.equal(await claim(4), null);
   });

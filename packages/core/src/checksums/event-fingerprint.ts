@@ -10,7 +10,7 @@ export const SNAPSHOT_PREFIX: Position = 'snapshot:';
  * Identifies an event within its pipeline, on every delivery and server. It includes the transaction, because an id can be
  * reused. A snapshot row has only its table and id, because a snapshot that resumes after a crash numbers its rows anew.
  */
-export function identityOf({ table, id, position, transaction }: OutboxEvent): readonly string[] {
+export function eventFingerprint({ table, id, position, transaction }: OutboxEvent): readonly string[] {
   return position.startsWith(SNAPSHOT_PREFIX)
     ? [table, id]
     : [table, id, transaction.id, String(transaction.ordinal)];
@@ -35,7 +35,7 @@ export function isSameTime(a: Transaction, b: Transaction): boolean {
 type Letter = Pick<NewDeadLetter, 'event' | 'reason'>;
 
 /**
- * Whether a new dead letter only seems to repeat a stored one with its identity, because its row has taken the id of an older row.
+ * Whether a new dead letter only seems to repeat a stored one with its fingerprint, because its row has taken the id of an older row.
  * That can happen to rows that were read from the table. An undeliverable row may be corrected, which keeps its type.
  */
 export function isOtherRow(stored: Letter, letter: Letter): boolean {

@@ -1,6 +1,6 @@
 import {
   eventsIn,
-  identityOf,
+  eventFingerprint,
   readThrown,
   type CrashRecord,
   type OutboxEvent,
@@ -114,13 +114,13 @@ export class CrashDetector {
   /** Makes a call with its event on record. Returns `NOT_CALLED` if ownership was lost, the key held or its group throttled meanwhile. */
   async #recorded(event: OutboxEvent, ctx: object, call: () => unknown): Promise<unknown> {
     const { executor, gate, guard, untimed } = this.#context;
-    const identity = nameOf(event);
-    if (identity === this.#culprit) {
+    const fingerprint = suspectFingerprint(event);
+    if (fingerprint === this.#culprit) {
       this.#culprit = null;
       throw new HandlerCrashError(this.#crashes);
     }
     untimed.add(ctx);
-    await this.#table.call((store, fence) => store.suspect(fence, identity));
+    await this.#table.call((store, fence) => store.suspect(fence, fingerprint));
     try {
       await guard.untilConfirmed(this.#aborted.signal);
       if (this.#aborted.signal.aborted || !executor.holds.mayRun(event.key)) return NOT_CALLED;
@@ -143,7 +143,7 @@ export function isCrash(error: unknown): boolean {
   return readThrown(error).isError && error instanceof HandlerCrashError;
 }
 
-/** The stored identity of a suspect. */
-export function nameOf(event: OutboxEvent): string {
-  return JSON.stringify(identityOf(event));
+/** The stored fingerprint of a suspect. */
+export function suspectFingerprint(event: OutboxEvent): string {
+  return JSON.stringify(eventFingerprint(event));
 }

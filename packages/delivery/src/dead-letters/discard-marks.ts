@@ -1,11 +1,11 @@
 import { crc32 } from 'node:zlib';
 import type { DeadLetter, DiscardedEvent, HistoryStore } from '@strandline/core';
 import {
-  identifyByTraits,
+  matchByTraits,
   traitsOf,
   traitsOfLetter,
   type Candidate,
-  type Verdict,
+  type RowMatch,
 } from '../support/row-match.js';
 
 /*
@@ -29,7 +29,7 @@ export async function discardedAmong<Event extends DiscardedEvent & Candidate>(
   store: Pick<HistoryStore, 'discarded'>,
   pipeline: string,
   events: readonly Event[],
-): Promise<ReadonlyMap<Event, Verdict>> {
+): Promise<ReadonlyMap<Event, RowMatch>> {
   const marked = events.length === 0 ? [] : await store.discarded(pipeline, events);
   const asked = marked.flatMap((event) =>
     [HAS_TRAITS, ...traitsOf(event)].map((trait) => ({ ...markOf(event, trait), event, trait })),
@@ -37,7 +37,7 @@ export async function discardedAmong<Event extends DiscardedEvent & Candidate>(
   const stored = new Map(marked.map((event): [Event, string[]] => [event, []]));
   for (const { event, trait } of asked.length === 0 ? [] : await store.discarded(pipeline, asked))
     stored.get(event)?.push(trait);
-  const verdicts = [...stored].map(([event, traits]) => [event, identifyByTraits(traits, event)] as const);
+  const verdicts = [...stored].map(([event, traits]) => [event, matchByTraits(traits, event)] as const);
   return new Map(verdicts.filter(([, verdict]) => verdict !== 'other'));
 }
 

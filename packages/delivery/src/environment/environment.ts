@@ -4,7 +4,7 @@ import {
   type DeadLetterStore,
   type SourceDatabase,
   SOURCE_DEFAULTS,
-  type DatabaseIdentity,
+  type IdentifiedDatabase,
   type OperationCheckpoints,
   type Source,
   type SourceDefaults,
@@ -45,10 +45,10 @@ export function inEnvironment(
   if (database === undefined || deadLetters === undefined) return parts;
   const closed = new AbortController();
   const request = { pipeline, signal: closed.signal, log: SILENT_LOG };
-  let identity: Promise<DatabaseIdentity> | undefined;
-  const identify = (): Promise<DatabaseIdentity> =>
-    (identity ??= database.identify(request).catch((error: unknown) => {
-      identity = undefined;
+  let identified: Promise<IdentifiedDatabase> | undefined;
+  const identify = (): Promise<IdentifiedDatabase> =>
+    (identified ??= database.identify(request).catch((error: unknown) => {
+      identified = undefined;
       throw error;
     }));
   const checkpoints: OperationCheckpoints | undefined = deadLetters.checkpoints;

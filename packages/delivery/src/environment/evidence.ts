@@ -1,4 +1,4 @@
-import type { DatabaseIdentity, OffsetSeed, ServerTrace, SourceDatabase } from '@strandline/core';
+import type { IdentifiedDatabase, OffsetSeed, ServerTrace, SourceDatabase } from '@strandline/core';
 import { repairOf } from '../support/position.js';
 import { recordsOf } from '../support/progress.js';
 
@@ -12,7 +12,7 @@ export interface Evidence extends Pick<ServerTrace, 'server' | 'log'> {
 
 export interface Witness {
   readonly address: SourceDatabase['address'];
-  readonly identify: () => Promise<DatabaseIdentity>;
+  readonly identify: () => Promise<IdentifiedDatabase>;
   readonly runningServer: () => Promise<string | undefined>;
 }
 

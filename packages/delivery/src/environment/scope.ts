@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import type { DatabaseIdentity } from '@strandline/core';
+import type { IdentifiedDatabase } from '@strandline/core';
 
 /*
  * The text of a stored name. `orders/shop.3f9a1c0e.5d41402a` is the pipeline `orders` with a scope. The scope has a derived part,
@@ -19,7 +19,7 @@ export function joinName(bare: string, scope: string): string {
   return scope === PLAIN ? bare : bare + SEPARATOR + scope;
 }
 
-export function derivedScope({ server, name }: Pick<DatabaseIdentity, 'server' | 'name'>): string {
+export function derivedScope({ server, name }: Pick<IdentifiedDatabase, 'server' | 'name'>): string {
   const hash = createHash('sha256').update(`${server} ${name}`).digest('hex');
   return `${name.replaceAll(/[^\w-]/g, '_')}.${hash.slice(0, 8)}`;
 }

@@ -8,7 +8,7 @@ import {
   type RowReference,
 } from '@strandline/core';
 import type { CompleteOutbox } from './complete-ports.js';
-import { identify } from './row-match.js';
+import { matchRow } from './row-match.js';
 import { parkable } from './undeliverable.js';
 
 /** The most rows that are read per query. */
@@ -66,6 +66,6 @@ export async function currentRows(
     const content = kept ?? event;
     const record = { key: content.key, content, checksum: UNDELIVERABLE_CHECKSUM };
     // Another row may have taken the id. Unknown counts as the corrected row, since no correction can be proven.
-    return row && identify(record, row) !== 'other' ? row : (kept ?? null);
+    return row && matchRow(record, row) !== 'other' ? row : (kept ?? null);
   });
 }

@@ -17,7 +17,7 @@ import { UNKNOWN_KEY } from './undeliverable.js';
  * Whether a row is the event that was recorded with its id. The id alone does not show it: after `TRUNCATE`, or a failover that lost
  * commits, new rows take old ids. An updated row is `other` too. `unknown` means that nothing differs, but a trait could not be compared.
  */
-export type Verdict = 'same' | 'other' | 'unknown';
+export type RowMatch = 'same' | 'other' | 'unknown';
 
 /** What is stored of an event. An entry of the history and an expired id both fit. A caller leaves out a trait that must not count. */
 interface Evidence {
@@ -54,16 +54,16 @@ export function checksumOf({ payloadText, type }: Pick<OutboxEvent, 'payloadText
 }
 
 /** The content is not enough, because many applications say everything by the key. */
-export function identify(record: Evidence, row: Row, rules: Rules = {}): Verdict {
-  const byKey = identifyByKey(record, row.key, rules);
-  const byContent = byKey === 'other' ? byKey : identifyByContent(record, row, rules);
+export function matchRow(record: Evidence, row: Row, rules: Rules = {}): RowMatch {
+  const byKey = matchByKey(record, row.key, rules);
+  const byContent = byKey === 'other' ? byKey : matchByContent(record, row, rules);
   if (byContent === 'other') return 'other';
   if (rules.sameCommit !== true) return byKey === 'same' ? byContent : 'unknown';
   if (record.transaction === undefined) return 'unknown';
   return row.transaction !== undefined && isSameTime(record.transaction, row.transaction) ? 'same' : 'other';
 }
 
-export function identifyByKey(record: Evidence, key: string, rules: Rules = {}): Verdict {
+export function matchByKey(record: Evidence, key: string, rules: Rules = {}): RowMatch {
   if (record.key === key) return 'same';
   if (isRemapped(record, rules.keysChangedAt)) return 'unknown';
   if (record.key !== undefined)
@@ -73,7 +73,7 @@ export function identifyByKey(record: Evidence, key: string, rules: Rules = {}):
   return recorded === keyChecksumOf(key) ? 'same' : 'other';
 }
 
-export function identifyByContent(record: Evidence, row: Row, rules: Rules = {}): Verdict {
+export function matchByContent(record: Evidence, row: Row, rules: Rules = {}): RowMatch {
   const { checksum = null } = record;
   if (checksum === null) return 'unknown';
   const isEqual = checksum === ('payloadText' in row ? checksumOf(row) : row.checksum);
@@ -124,15 +124,15 @@ function isRespelled({ payloadText: text, type }: OutboxEvent, checksum: number)
 export type Candidate = Partial<Pick<HistoryEntry, 'position' | 'transaction' | 'checksum'>>;
 
 /** For an event with the letter's id. */
-export function identifyLetter(letter: DeadLetter, event: Candidate): Verdict {
-  const verdict = identifyByTraits(traitsOfLetter(letter), event);
+export function matchLetter(letter: DeadLetter, event: Candidate): RowMatch {
+  const verdict = matchByTraits(traitsOfLetter(letter), event);
   // A repair makes no second entry for a corrected row, whose dead letter then shares no trait with the first.
   const mayBeCorrected = letter.event.transaction.id === '0' && event.checksum === UNDELIVERABLE_CHECKSUM;
   return verdict === 'other' && mayBeCorrected ? 'unknown' : verdict;
 }
 
 /** @param stored empty for a mark of 0.4.0 */
-export function identifyByTraits(stored: readonly string[], event: Candidate): Verdict {
+export function matchByTraits(stored: readonly string[], event: Candidate): RowMatch {
   const traits = traitsOf(event);
   if (stored.length === 0 || traits.length === 0) return 'unknown';
   return traits.some((trait) => stored.includes(trait)) ? 'same' : 'other';

@@ -35,24 +35,24 @@ const MAX_SUSPECTS = 10_000;
 export class SuspectSet {
   readonly #suspects = new Set<string>();
 
-  /** Lets callers skip computing identities in the common case. */
+  /** Lets callers skip computing fingerprints in the common case. */
   get isEmpty(): boolean {
     return this.#suspects.size === 0;
   }
 
-  has(identity: string): boolean {
-    return this.#suspects.has(identity);
+  has(fingerprint: string): boolean {
+    return this.#suspects.has(fingerprint);
   }
 
-  add(identity: string): void {
-    this.#suspects.delete(identity);
-    this.#suspects.add(identity);
+  add(fingerprint: string): void {
+    this.#suspects.delete(fingerprint);
+    this.#suspects.add(fingerprint);
     if (this.#suspects.size <= MAX_SUSPECTS) return;
     const [oldest = ''] = this.#suspects;
     this.#suspects.delete(oldest);
   }
 
-  clear(identity: string): void {
-    this.#suspects.delete(identity);
+  clear(fingerprint: string): void {
+    this.#suspects.delete(fingerprint);
   }
 }

@@ -1,5 +1,5 @@
 import {
-  identityOf,
+  eventFingerprint,
   invariant,
   type CallRecord,
   type HandlerContext,
@@ -78,8 +78,8 @@ export class ThreadCall {
     else this.succeed();
   }
 
-  get identities(): string[] {
-    return identitiesOf(this.events, this.ctx);
+  get fingerprints(): string[] {
+    return suspectFingerprints(this.events, this.ctx);
   }
 
   #eventAt(index: number): OutboxEvent {
@@ -90,7 +90,7 @@ export class ThreadCall {
 }
 
 /** The events by which a suspect call is recognized. A per-key batch keeps its head; one across keys may be regrouped in any way. */
-export function identitiesOf(events: readonly OutboxEvent[], ctx: HandlerContext): string[] {
+export function suspectFingerprints(events: readonly OutboxEvent[], ctx: HandlerContext): string[] {
   const suspects = ctx instanceof BatchCallContext && ctx.acrossKeys ? events : events.slice(0, 1);
-  return suspects.map((event) => JSON.stringify(identityOf(event)));
+  return suspects.map((event) => JSON.stringify(eventFingerprint(event)));
 }

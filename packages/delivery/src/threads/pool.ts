@@ -9,7 +9,7 @@ import type { BatchConfig } from '../config/batch.js';
 import type { Mistakes } from '../config/mistakes.js';
 import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../config/threads.js';
 import { emit } from '../telemetry/channels.js';
-import { ThreadCall, identitiesOf, type ThreadCallContext } from './call.js';
+import { ThreadCall, suspectFingerprints, type ThreadCallContext } from './call.js';
 import { diagnoseThreads } from './diagnose.js';
 import type { ThreadSettings } from './messages.js';
 import { Quarantine } from './quarantine.js';
@@ -137,7 +137,7 @@ export class ThreadPool {
     const ctx = given as ThreadCallContext;
     const isSuspect =
       !this.#suspectSet.isEmpty &&
-      identitiesOf(events, ctx).some((identity) => this.#suspectSet.has(identity));
+      suspectFingerprints(events, ctx).some((fingerprint) => this.#suspectSet.has(fingerprint));
     const supervisor = isSuspect ? this.#quarantine : this.#supervisors[this.threadOf(events[0]?.key ?? '')];
     // Returning undefined would settle the event as handled.
     invariant(

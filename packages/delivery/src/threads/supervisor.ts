@@ -121,7 +121,7 @@ export class Supervisor {
   #onResult(call: ThreadCall, result: CallResult): void {
     this.#backoff.reset();
     if (call.isSuspect && result.kind !== 'not-called')
-      for (const identity of call.identities) this.#options.suspectSet.clear(identity);
+      for (const fingerprint of call.fingerprints) this.#options.suspectSet.clear(fingerprint);
     if (result.kind === 'failed') call.fail(result.error, result);
     else if (result.kind === 'reported') call.report(result);
     else if (result.kind === 'not-called') call.putBack();
@@ -164,7 +164,7 @@ export class Supervisor {
     for (const call of end.begun) {
       const { id } = call;
       if (id === culprit || suspects.includes(id))
-        for (const identity of call.identities) suspectSet.add(identity);
+        for (const fingerprint of call.fingerprints) suspectSet.add(fingerprint);
       if (id === culprit) call.fail(threadEndedError(end));
       else call.putBack();
     }

@@ -1,7 +1,7 @@
 import { OwnershipLostError, PermanentError, type Failure } from '@strandline/core';
 import { describe, expect, it, vi } from 'vitest';
 import type { Handler, PipelineOptions } from '../../src/config/options.js';
-import { nameOf } from '../../src/dead-letters/crash-detector.js';
+import { suspectFingerprint } from '../../src/dead-letters/crash-detector.js';
 import { Session } from '../../src/session/session.js';
 import { FaultyDeadLetters } from '../helpers/faulty-dead-letters.js';
 import {
@@ -526,12 +526,12 @@ describe('an event whose handler ends the process', () => {
     const suspecting = await new Setup(table).start();
     suspecting.stream.give(events('abc'), 4);
     await settled(suspecting, 4);
-    expect(suspectsOf(table)).toEqual(events('abc').flatMap((event) => [nameOf(event), null]));
+    expect(suspectsOf(table)).toEqual(events('abc').flatMap((event) => [suspectFingerprint(event), null]));
     await suspecting.stop();
 
     const [, killer] = events('abc');
     if (killer === undefined) throw new Error('no event');
-    await crash(table, 2, nameOf(killer));
+    await crash(table, 2, suspectFingerprint(killer));
     const next = await new Setup(table).start();
     next.stream.give(events('abcb'), 5);
     await settled(next, 5);
@@ -547,7 +547,7 @@ describe('an event whose handler ends the process', () => {
     'is stored and saved before the next event can end the process (%s)',
     async (onFailure) => {
       const table = new FaultyDeadLetters();
-      await crash(table, 2, events('a').map(nameOf)[0]);
+      await crash(table, 2, events('a').map(suspectFingerprint)[0]);
       const setup = new Setup(table, { onFailure, commitInterval: 60_000 });
       const atCall: unknown[] = [];
       await setup.start(() => void atCall.push(table.all.length, setup.session?.committer.watermark));
@@ -561,7 +561,7 @@ describe('an event whose handler ends the process', () => {
   it('is not blamed for a single crash during its call', async () => {
     const table = new FaultyDeadLetters();
     await crash(table, 3);
-    await crash(table, 1, events('a').map(nameOf)[0]);
+    await crash(table, 1, events('a').map(suspectFingerprint)[0]);
     const setup = await new Setup(table).start();
     setup.stream.give(events('ab'), 3);
     await settled(setup, 3);

@@ -12,11 +12,11 @@ import { referenceOf } from '../../src/support/current-rows.js';
 import {
   areOfSeveralRows,
   checksumOf,
-  identify,
-  identifyByTraits,
-  identifyLetter,
+  matchRow,
+  matchByTraits,
+  matchLetter,
   type Candidate,
-  type Verdict,
+  type RowMatch,
 } from '../../src/support/row-match.js';
 import { UNKNOWN_KEY } from '../../src/support/undeliverable.js';
 
@@ -46,7 +46,7 @@ const KEYLESS = { ...BROKEN, key: UNKNOWN_KEY };
 const [UPDATED, JSONB] = [row({ payloadText: '{}' }), row({ payloadText: '{"a": 2, "b": 1}' })];
 const OF_B = row({ key: 'b' });
 
-test.each<[string, Verdict, ...Parameters<typeof identify>]>([
+test.each<[string, RowMatch, ...Parameters<typeof matchRow>]>([
   ['the row is untouched', 'same', ENTRY, row()],
   ['it is read from the table later', 'same', ENTRY, row(at(9))],
   ['its column became jsonb', 'same', ENTRY, JSONB],
@@ -90,7 +90,7 @@ test.each<[string, Verdict, ...Parameters<typeof identify>]>([
   ['another event was committed in that second', 'other', ENTRY, UPDATED, { sameCommit: true }],
   ['the store gives no commit time', 'unknown', { key: 'a' }, row(), { sameCommit: true }],
 ])('%s: %s', (_, verdict, ...question) => {
-  expect(identify(...question)).toBe(verdict);
+  expect(matchRow(...question)).toBe(verdict);
 });
 
 test.each<[string, boolean, HistoryEntry, string?]>([
@@ -107,7 +107,7 @@ const TABLE = 'snapshot:["outbox","7"]';
 const PARKED = { event: row(), reason: 'undeliverable' } as DeadLetter;
 const REPAIRED = { event: row(referenceOf('7', TABLE, 1)), reason: 'failed' } as unknown as DeadLetter;
 
-test.each<[string, Verdict, DeadLetter, Candidate]>([
+test.each<[string, RowMatch, DeadLetter, Candidate]>([
   ['its event', 'same', PARKED, BROKEN],
   ['its event, whose row has been corrected', 'same', PARKED, ENTRY],
   ['its row in the table', 'same', PARKED, { ...BROKEN, ...at(9, TABLE) }],
@@ -118,9 +118,9 @@ test.each<[string, Verdict, DeadLetter, Candidate]>([
   ['the entry from before its row was corrected and repaired', 'unknown', REPAIRED, BROKEN],
   ['a new event with the id of its repaired row', 'other', REPAIRED, { ...ENTRY, checksum: 42 }],
 ])('a dead letter and %s: %s', (_, verdict, letter, event) => {
-  expect(identifyLetter(letter, event)).toBe(verdict);
+  expect(matchLetter(letter, event)).toBe(verdict);
 });
 
 test('a discard mark of 0.4.0 identifies no event', () => {
-  expect(identifyByTraits([], ENTRY)).toBe('unknown');
+  expect(matchByTraits([], ENTRY)).toBe('unknown');
 });

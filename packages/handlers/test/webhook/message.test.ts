@@ -10,7 +10,7 @@ const envelope = { body: 'envelope', forward: { headers: [], columns: [] } } as 
 const payload = { body: 'payload', forward: { headers: [], columns: [] } } as const;
 
 describe('an envelope', () => {
-  it("has the Standard Webhooks fields, the event's identity and position, and the exact payload", () => {
+  it("has the Standard Webhooks fields, the event's id and position, and the exact payload", () => {
     const payloadText = '{"n": 12345678901234567890.10, "n2":1e400}';
     expect(envelopeOf(event({ payloadText }), 'shop/public.outbox/42')).toBe(
       '{"id":"42","idempotencyKey":"shop/public.outbox/42","type":"order.placed",' +

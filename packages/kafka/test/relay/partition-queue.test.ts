@@ -225,7 +225,7 @@ describe('sequence numbers', () => {
     next(queue);
     queue.settle({ kind: 'out-of-sequence', code: 'UNKNOWN_PRODUCER_ID' }, reason);
     expect(queue.seal()).toBeNull();
-    expect([queue.identity, queue.outdated, queue.length]).toEqual([null, { producerId: 7n, epoch: 0 }, 1]);
+    expect([queue.idAndEpoch, queue.outdated, queue.length]).toEqual([null, { producerId: 7n, epoch: 0 }, 1]);
     queue.identify({ producerId: 8n, epoch: 0 });
     expect(next(queue)).toMatchObject({ names: ['a'], producerId: 8n, epoch: 0, sequence: 0 });
   });

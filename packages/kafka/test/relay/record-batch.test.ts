@@ -5,7 +5,7 @@ import { encodeBatch, type Compression } from '../../src/relay/wire/record-batch
 import { encodeRecord, type Bytes, type RecordFields } from '../../src/relay/wire/record.js';
 import { sizeOfVarint, writeVarint } from '../../src/relay/wire/varint.js';
 
-const IDENTITY = { producerId: 4_000_000_000_123n, epoch: 7, sequence: 1_000_000 };
+const IDEMPOTENCE = { producerId: 4_000_000_000_123n, epoch: 7, sequence: 1_000_000 };
 
 const bytes: fc.Arbitrary<Bytes> = fc.oneof(
   fc.string({ unit: 'grapheme' }),
@@ -41,11 +41,11 @@ describe('a batch', () => {
   test.each<Compression>(['none', 'gzip', 'snappy', 'lz4'])('survives a round trip (%s)', (compression) => {
     fc.assert(
       fc.property(fc.array(parts, { minLength: 1, maxLength: 20 }), (records) => {
-        const batch = read(encodeBatch(records.map(encodeRecord), IDENTITY, compression));
+        const batch = read(encodeBatch(records.map(encodeRecord), IDEMPOTENCE, compression));
         expect(batch).toMatchObject({
-          producerId: IDENTITY.producerId,
-          producerEpoch: IDENTITY.epoch,
-          firstSequence: IDENTITY.sequence,
+          producerId: IDEMPOTENCE.producerId,
+          producerEpoch: IDEMPOTENCE.epoch,
+          firstSequence: IDEMPOTENCE.sequence,
           lastOffsetDelta: records.length - 1,
           firstTimestamp: BigInt(records[0]?.timestamp ?? 0),
           maxTimestamp: BigInt(Math.max(...records.map(({ timestamp }) => timestamp))),
@@ -81,7 +81,7 @@ describe('a batch', () => {
     const records = texts.map((text) =>
       encodeRecord({ key: 'k', value: text, headers: [text, 'h'], timestamp: 0 }),
     );
-    const found = read(encodeBatch(records, IDENTITY, 'none')).records;
+    const found = read(encodeBatch(records, IDEMPOTENCE, 'none')).records;
     const hex = (content: Bytes | null | undefined): string => asBuffer(content ?? '')?.toString('hex') ?? '';
     expect(found.map(({ value, headers }) => [value, ...headers.flat()].map(hex))).toEqual(
       texts.map((text) => [text, text, 'h'].map(hex)),

@@ -1,4 +1,4 @@
-import type { DatabaseIdentity, OffsetSeed, ServerTrace } from '@strandline/core';
+import type { IdentifiedDatabase, OffsetSeed, ServerTrace } from '@strandline/core';
 import { tableNameOf, TablePattern } from '@strandline/source-kit';
 import { DATABASE_PLACE, MYSQL_START_TIME, type MysqlClient } from '@strandline/sql';
 import { listMatching } from '../catalog/definitions.js';
@@ -16,7 +16,7 @@ type InSession = <T>(operation: (sql: MysqlClient) => Promise<T>) => Promise<T>;
 export async function identifyDatabase(
   { outbox }: MysqlConfig,
   inSession: InSession,
-): Promise<DatabaseIdentity> {
+): Promise<IdentifiedDatabase> {
   const { facts, login, place } = await inSession(async (sql) => ({
     facts: await readFacts(sql),
     login: await readLogin(sql),

@@ -22,7 +22,7 @@ import {
 } from '../position/position.js';
 
 /** Identifies the outbox: its server and tables. */
-export interface OutboxIdentity {
+export interface OutboxLocation {
   readonly flavour: Flavour;
   readonly server: string;
   readonly table: string;
@@ -35,7 +35,7 @@ export interface OutboxIdentity {
  * Table names are compared case-insensitively, as some servers do. With GTIDs, a pipeline may read the table on another
  * server of the same topology. Only its watermark shows the topology, so here it counts as a reader.
  */
-export function relationOf(saved: SourceIdentity, here: OutboxIdentity): Relation {
+export function relationOf(saved: SourceIdentity, here: OutboxLocation): Relation {
   return relationToOutbox(saved, { source: 'mysql', flavour: here.flavour }, ({ table, server }) => {
     const patterns = savedPatterns(saved, true);
     const isRead = (label: string): boolean =>
@@ -51,7 +51,7 @@ export function relationOf(saved: SourceIdentity, here: OutboxIdentity): Relatio
 export function notSettled(
   end: LogPoint,
   { identity, watermark }: Pick<Offset, 'identity' | 'watermark'>,
-  here: OutboxIdentity,
+  here: OutboxLocation,
   now: LogPoint,
   named: boolean,
 ): RemedyLike | null {
@@ -80,7 +80,7 @@ const AHEAD =
   'its offset is past the end of the binlog, so it belongs to another server or predates a binlog reset';
 
 /** Whether the position comes from a server that shares no history with this one. */
-export function isUnrelated(position: LogPosition, here: OutboxIdentity, now: LogPoint): boolean {
+export function isUnrelated(position: LogPosition, here: OutboxLocation, now: LogPoint): boolean {
   return position.server !== here.server && isOtherTopology(settledBy(position), now.executed, here.flavour);
 }
 

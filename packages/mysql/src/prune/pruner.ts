@@ -35,7 +35,7 @@ import { checkContinuity } from '../continuity/continuity.js';
 import { resumePoint } from '../continuity/resume-point.js';
 import { formatPoint, parseLogPosition, type LogPoint } from '../position/position.js';
 import { creationTimeOf } from '../protocol/file-creation.js';
-import { fileOf, isUnrelated, notSettled, relationOf, type OutboxIdentity } from './held-back.js';
+import { fileOf, isUnrelated, notSettled, relationOf, type OutboxLocation } from './held-back.js';
 import { LoadMonitor } from './load.js';
 import { logEnd } from './log-end.js';
 import { checkDeletePrivilege, prunedTable, tryLock } from './pruned-table.js';
@@ -102,7 +102,7 @@ interface PrunerOptions extends PrunableTable {
 class MysqlPruner extends SqlPruner implements OutboxPruner {
   readonly outbox: string;
   readonly #options: PrunerOptions;
-  readonly #identity: OutboxIdentity;
+  readonly #identity: OutboxLocation;
   /** Caches the creation times of binlog files by name. They are valid until the binlog is reset. */
   readonly #begun = new Map<string, number>();
   readonly #close = (): void => {

@@ -10,7 +10,7 @@ import {
 } from '@strandline/core';
 import {
   discardedAmong,
-  identifyLetter,
+  matchLetter,
   pages,
   payloadViewOf,
   PipelineError,
@@ -216,6 +216,6 @@ export class HistoryOperations implements HistoryClient {
       for (const letter of page)
         for (const entry of byId.get(letter.event.id) ?? [])
           // Unknown counts as the letter's event, which is then not listed as delivered.
-          if (identifyLetter(letter, entry) !== 'other') yield [entry, letter];
+          if (matchLetter(letter, entry) !== 'other') yield [entry, letter];
   }
 }

@@ -7,7 +7,7 @@ export interface TableKeys {
   /** Each unique index on plain columns. */
   readonly uniqueKeys: readonly UniqueKey[];
   /** The table or those of its partitions that have no replica identity. The names are quoted for SQL. */
-  readonly withoutIdentity: readonly string[];
+  readonly withoutReplicaIdentity: readonly string[];
 }
 
 interface UniqueKey {
@@ -27,7 +27,7 @@ const KEYS = `
     array(select format('%I.%I', n.nspname, leaf.relname) from pg_class leaf join pg_namespace n on n.oid = leaf.relnamespace
       where leaf.oid = any (array${LEAVES}) and (leaf.relreplident = 'n' or leaf.relreplident = 'd' and not exists (
         select from pg_index i where i.indrelid = leaf.oid and i.indisprimary and i.indimmediate))
-      order by 1) as "withoutIdentity"
+      order by 1) as "withoutReplicaIdentity"
   from pg_class c where c.oid = any ($1::oid[])`;
 
 /** By the table's oid. A dropped table is left out. */

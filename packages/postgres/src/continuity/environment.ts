@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { DatabaseIdentity, OffsetSeed, ServerTrace, SourceIdentity } from '@strandline/core';
+import type { IdentifiedDatabase, OffsetSeed, ServerTrace, SourceIdentity } from '@strandline/core';
 import { DATABASE_PLACE, SERVER_START } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
@@ -14,7 +14,7 @@ import { formatLsn } from '../position/lsn.js';
 const NAME_LIMIT = 63;
 
 /** `SourceDatabase.identify`. Standbys share the system identifier, so a failover changes nothing. */
-export async function identifyDatabase(connector: Connector, sql: pg.Client): Promise<DatabaseIdentity> {
+export async function identifyDatabase(connector: Connector, sql: pg.Client): Promise<IdentifiedDatabase> {
   const { name, place, user } = await selectRow<{ name: string; place: string; user: string }>(
     sql,
     `select current_database() as name, ${DATABASE_PLACE.postgres} as place, session_user as user`,

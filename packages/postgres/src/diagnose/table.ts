@@ -60,7 +60,7 @@ export const TABLE_CHECKS: readonly Check<PostgresFacts>[] = [
     why:
       'Postgres rejects updates and deletes on a table without a replica identity ' +
       'if any publication publishes them, so outbox clean-up fails.',
-    judge: ofTable(identityVerdict),
+    judge: ofTable(replicaIdentityVerdict),
   },
 ];
 
@@ -180,8 +180,8 @@ function keyVerdict({ facts, table, outbox }: Outbox): Verdict | null {
   );
 }
 
-function identityVerdict({ facts, table }: Outbox): Verdict {
-  const [first] = table.withoutIdentity;
+function replicaIdentityVerdict({ facts, table }: Outbox): Verdict {
+  const [first] = table.withoutReplicaIdentity;
   if (first === undefined) return pass(`${table.name} has a replica identity`);
   const publications = answerOf(facts.publications).filter(({ updates, deletes }) => updates || deletes);
   if (publications.length === 0)
@@ -194,7 +194,7 @@ function identityVerdict({ facts, table }: Outbox): Verdict {
   return fail(
     `${first} has no replica identity, and the publication ${names} publishes its ${kinds.join(' and ')}`,
     asOwner(
-      table.withoutIdentity.map((name) => `alter table ${name} replica identity full;`).join(' '),
+      table.withoutReplicaIdentity.map((name) => `alter table ${name} replica identity full;`).join(' '),
       table.owner,
     ),
   );

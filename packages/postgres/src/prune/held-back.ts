@@ -14,7 +14,7 @@ import type { PostgresIdentity } from '../continuity/identity.js';
 import type { Family } from './family.js';
 
 /** The fields by which an offset identifies the outbox. */
-export interface OutboxIdentity extends Pick<PostgresIdentity, 'system' | 'database'> {
+export interface OutboxLocation extends Pick<PostgresIdentity, 'system' | 'database'> {
   readonly tables: Family;
 }
 
@@ -33,7 +33,7 @@ export interface WalState {
 }
 
 /** A rename changes the name and recreating the table changes the oid, so a match on either counts as reading it. */
-export function relationOf(saved: SourceIdentity, here: OutboxIdentity): Relation {
+export function relationOf(saved: SourceIdentity, here: OutboxLocation): Relation {
   const { system, database, tables } = here;
   return relationToOutbox(saved, { source: 'postgres', system, database }, ({ table, tableOid = '' }) => {
     if (savedPatterns(saved).some((pattern) => [...tables.names].some((name) => pattern.matchesLabel(name))))

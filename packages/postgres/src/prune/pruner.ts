@@ -38,7 +38,7 @@ import {
   slotsBehind,
   type WalState,
   type OtherSlot,
-  type OutboxIdentity,
+  type OutboxLocation,
 } from './held-back.js';
 import { serverLoad } from './load.js';
 import { logEnd } from './log-end.js';
@@ -125,7 +125,7 @@ async function prunedTable(
 }
 
 interface PrunerOptions extends PrunableTable {
-  readonly identity: OutboxIdentity;
+  readonly identity: OutboxLocation;
   readonly table: string;
   readonly user: string;
   readonly erasable: readonly ErasableTable[];

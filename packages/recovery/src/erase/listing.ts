@@ -7,7 +7,7 @@ import {
   type OutboxEvent,
   type RowErasure,
 } from '@strandline/core';
-import { identifyByKey, pages, parkable } from '@strandline/delivery';
+import { matchByKey, pages, parkable } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { recordsOfId } from '../history/row-matcher.js';
@@ -93,8 +93,7 @@ async function requireOtherEvent(
 ): Promise<void> {
   const recorded = (await store.lookUp(config.name, [id], { entries: true })).get(id);
   const rules = { keysChangedAt: own?.keysChangedAt ?? '' };
-  if (!recorded || recordsOfId(id, recorded).some((one) => identifyByKey(one, key, rules) !== 'other'))
-    return;
+  if (!recorded || recordsOfId(id, recorded).some((one) => matchByKey(one, key, rules) !== 'other')) return;
   throw refusal(
     `The key has had an event, but the row with its id ${id} has another key, which the history does not know.`,
     advise`If the row's key was overwritten, restore it or delete the row. If it is a new row, let the pipeline deliver it. After a gap, that may need ${strandline('verify', '--repair')}.`,

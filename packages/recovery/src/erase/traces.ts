@@ -1,5 +1,5 @@
 import { isReusableId, type EntryPlace, type ErasureMark, type RecordedId } from '@strandline/core';
-import { identifyByKey, UNKNOWN_KEY } from '@strandline/delivery';
+import { matchByKey, UNKNOWN_KEY } from '@strandline/delivery';
 import {
   byId,
   fitsRecord,
@@ -126,7 +126,7 @@ function isListed(
   { hasSameKeys, keysChangedAt }: Reader,
 ): boolean {
   if (!isReusableId(record.id) && !isTaken) return true;
-  const byKey = hasSameKeys ? identifyByKey(record, key, { keysChangedAt }) : 'unknown';
+  const byKey = hasSameKeys ? matchByKey(record, key, { keysChangedAt }) : 'unknown';
   if (byKey !== 'unknown') return byKey === 'same';
   const logged = records.filter(hasCommitTime);
   if (hasCommitTime(record) && logged.some((one) => isSameCommit(one, record))) return true;

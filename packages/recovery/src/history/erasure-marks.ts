@@ -10,8 +10,8 @@ import {
 } from '@strandline/core';
 import {
   decodePosition,
-  identify,
-  identifyByKey,
+  matchRow,
+  matchByKey,
   recordedPosition,
   type CompleteHistory,
 } from '@strandline/delivery';
@@ -156,8 +156,8 @@ export function fitsEvent(
   const stamp = keyChecksum === null ? undefined : { keyChecksum, committedAt: to };
   // The log has an undeliverable row as it was before any correction, so only a key that could be read counts.
   const isOther = isUndeliverable(event)
-    ? keyChecksumOf(event.key) !== 0 && identifyByKey({ checksum, stamp }, event.key, changes) === 'other'
-    : identify({ checksum, stamp }, event, changes) === 'other';
+    ? keyChecksumOf(event.key) !== 0 && matchByKey({ checksum, stamp }, event.key, changes) === 'other'
+    : matchRow({ checksum, stamp }, event, changes) === 'other';
   if (isOther) return null;
   if (overlaps(mark, traitsOfRecord(event))) return 'event';
   const isAlike = checksum === null || isUndeliverable(event) === (checksum === UNDELIVERABLE_CHECKSUM);

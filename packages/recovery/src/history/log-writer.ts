@@ -1,5 +1,5 @@
 import type { HistorySpan, Position, RecordedEntry } from '@strandline/core';
-import { identify, type Compare } from '@strandline/delivery';
+import { matchRow, type Compare } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -120,7 +120,7 @@ export class LogWriter {
         .filter(isValid)
         .some(
           ({ checksum, transaction }) =>
-            identify({ checksum, transaction }, entry, { sameCommit: true, exactText: true }) === 'same',
+            matchRow({ checksum, transaction }, entry, { sameCommit: true, exactText: true }) === 'same',
         ),
     );
   }

@@ -15,7 +15,7 @@ import {
   currentRows,
   deadLettersCommand,
   firstRows,
-  identify,
+  matchRow,
   parkable,
   PipelineError,
   ROWS_PER_QUERY,
@@ -128,7 +128,7 @@ export class Restorer {
       const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
       // Unknown counts as the recorded row: only its key is in doubt, and the entry supplies that.
       const content =
-        row !== null && hasContent(row) && identify(recorded, row, rules) !== 'other' ? row : entry.content;
+        row !== null && hasContent(row) && matchRow(recorded, row, rules) !== 'other' ? row : entry.content;
       if (content !== null) events.push(eventOf(entry, content));
       else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
     }

@@ -9,7 +9,7 @@ import {
   type RecordedId,
   type RememberedId,
 } from '@strandline/core';
-import { identify, identifyByKey } from '@strandline/delivery';
+import { matchRow, matchByKey } from '@strandline/delivery';
 import { readKeyFilter, type KeyFilter, type ListAddress } from './expired-keys.js';
 import { HistoryNotes } from './notes.js';
 
@@ -41,16 +41,16 @@ export class RowMatcher {
 
   /** False if the row is another one than the recorded one, or was updated. Unknown counts as a match. */
   matches({ checksum, stamp }: RememberedId, row: OutboxEvent): boolean {
-    return identify({ checksum, stamp }, row, this.#rules) !== 'other';
+    return matchRow({ checksum, stamp }, row, this.#rules) !== 'other';
   }
 
   matchesKey(record: RememberedId, { key }: OutboxEvent): boolean {
-    return identifyByKey(record, key, this.#rules) !== 'other';
+    return matchByKey(record, key, this.#rules) !== 'other';
   }
 
   /** Whether a new row of another key would match the record. */
   lacksKey({ id, stamp }: RememberedId): boolean {
-    return identifyByKey({ stamp }, '', this.#rules) === 'unknown' && isReusableId(id);
+    return matchByKey({ stamp }, '', this.#rules) === 'unknown' && isReusableId(id);
   }
 
   /** Takes an expired id with its present row, and returns `hasFoundReuse`. */

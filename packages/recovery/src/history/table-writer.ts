@@ -1,5 +1,5 @@
 import type { HistoryEntry, HistorySpan, OutboxEvent, Position, RecordedEntry } from '@strandline/core';
-import { identify, repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { matchRow, repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
@@ -98,7 +98,7 @@ export async function withoutRecorded(
     // A new entry for a row whose first one has expired would follow those of the later events of its key.
     // So unknown counts as recorded, unless not even a checksum is left.
     const expired = expiredRecordOf(entry.id, recorded.get(entry.id));
-    if (expired.checksum !== null && identify(expired, entry) !== 'other') continue;
+    if (expired.checksum !== null && matchRow(expired, entry) !== 'other') continue;
     if (
       !spans.some((id) => id === span) &&
       !(isRepair && (await isInLog(history, entriesOfKey, entry, types.get(entry.id) ?? undefined, known)))
@@ -148,7 +148,7 @@ async function isInLog(
     const needsEntry = indexed === undefined || wasUndeliverable(indexed);
     const stored = needsEntry ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed) : indexed;
     // Unknown counts as recorded, because an undeliverable row may have been corrected in between.
-    if (stored?.id === id && identify(stored, { ...entry, type }) !== 'other') return true;
+    if (stored?.id === id && matchRow(stored, { ...entry, type }) !== 'other') return true;
   }
   return false;
 }

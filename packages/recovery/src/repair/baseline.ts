@@ -14,7 +14,7 @@ import { pause, within } from '@strandline/core/timing';
 import {
   decodeProgress,
   errorFields,
-  identify,
+  matchRow,
   isRetryable,
   type Background,
   type CompleteHistory,
@@ -110,7 +110,7 @@ export async function hasReusedIds(
     const keyChecksum = keys.get(id);
     const stamp = keyChecksum === undefined ? undefined : { keyChecksum, committedAt: 0 };
     // Unknown is no sign of reuse.
-    if (row !== null && identify({ checksum, stamp }, row) === 'other') return true;
+    if (row !== null && matchRow({ checksum, stamp }, row) === 'other') return true;
   }
   return false;
 }

@@ -16,7 +16,7 @@ import {
 } from '@strandline/core';
 import {
   decodeProgress,
-  identify,
+  matchRow,
   loadProgress,
   PipelineError,
   repairPosition,
@@ -176,7 +176,7 @@ async function* entriesUpTo(
       yield events.slice(from, from + rows.length).map((event, index) => {
         const [entry, row] = [entryOf(event, false), rows[index] ?? null];
         // Unknown counts as the event's row: the entry of an undeliverable event has its content anyway.
-        return row !== null && !isUndeliverable(row) && identify(entry, row) !== 'other'
+        return row !== null && !isUndeliverable(row) && matchRow(entry, row) !== 'other'
           ? entry
           : entryOf(event, true);
       });

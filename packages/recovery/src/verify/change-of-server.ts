@@ -17,9 +17,9 @@ import {
 import {
   AlreadySettled,
   errorFields,
-  identify,
-  identifyByContent,
-  identifyByKey,
+  matchRow,
+  matchByContent,
+  matchByKey,
   inLog,
   isLogPosition,
   loadProgress,
@@ -254,7 +254,7 @@ async function findShifted(
   for (const { event: stored, checksum } of await waitingLetters(context)) {
     const event = events.get(stored.id);
     if (event === undefined) continue;
-    const verdict = identify({ key: stored.key, checksum }, event, { sameStrand: true });
+    const verdict = matchRow({ key: stored.key, checksum }, event, { sameStrand: true });
     // Unknown is an undeliverable row. Its transaction tells it from a new row with its id.
     const isSame =
       verdict === 'unknown' ? event.transaction.id === stored.transaction.id : verdict === 'same';
@@ -297,14 +297,14 @@ async function findShifted(
       .get(event.id)
       ?.entries?.some(
         (entry) =>
-          identify(entry, event) === 'same' &&
+          matchRow(entry, event) === 'same' &&
           (repairs.some(({ span }) => span.id === entry.span) ||
             steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0)),
       ) === true;
   // An expired entry leaves no position. Its event precedes the offset if it committed before a part of the history that does.
   const emptied = steps.filter(({ span }) => hasExpired(span) && compare(span.after, start) <= 0);
   const isExpiredRepeat = (event: OutboxEvent): boolean =>
-    identifyByContent({ checksum: recorded.get(event.id)?.expiredChecksum }, event, { exactText: true }) ===
+    matchByContent({ checksum: recorded.get(event.id)?.expiredChecksum }, event, { exactText: true }) ===
       'same' && emptied.some(({ span }) => recordedTimeOf(event.transaction) < (span.since ?? ''));
   // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
   // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
@@ -316,7 +316,7 @@ async function findShifted(
     const isRemapped = transaction.commitTime < timeline.notes.keysChangedAt;
     return (
       known !== undefined &&
-      (isRemapped || recordsOfId(id, known).some((record) => identifyByKey(record, key) !== 'other'))
+      (isRemapped || recordsOfId(id, known).some((record) => matchByKey(record, key) !== 'other'))
     );
   };
   const isPassedOver = (event: OutboxEvent): boolean =>

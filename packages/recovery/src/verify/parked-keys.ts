@@ -7,7 +7,7 @@ import {
 } from '@strandline/core';
 import {
   deadLetterPages,
-  identify,
+  matchRow,
   isLogPosition,
   repairPosition,
   type RepairPosition,
@@ -212,7 +212,7 @@ async function isRecordedWithKey(
   // Unknown counts as recorded: a store of an earlier release gives no transactions.
   return (recorded.get(event.id)?.entries ?? []).some(
     ({ key, transaction }) =>
-      identify({ key, transaction }, row, { sameStrand: true, sameCommit: true }) !== 'other',
+      matchRow({ key, transaction }, row, { sameStrand: true, sameCommit: true }) !== 'other',
   );
 }
 
@@ -245,6 +245,6 @@ async function inTable(
   const found: WaitingLetter[] = [];
   // Unknown counts as the letter's row, which a retry would read too.
   for await (const [record, row] of recordedRows(context, records))
-    if (row !== null && identify(record, row, { sameStrand: true }) !== 'other') found.push(record.letter);
+    if (row !== null && matchRow(record, row, { sameStrand: true }) !== 'other') found.push(record.letter);
   return found;
 }

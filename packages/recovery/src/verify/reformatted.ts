@@ -1,5 +1,5 @@
 import { hasSpelling, isUndeliverable, type IdChecksum } from '@strandline/core';
-import { identifyByContent, inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
+import { matchByContent, inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
 import { entryOf, pairOf } from '../history/entries.js';
 import { entriesOf } from '../history/stretches.js';
@@ -60,7 +60,7 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
     for await (const [{ id, checksum }, row] of recordedRows(context, page)) {
       signal.throwIfAborted();
       // Unknown has no checksum to replace.
-      if (row === null || checksum === null || identifyByContent({ checksum }, row) !== 'other') continue;
+      if (row === null || checksum === null || matchByContent({ checksum }, row) !== 'other') continue;
       // Only JSON has spellings. An application may have emptied the payloads of old rows.
       if (isUnbroken && !isUndeliverable(row) && hasSpelling(row.payloadText, () => true))
         changed.push({ id, recorded: checksum, checksum: pairOf(checksum, row) });
@@ -93,7 +93,7 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
         for (const [index, row] of rows.entries()) {
           const checksum = row && entryOf(events[from + index] ?? row, false).checksum;
           // Unknown counts as unchanged.
-          if (row !== null && identifyByContent({ checksum }, row) === 'other') count += 1;
+          if (row !== null && matchByContent({ checksum }, row) === 'other') count += 1;
         }
   } catch (error) {
     // A running owner has released the log, or there is a gap, which `unreadAmong` reports.

@@ -11,7 +11,7 @@ import {
 import { readAhead } from '@strandline/core/timing';
 import {
   AlreadySettled,
-  identify,
+  matchRow,
   inLog,
   isSameLog,
   rowPages,
@@ -280,7 +280,7 @@ export class RowCheck {
     };
     // Null for a row that is exactly as it was recorded, so that its checksum is computed only once.
     const changed = rows.map((row, index) =>
-      row && identify(entries[index] ?? {}, row, { exactText: true }) === 'same' ? null : row,
+      row && matchRow(entries[index] ?? {}, row, { exactText: true }) === 'same' ? null : row,
     );
     const checked = await withAccepted(history, pipeline, entries, changed);
     // Unknown counts as delivered, so that no repair repeats the row.
@@ -290,7 +290,7 @@ export class RowCheck {
         rows[index] ?? null,
         (row) =>
           changed[index] === null ||
-          identify(checked[index] ?? entry, row, { ...rules, mayLackType: isUndeliverable(row) }) !== 'other',
+          matchRow(checked[index] ?? entry, row, { ...rules, mayLackType: isUndeliverable(row) }) !== 'other',
       ),
     );
   }

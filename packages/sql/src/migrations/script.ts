@@ -3,7 +3,7 @@ import type { MigrationPlan } from './plan.js';
 import type { MigrationSession, VersionedSchema } from './schema.js';
 
 /** The session that a script is written for, as SQL. */
-interface SessionIdentity {
+interface RoleAndNamespace {
   readonly role: string;
   /** Makes another session resolve unqualified names in the same way. */
   readonly selectNamespace: string | null;
@@ -19,9 +19,9 @@ export async function migrationScript(
   { pending, missingTables }: MigrationPlan,
 ): Promise<string> {
   if (pending.length === 0) return '';
-  const [identify, table] =
-    dialect === 'postgres' ? [postgresIdentity, quoteTable] : [mysqlIdentity, backquoteTable];
-  const { role, selectNamespace } = await identify(session);
+  const [readRoleAndNamespace, table] =
+    dialect === 'postgres' ? [postgresRoleAndNamespace, quoteTable] : [mysqlRoleAndNamespace, backquoteTable];
+  const { role, selectNamespace } = await readRoleAndNamespace(session);
   return [
     ...(namespace === null && selectNamespace !== null ? [selectNamespace] : []),
     ...pending.flatMap(({ version, description, statements }) => [
@@ -34,7 +34,7 @@ export async function migrationScript(
   ].join('\n');
 }
 
-async function postgresIdentity(session: MigrationSession): Promise<SessionIdentity> {
+async function postgresRoleAndNamespace(session: MigrationSession): Promise<RoleAndNamespace> {
   const { rows } = await session.run('select current_user as role, current_schemas(false)::text[] as path');
   const { role, path } = rows[0] as { role: string; path: string[] };
   return {
@@ -43,7 +43,7 @@ async function postgresIdentity(session: MigrationSession): Promise<SessionIdent
   };
 }
 
-async function mysqlIdentity(session: MigrationSession): Promise<SessionIdentity> {
+async function mysqlRoleAndNamespace(session: MigrationSession): Promise<RoleAndNamespace> {
   const { rows } = await session.run('select current_user() as account, database() as name');
   const { account, name } = rows[0] as { account: string; name: string | null };
   const at = account.lastIndexOf('@');

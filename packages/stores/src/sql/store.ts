@@ -160,8 +160,8 @@ export class SqlDeadLetters implements DeadLetterStore {
     return prune(this.#transactions, this.#tables, ...request);
   }
 
-  suspect(fence: DeadLetterFence, identity: string | null): Promise<'stored' | 'fenced'> {
-    return this.#transactions.run((session) => noteSuspect(session, this.#tables, fence, identity));
+  suspect(fence: DeadLetterFence, fingerprint: string | null): Promise<'stored' | 'fenced'> {
+    return this.#transactions.run((session) => noteSuspect(session, this.#tables, fence, fingerprint));
   }
 
   release(fence: DeadLetterFence): Promise<void> {

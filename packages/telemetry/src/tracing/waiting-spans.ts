@@ -10,7 +10,7 @@ export interface OpenSpan {
 }
 
 /**
- * Keeps a bounded number of spans open for events that wait for a retry. Events are matched by identity, because every
+ * Keeps a bounded number of spans open for events that wait for a retry. Events are matched by reference, because every
  * attempt receives the same object.
  */
 export class WaitingSpans {

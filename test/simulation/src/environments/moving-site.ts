@@ -1,7 +1,7 @@
 import {
   PermanentError,
   SOURCE_DATABASE,
-  type DatabaseIdentity,
+  type IdentifiedDatabase,
   type OffsetStore,
   type OutboxEvent,
   type SourceIdentity,
@@ -55,7 +55,7 @@ export class MovingSite extends World {
   define(process: Process, offsets: OffsetStore): Pipeline {
     const store = this.store.store({ state: true });
     const deadLetters = process.remote(RELIABLE, () => store);
-    const identify = (): Promise<DatabaseIdentity> => process.call(RELIABLE, () => this.#identity());
+    const identify = (): Promise<IdentifiedDatabase> => process.call(RELIABLE, () => this.#identify());
     const database = { ...CONFIGURED, identify, store: () => deadLetters };
     return definePipeline({
       name: PIPELINE,
@@ -72,7 +72,7 @@ export class MovingSite extends World {
     });
   }
 
-  #identity(): DatabaseIdentity {
+  #identify(): IdentifiedDatabase {
     const placeOf = ({ system = '', host = '' }: SourceIdentity): string => `${system} ${host}`;
     const server = placeOf(this.database.identity);
     return {

@@ -126,7 +126,7 @@ export interface CrashRecord {
    * not hold back the watermark.
    */
   readonly inARow: number;
-  /** The `identity` of the event that was running alone when the process crashed; null if there was none. */
+  /** The fingerprint, as given to `suspect`, of the event that was running alone when the process crashed; null if there was none. */
   readonly suspect: string | null;
 }
 
@@ -261,7 +261,7 @@ export interface DeadLetterStore {
     ) => Promise<'stored' | 'fenced'>,
   ): Promise<number>;
   /** Records that the owner calls handlers, and the event that is now running alone, or null for none. */
-  suspect(fence: DeadLetterFence, identity: string | null): Promise<'stored' | 'fenced'>;
+  suspect(fence: DeadLetterFence, fingerprint: string | null): Promise<'stored' | 'fenced'>;
   /** Records a graceful shutdown of the owner. If it has called handlers, that ends a series of crashes. */
   release(fence: DeadLetterFence): Promise<void>;
   /** Reports pending migrations and, with `apply`, runs them, as `claim` does. Absent if the store has no schema. */

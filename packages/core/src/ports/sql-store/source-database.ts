@@ -47,7 +47,7 @@ export interface SourceDatabase {
   /** The schema, or on MySQL the database, in which `store('own')` lies for a database of this name. */
   storeSchema?(database: string): string;
   /** Needs only a login. */
-  identify(request: Omit<LogReaderRequest, 'from'>): Promise<DatabaseIdentity>;
+  identify(request: Omit<LogReaderRequest, 'from'>): Promise<IdentifiedDatabase>;
   /** The connection's hosts with their ports, sorted and joined by commas. It has no credentials. */
   readonly address?: string;
   /** A text that is equal for two connections exactly if they reach one running server. A restart changes it. Needs only a login. */
@@ -86,7 +86,7 @@ export interface SourceDemands {
   readonly create?: boolean;
 }
 
-export interface DatabaseIdentity {
+export interface IdentifiedDatabase {
   readonly name: string;
   /** Tells apart the databases of one name on different servers. On MySQL and MariaDB, a failover changes it. */
   readonly server: string;

@@ -41,7 +41,7 @@ function hasSkippedFor({ database, inbox, skipped }: Passed, other: Passed): boo
 }
 
 async function compareTables(own: Passed, others: readonly Passed[]): Promise<void> {
-  const identityOf = async ({ database }: Passed): Promise<string> => (await database.table()).identity();
-  const identity = await identityOf(own);
-  for (const other of others) if ((await identityOf(other)) === identity) throw sameNameError(own.inbox);
+  const tablePlaceOf = async ({ database }: Passed): Promise<string> => (await database.table()).place();
+  const place = await tablePlaceOf(own);
+  for (const other of others) if ((await tablePlaceOf(other)) === place) throw sameNameError(own.inbox);
 }

@@ -25,7 +25,7 @@ export interface TableDialect {
   /** Those of `PRIVILEGES` that this user does not have. */
   lacking(sql: Sql, table: TableName): Promise<string[]>;
   /** A query whose answer is the same for two connections exactly if they reach one table. */
-  identity(table: TableName): string;
+  place(table: TableName): string;
   /** A statement that deletes at most `limit` of the rows that match. */
   deleteSome(table: string, where: string, limit: number): string;
   /** Fails without waiting if an open transaction has inserted one of the records. It runs in a transaction that must be rolled back. */
@@ -92,8 +92,8 @@ export class InboxTable {
     return { table: this.name, ddl: this.#remedy, create, move, state: await this.#state() };
   }
 
-  async identity(): Promise<string> {
-    return String(await this.sql(this.dialect.identity(this.table)));
+  async place(): Promise<string> {
+    return String(await this.sql(this.dialect.place(this.table)));
   }
 
   get #ddl(): string[] {

@@ -52,7 +52,7 @@ export const MYSQL_TABLE: TableDialect = {
     return lacking;
   },
 
-  identity: (table) =>
+  place: (table) =>
     `SELECT CONCAT_WS(' ', @@hostname, @@port, @@server_id) AS a, ${schemaOf(table)} AS b, ${literal(table.name)} AS c`,
 
   deleteSome: (table, where, limit) => `DELETE FROM ${table} WHERE ${where} LIMIT ${String(limit)}`,

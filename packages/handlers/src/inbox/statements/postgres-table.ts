@@ -53,7 +53,7 @@ export const POSTGRES_TABLE: TableDialect = {
     return rows.flat();
   },
 
-  identity: (table) =>
+  place: (table) =>
     `SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(), ${regclassOf(table)}::oid) AS place`,
 
   deleteSome: (table, where, limit) =>

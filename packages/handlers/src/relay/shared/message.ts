@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { identityOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { parse, stringify } from 'lossless-json';
 import { rebuildRunOf } from '../../rebuild.js';
 import { headersOf, traceContext } from '../../trace-context.js';
@@ -84,7 +84,7 @@ export function messageOf(
 function deduplicationId(event: OutboxEvent, pipeline: string, run: string | null): string {
   return hash(
     'sha256',
-    JSON.stringify([pipeline, run, event.key, identityOf(event)]) + (event.payloadText ?? ''),
+    JSON.stringify([pipeline, run, event.key, eventFingerprint(event)]) + (event.payloadText ?? ''),
   );
 }
 

@@ -5,7 +5,7 @@ import type { Submission } from './submission.js';
 import type { Verdict } from './verdict.js';
 
 /** The producer id and epoch under which a partition's batches are sent. */
-export interface ProducerIdentity {
+export interface ProducerIdAndEpoch {
   readonly producerId: bigint;
   readonly epoch: number;
 }
@@ -58,8 +58,8 @@ export class PartitionQueue {
   missingSince: number | null = null;
   readonly #limits: BatchLimits;
   readonly #compression: Compression;
-  #identity: ProducerIdentity | null = null;
-  #outdated: ProducerIdentity | null = null;
+  #idAndEpoch: ProducerIdAndEpoch | null = null;
+  #outdated: ProducerIdAndEpoch | null = null;
   #sequence = 0;
   #items: Item[] = [];
   #sealed: Batch | null = null;
@@ -81,12 +81,12 @@ export class PartitionQueue {
   }
 
   /** No batch can be sealed while this is null. */
-  get identity(): ProducerIdentity | null {
-    return this.#identity;
+  get idAndEpoch(): ProducerIdAndEpoch | null {
+    return this.#idAndEpoch;
   }
 
-  /** The identity that this partition may no longer use. It needs a later epoch or another producer id. */
-  get outdated(): ProducerIdentity | null {
+  /** The producer id and epoch that this partition may no longer use. It needs a later epoch or another producer id. */
+  get outdated(): ProducerIdAndEpoch | null {
     return this.#outdated;
   }
 
@@ -132,8 +132,8 @@ export class PartitionQueue {
   }
 
   /** Starts at sequence 0 under an epoch that this partition has not used yet. */
-  identify(identity: ProducerIdentity): void {
-    this.#identity = identity;
+  identify(idAndEpoch: ProducerIdAndEpoch): void {
+    this.#idAndEpoch = idAndEpoch;
     this.#outdated = null;
     this.#sequence = 0;
   }
@@ -212,7 +212,7 @@ export class PartitionQueue {
   }
 
   #next(): Batch | null {
-    if (this.#identity === null) return null;
+    if (this.#idAndEpoch === null) return null;
     const limit = this.#split?.limit ?? this.#limits.events;
     const items: Item[] = [];
     let bytes = BATCH_OVERHEAD;
@@ -229,9 +229,9 @@ export class PartitionQueue {
     this.#items = scanned === this.#items.length ? [] : this.#items.slice(scanned);
     this.#taken(scanned - items.length);
     if (items.length === 0) return null;
-    const identity = { ...this.#identity, sequence: this.#sequence };
+    const idempotence = { ...this.#idAndEpoch, sequence: this.#sequence };
     const records = items.map(({ record }) => record);
-    return { items, bytes: encodeBatch(records, identity, this.#compression), attempts: 0 };
+    return { items, bytes: encodeBatch(records, idempotence, this.#compression), attempts: 0 };
   }
 
   /** Fails the offending records and requeues the rest. If the broker named none of several, the batch is bisected. */
@@ -278,9 +278,9 @@ export class PartitionQueue {
   }
 
   #newEpoch(): void {
-    invariant(this.#identity !== null, 'A batch that was sent had an epoch.');
+    invariant(this.#idAndEpoch !== null, 'A batch that was sent had an epoch.');
     this.#sequence = 0;
-    this.#outdated = this.#identity;
-    this.#identity = null;
+    this.#outdated = this.#idAndEpoch;
+    this.#idAndEpoch = null;
   }
 }

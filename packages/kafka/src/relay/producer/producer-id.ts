@@ -2,7 +2,7 @@ import { initProducerIdV3, initProducerIdV4, initProducerIdV5 } from '@platforma
 import { KafkaError } from '../../client/errors.js';
 import { brokerError } from '../../client/broker-error.js';
 import { notAllowed, type Cluster } from '../../client/cluster.js';
-import type { ProducerIdentity } from './partition-queue.js';
+import type { ProducerIdAndEpoch } from './partition-queue.js';
 
 const INIT_PRODUCER_ID = [initProducerIdV3.api, initProducerIdV4.api, initProducerIdV5.api] as const;
 
@@ -10,7 +10,7 @@ const INIT_PRODUCER_ID = [initProducerIdV3.api, initProducerIdV4.api, initProduc
 const TRANSACTION_TIMEOUT = 60_000;
 /** An epoch is a signed 16-bit integer. */
 const LAST_EPOCH = 32_767;
-const NO_IDENTITY: ProducerIdentity = { producerId: -1n, epoch: -1 };
+const NO_PRODUCER_ID: ProducerIdAndEpoch = { producerId: -1n, epoch: -1 };
 
 /** Another producer has taken a later epoch of the transactional id. */
 export class Fenced extends Error {}
@@ -25,24 +25,24 @@ export class Fenced extends Error {}
  *
  * @throws KafkaError, or Fenced
  */
-export async function nextIdentity(
+export async function nextIdAndEpoch(
   cluster: Cluster,
   transactionalId: string | null,
-  before: ProducerIdentity | null,
-): Promise<ProducerIdentity> {
+  before: ProducerIdAndEpoch | null,
+): Promise<ProducerIdAndEpoch> {
   if (transactionalId === null) {
     if (before !== null && before.epoch < LAST_EPOCH)
       return { producerId: before.producerId, epoch: before.epoch + 1 };
     const response = await cluster.send('any', INIT_PRODUCER_ID, [
       null,
       0,
-      NO_IDENTITY.producerId,
-      NO_IDENTITY.epoch,
+      NO_PRODUCER_ID.producerId,
+      NO_PRODUCER_ID.epoch,
     ]);
-    return identityOf(response, 'any producer');
+    return idAndEpochOf(response, 'any producer');
   }
   const coordinator = await cluster.coordinator(transactionalId, 'transaction');
-  const { producerId, epoch } = before ?? NO_IDENTITY;
+  const { producerId, epoch } = before ?? NO_PRODUCER_ID;
   try {
     const response = await cluster.send(coordinator, INIT_PRODUCER_ID, [
       transactionalId,
@@ -50,17 +50,17 @@ export async function nextIdentity(
       producerId,
       epoch,
     ]);
-    return identityOf(response, transactionalId);
+    return idAndEpochOf(response, transactionalId);
   } catch (error) {
     cluster.forgetCoordinator(transactionalId, 'transaction');
     throw error;
   }
 }
 
-function identityOf(
+function idAndEpochOf(
   response: { readonly errorCode: number; readonly producerId: bigint; readonly producerEpoch: number },
   id: string,
-): ProducerIdentity {
+): ProducerIdAndEpoch {
   const error = brokerError(response.errorCode);
   if (error === null) return { producerId: response.producerId, epoch: response.producerEpoch };
   switch (error.name) {

@@ -7,8 +7,8 @@ import type { EncodedRecord } from '../wire/record.js';
 import { resultsOf, verdictOf, type PartitionResult } from './verdict.js';
 import { backoff } from './backoff.js';
 import { MetadataLoader } from './metadata-loader.js';
-import type { ProducerIdentity, PartitionQueue } from './partition-queue.js';
-import { Fenced, nextIdentity } from './producer-id.js';
+import type { ProducerIdAndEpoch, PartitionQueue } from './partition-queue.js';
+import { Fenced, nextIdAndEpoch } from './producer-id.js';
 import { abortError, rejectionError } from '../errors.js';
 import { requestsOf, type Request } from './requests.js';
 import { Submission, type PendingCount, type OnFailure, type CallContext } from './submission.js';
@@ -64,8 +64,8 @@ export class Producer {
   readonly #timers = new Timers();
   readonly #sweeper: Sweeper;
   #awaitingMetadata = 0;
-  /** The latest identity. A partition keeps an earlier one until it needs a new epoch. */
-  #identity: ProducerIdentity | null = null;
+  /** The latest producer id and epoch. A partition keeps earlier ones until it needs a new epoch. */
+  #idAndEpoch: ProducerIdAndEpoch | null = null;
   #identifiedAt = 0;
   #identifying = false;
   #failedIdRequests = 0;
@@ -200,7 +200,7 @@ export class Producer {
       void this.#send(request);
     const now = performance.now();
     this.#metadata.refreshWhenOld(now);
-    if (this.#identity !== null && now - this.#identifiedAt > EPOCH_LIFETIME) this.#identify();
+    if (this.#idAndEpoch !== null && now - this.#identifiedAt > EPOCH_LIFETIME) this.#identify();
   };
 
   #prepare(queue: PartitionQueue): void {
@@ -210,9 +210,9 @@ export class Producer {
       this.#outage.forget(queue);
       return;
     }
-    if (queue.identity === null) {
-      if (this.#identity === null || !isLater(this.#identity, queue.outdated)) this.#identify();
-      else queue.identify(this.#identity);
+    if (queue.idAndEpoch === null) {
+      if (this.#idAndEpoch === null || !isLater(this.#idAndEpoch, queue.outdated)) this.#identify();
+      else queue.identify(this.#idAndEpoch);
     }
     if (queue.leader === null) {
       this.#ready.delete(queue);
@@ -282,12 +282,12 @@ export class Producer {
   #identify(): void {
     if (this.#identifying) return;
     this.#identifying = true;
-    nextIdentity(this.#cluster, this.#options.transactionalId, this.#identity)
-      .then((identity) => {
+    nextIdAndEpoch(this.#cluster, this.#options.transactionalId, this.#idAndEpoch)
+      .then((idAndEpoch) => {
         // A process that was paused may have lost ownership meanwhile, and has then just fenced its successor. Drop
         // aborted submissions before sending anything.
-        if (this.#identity === null) this.sweep(this.#sweeper.sweeps);
-        this.#identity = identity;
+        if (this.#idAndEpoch === null) this.sweep(this.#sweeper.sweeps);
+        this.#idAndEpoch = idAndEpoch;
         this.#identifiedAt = performance.now();
         this.#failedIdRequests = 0;
         this.#outage.end(this);
@@ -297,7 +297,7 @@ export class Producer {
       .catch((error: unknown) => {
         this.#failedIdRequests += 1;
         const isFenced = error instanceof Fenced;
-        if (isFenced) this.#identity = null;
+        if (isFenced) this.#idAndEpoch = null;
         if (isFenced) this.#outage.fenced(this, this.#log());
         // A cluster that has just started cannot assign producer ids for a moment.
         else if (this.#failedIdRequests > 2) this.#outage.begin(this, error, this.#log());
@@ -319,8 +319,8 @@ export class Producer {
   }
 }
 
-/** Whether this identity can replace the outdated one, `than`. */
-function isLater({ producerId, epoch }: ProducerIdentity, than: ProducerIdentity | null): boolean {
+/** Whether this producer id and epoch can replace the outdated ones, `than`. */
+function isLater({ producerId, epoch }: ProducerIdAndEpoch, than: ProducerIdAndEpoch | null): boolean {
   return than === null || producerId !== than.producerId || epoch > than.epoch;
 }
 

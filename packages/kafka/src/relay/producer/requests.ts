@@ -27,7 +27,7 @@ export function requestsOf(
   const drafts = new Map<number, Draft>();
   for (const queue of ready) {
     const { leader, topic, partition } = queue;
-    if (leader === null || queue.identity === null || busy.has(leader)) continue;
+    if (leader === null || queue.idAndEpoch === null || busy.has(leader)) continue;
     const draft: Draft = drafts.get(leader) ?? { leader, queues: [], batchesByTopic: new Map(), bytes: 0 };
     if (draft.bytes >= maxBytes) continue;
     const batch = queue.seal();

@@ -5,7 +5,7 @@ import { sizeOfVarint, writeVarint } from './varint.js';
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
 
 /** The fields by which the broker recognises a duplicate batch. */
-interface BatchIdentity {
+interface IdempotenceFields {
   readonly producerId: bigint;
   readonly epoch: number;
   /** The sequence number of the first record. */
@@ -35,7 +35,7 @@ const COUNT = 57;
  */
 export function encodeBatch(
   records: readonly EncodedRecord[],
-  { producerId, epoch, sequence }: BatchIdentity,
+  { producerId, epoch, sequence }: IdempotenceFields,
   compression: Compression,
 ): Buffer {
   const first = records[0]?.timestamp ?? 0;

@@ -11,9 +11,9 @@ import {
 import {
   checksumOf,
   discardedAmong,
-  identifyByContent,
-  identifyByKey,
-  identifyLetter,
+  matchByContent,
+  matchByKey,
+  matchLetter,
   isLogPosition,
   pages,
   UNKNOWN_KEY,
@@ -165,7 +165,7 @@ export class EventStates {
         this.#deadLetters.list({ key, state }, { after, limit: 1_000 }),
       ))
         for (const letter of page.filter(({ event }) => event.id === id)) {
-          if (own.some((entry) => identifyLetter(letter, entry) !== 'other')) return true;
+          if (own.some((entry) => matchLetter(letter, entry) !== 'other')) return true;
           hasOther = true;
         }
     return !hasOther;
@@ -180,7 +180,7 @@ export class EventStates {
     for (const entry of entries) {
       const span = spans.find(({ id }) => id === entry.span);
       // Unknown counts as the event, whose row has got its key since.
-      if (identifyByKey(entry, key) === 'other' || span === undefined || isVoid(span, spans)) continue;
+      if (matchByKey(entry, key) === 'other' || span === undefined || isVoid(span, spans)) continue;
       if (!isCut(span) || !isLogPosition(entry.position)) return entry;
       this.#log ??= await inspect(this.#context);
       if (this.#log.compare(entry.position, span.through) <= 0) return entry;
@@ -206,7 +206,7 @@ export class EventStates {
       for await (const [record, row] of recordedRows(context, records)) {
         const { event } = record;
         // Unknown counts as the recorded row, unless ids were reused.
-        if (row?.key !== event.key || identifyByContent(record, row) === 'other') continue;
+        if (row?.key !== event.key || matchByContent(record, row) === 'other') continue;
         const isNew = matcher.lacksKey(record)
           ? await matcher.lookForReuse(record, row)
           : !matcher.matchesKey(record, row);

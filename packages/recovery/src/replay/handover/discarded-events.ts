@@ -10,7 +10,7 @@ import {
 import {
   discardedAmong,
   discardMarksOf,
-  identify,
+  matchRow,
   isLogPosition,
   recordedPosition,
   repairOf,
@@ -119,7 +119,7 @@ function recordsOf(
   };
   const { checksum = UNDELIVERABLE_CHECKSUM } = latest;
   // Unknown counts as the corrected row.
-  return identify({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
+  return matchRow({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
 }
 
 /** Positions cannot be matched, because a row that is replayed from the table has a different one. */

@@ -1,5 +1,5 @@
 import type { OutboxEvent, RecordedEntry } from '@strandline/core';
-import { identify, storedAs } from '@strandline/delivery';
+import { matchRow, storedAs } from '@strandline/delivery';
 import type { Timeline } from '../../history/timeline.js';
 import type { Leg } from './route.js';
 
@@ -32,6 +32,6 @@ export async function withoutShifted(
     (event) =>
       recorded
         .get(event.id)
-        ?.entries?.some((entry) => identify(entry, event, rules) === 'same' && isReplayed(entry)) !== true,
+        ?.entries?.some((entry) => matchRow(entry, event, rules) === 'same' && isReplayed(entry)) !== true,
   );
 }

@@ -6,13 +6,7 @@ import {
   type RecordedEntry,
   type RecordedId,
 } from '@strandline/core';
-import {
-  discardedAmong,
-  identifyByContent,
-  identifyByKey,
-  isLogPosition,
-  UNKNOWN_KEY,
-} from '@strandline/delivery';
+import { discardedAmong, matchByContent, matchByKey, isLogPosition, UNKNOWN_KEY } from '@strandline/delivery';
 import { expiredRecordOf } from '../../history/row-matcher.js';
 
 /*
@@ -46,12 +40,12 @@ export function hasPredecessor(
   mayHaveExpired = false,
 ): boolean {
   const [expired, isInsert] = [expiredRecordOf(id, recorded), isLogPosition(event.position)];
-  if (expired.checksum !== null && identifyByKey(expired, key) !== 'other')
-    return !mayHaveExpired && (isInsert || identifyByContent(expired, event) !== 'same');
+  if (expired.checksum !== null && matchByKey(expired, key) !== 'other')
+    return !mayHaveExpired && (isInsert || matchByContent(expired, event) !== 'same');
   const [first] = entriesFitting(key, recorded);
   if (first?.transaction === undefined || first === event) return false;
   // A snapshot or a repair can read a row again, in no transaction of its own.
-  const byContent = identifyByContent(first, event);
+  const byContent = matchByContent(first, event);
   if (!isInsert || !isLogPosition(first.position)) return byContent !== 'same';
   // A binlog gives commit times in whole seconds.
   return (
@@ -96,6 +90,6 @@ export async function unclearDiscards(
 
 /** Oldest first. Unknown fits, because an event without a key may have been given this one before it was discarded. */
 function entriesFitting(key: string, recorded: RecordedId | undefined): RecordedEntry[] {
-  const entries = recorded?.entries?.filter((entry) => identifyByKey(entry, key) !== 'other') ?? [];
+  const entries = recorded?.entries?.filter((entry) => matchByKey(entry, key) !== 'other') ?? [];
   return entries.sort((a, b) => a.span - b.span);
 }

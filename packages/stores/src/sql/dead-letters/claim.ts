@@ -110,12 +110,12 @@ export async function noteSuspect(
   session: SqlSession,
   tables: Tables,
   fence: DeadLetterFence,
-  identity: string | null,
+  fingerprint: string | null,
 ): Promise<'stored' | 'fenced'> {
   const owner = await fencedOwner(session, tables, fence);
   if (owner === 'fenced') return 'fenced';
   await session.run(`update ${tables.owners} set running = 1, suspect = ? where id = ?`, [
-    toStoredOrNull(identity),
+    toStoredOrNull(fingerprint),
     owner.id,
   ]);
   return 'stored';

@@ -1,5 +1,5 @@
 import {
-  identityOf,
+  eventFingerprint,
   joinCauses,
   recordedTimeOf,
   restoreEvent,
@@ -21,18 +21,18 @@ import { hashOf, toStored, toStoredOrNull } from '../database/text.js';
 /** A dead letter with its sequence number (`place`) and state, ready to insert. */
 interface NumberedLetter extends NewDeadLetter {
   readonly owner: Pick<Owner, 'id' | 'pipeline'>;
-  readonly identity: Buffer;
+  readonly fingerprint: Buffer;
   readonly place: number;
   readonly state: DeadLetterState;
   readonly parkedAt: string;
 }
 
 /** Identifies an event, however often it is read from the log. */
-export function identityHash(pipeline: string, event: OutboxEvent): Buffer {
-  return hashOf(pipeline, event.key, ...identityOf(event));
+export function fingerprintHash(pipeline: string, event: OutboxEvent): Buffer {
+  return hashOf(pipeline, event.key, ...eventFingerprint(event));
 }
 
-/** Replaces the identity of a dead letter that no event can repeat any more. */
+/** Replaces the fingerprint of a dead letter that no event can repeat any more. */
 export function unmatchedHash(id: string): Buffer {
   return hashOf('repositioned', id);
 }
@@ -78,7 +78,7 @@ export function toRow({ event, owner, ...letter }: NumberedLetter): Value[] {
   const { transaction } = event;
   return [
     owner.id,
-    letter.identity,
+    letter.fingerprint,
     hashOf(owner.pipeline, event.key),
     letter.place,
     letter.state,

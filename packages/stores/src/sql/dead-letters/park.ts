@@ -9,14 +9,14 @@ import {
 import type { SqlSession, Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { AT_ONCE, KeyRows, type KeyRow } from './key-row.js';
-import { fromRow, identityHash, INSERTED, SELECTED, toRow, unmatchedHash } from './letter-rows.js';
+import { fromRow, fingerprintHash, INSERTED, SELECTED, toRow, unmatchedHash } from './letter-rows.js';
 import { insertRows, runForList, updateRows } from '../database/multi-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
 import { integerOf } from '../database/row.js';
 import type { Tables } from './tables.js';
 
-interface Identified extends NewDeadLetter {
-  readonly identity: Buffer;
+interface Fingerprinted extends NewDeadLetter {
+  readonly fingerprint: Buffer;
 }
 
 export interface ParkRequest {
@@ -38,11 +38,11 @@ export async function park(
   owner: Owner,
   requests: readonly ParkRequest[],
 ): Promise<DeadLetterResult[]> {
-  const identified = requests.map(({ letters }) =>
-    letters.map((letter) => ({ ...letter, identity: identityHash(owner.pipeline, letter.event) })),
+  const fingerprinted = requests.map(({ letters }) =>
+    letters.map((letter) => ({ ...letter, fingerprint: fingerprintHash(owner.pipeline, letter.event) })),
   );
-  await dropReusedIdentities(session, tables, identified.flat());
-  const stored = await storedAmong(session, tables, owner, identified.flat());
+  await dropReusedFingerprints(session, tables, fingerprinted.flat());
+  const stored = await storedAmong(session, tables, owner, fingerprinted.flat());
   const blocked = requests.filter(({ where }) => where !== 'skipped').map(({ key }) => key);
   const keys = await KeyRows.read(session, tables, owner, blocked);
   const parkedAt = new Date().toISOString();
@@ -50,7 +50,7 @@ export async function park(
   let { held, nextPlace, firstPlace } = owner;
 
   const results = requests.map(({ key, where, limits, retryAt }, index): DeadLetterResult => {
-    const fresh = unseen(identified[index] ?? [], stored);
+    const fresh = unseen(fingerprinted[index] ?? [], stored);
     const count = fresh.size;
     const state = where === 'skipped' ? where : 'waiting';
     if (count > 0 && held + count > limits.inAll) return 'full';
@@ -65,8 +65,8 @@ export async function park(
     if (where === 'front') firstPlace -= count;
     else nextPlace += count;
     held += count;
-    for (const [identity, letter] of fresh) {
-      stored.add(identity);
+    for (const [fingerprint, letter] of fresh) {
+      stored.add(fingerprint);
       rows.push(toRow({ ...letter, owner, state, parkedAt, place }));
       place += 1;
     }
@@ -97,51 +97,54 @@ function releaseAfter(
   return has('behind') ? retryAt : AT_ONCE;
 }
 
-/** The first occurrence of each event that is not stored, by its identity in hexadecimal. */
-function unseen(letters: readonly Identified[], stored: ReadonlySet<string>): Map<string, Identified> {
-  const fresh = new Map<string, Identified>();
+/** The first occurrence of each event that is not stored, by its fingerprint in hexadecimal. */
+function unseen(letters: readonly Fingerprinted[], stored: ReadonlySet<string>): Map<string, Fingerprinted> {
+  const fresh = new Map<string, Fingerprinted>();
   for (const letter of letters) {
-    const identity = letter.identity.toString('hex');
-    if (!stored.has(identity) && !fresh.has(identity)) fresh.set(identity, letter);
+    const fingerprint = letter.fingerprint.toString('hex');
+    if (!stored.has(fingerprint) && !fresh.has(fingerprint)) fresh.set(fingerprint, letter);
   }
   return fresh;
 }
 
-/** A dead letter gives up its identity to a new row that has taken its id. */
-async function dropReusedIdentities(
+/** A dead letter gives up its fingerprint to a new row that has taken its id. */
+async function dropReusedFingerprints(
   session: SqlSession,
   { letters: table }: Tables,
-  letters: readonly Identified[],
+  letters: readonly Fingerprinted[],
 ): Promise<void> {
   const ofTable = letters.filter(({ event }) => event.position.startsWith(SNAPSHOT_PREFIX));
-  const byIdentity = new Map(ofTable.map((letter) => [letter.identity.toString('hex'), letter]));
+  const byFingerprint = new Map(ofTable.map((letter) => [letter.fingerprint.toString('hex'), letter]));
   const rows = await runForList(
     session,
     (count) => `select identity_hash, ${SELECTED} from ${table} where identity_hash in (${marks(count)})`,
-    ofTable.map(({ identity }) => identity),
+    ofTable.map(({ fingerprint }) => fingerprint),
   );
   const reused = rows.flatMap((row): Value[][] => {
-    const [stored, letter] = [fromRow(row), byIdentity.get((row['identity_hash'] as Buffer).toString('hex'))];
+    const [stored, letter] = [
+      fromRow(row),
+      byFingerprint.get((row['identity_hash'] as Buffer).toString('hex')),
+    ];
     return letter !== undefined && isOtherRow(stored, letter) ? [[stored.id, unmatchedHash(stored.id)]] : [];
   });
   await updateRows(session, table, ['id', 'identity_hash'], reused);
 }
 
 /**
- * The identities that are stored, in any state: a redelivered event keeps its sequence number. One that an earlier owner has
+ * The fingerprints that are stored, in any state: a redelivered event keeps its sequence number. One that an earlier owner has
  * handled is deleted instead, so that it is handled again in order with the events that are redelivered with it.
  */
 async function storedAmong(
   session: SqlSession,
   { letters: table }: Tables,
   { epoch }: Owner,
-  letters: readonly Identified[],
+  letters: readonly Fingerprinted[],
 ): Promise<Set<string>> {
   const rows = await runForList(
     session,
     (count) =>
       `select id, identity_hash, state, handled_in from ${table} where identity_hash in (${marks(count)})`,
-    letters.map(({ identity }) => identity),
+    letters.map(({ fingerprint }) => fingerprint),
   );
   const stored = new Set<string>();
   const outdated: string[] = [];
