@@ -9,7 +9,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
-import { apartFrom, type HoldNote, type LivePipeline } from './replay/holds/hold-store.js';
+import { apartFrom, type HoldNote, type ReplayHost } from './replay/holds/hold-store.js';
 import { LiveHold } from './replay/holds/live-hold.js';
 import { isRebuild } from './replay/request/mode.js';
 import type { OpenWork } from './replay/work/open-work.js';
@@ -39,7 +39,7 @@ export class Replays {
   readonly #config: PipelineConfig;
   readonly #log: Logger;
   readonly #openWork: OpenWork;
-  readonly #live: LivePipeline;
+  readonly #live: ReplayHost;
   readonly #recovery: ReplayRecovery;
   /** Whether the pipeline runs in this process, as opposed to being defined for a command. */
   #isStarted = false;
@@ -49,7 +49,7 @@ export class Replays {
   /** `close` waits for these. */
   readonly #tasks = new Tasks();
 
-  constructor(config: PipelineConfig, log: Logger, openWork: OpenWork, live: LivePipeline) {
+  constructor(config: PipelineConfig, log: Logger, openWork: OpenWork, live: ReplayHost) {
     this.#config = config;
     this.#log = log;
     this.#openWork = openWork;

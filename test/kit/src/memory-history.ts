@@ -171,14 +171,14 @@ export class MemoryHistory {
   }
 
   #erasure(): Pick<HistoryStore, 'markErased' | 'erased' | 'removeContent'> {
-    const marksOf = (name: string): readonly ErasureMark[] => this.#erased.get(name) ?? [];
+    const erasureMarksOf = (name: string): readonly ErasureMark[] => this.#erased.get(name) ?? [];
     return {
       markErased: (name, marks) =>
         done(() => {
-          const others = marksOf(name).filter(({ id }) => !marks.some((mark) => mark.id === id));
+          const others = erasureMarksOf(name).filter(({ id }) => !marks.some((mark) => mark.id === id));
           this.#erased.set(name, [...others, ...marks]);
         }),
-      erased: (name, ids) => done(() => marksOf(name).filter(({ id }) => ids.includes(id))),
+      erased: (name, ids) => done(() => erasureMarksOf(name).filter(({ id }) => ids.includes(id))),
       removeContent: (pipeline, entries) => done(() => this.#tables.get(pipeline)?.removeContent(entries)),
     };
   }

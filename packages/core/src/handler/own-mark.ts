@@ -7,7 +7,7 @@ export function setOwnMark(handler: object, mark: symbol, value: unknown): void 
 }
 
 /** Undefined unless `setOwnMark` was given this very function. */
-export function ownMarkOf(handler: object | undefined, mark: symbol): unknown {
+export function getOwnMark(handler: object | undefined, mark: symbol): unknown {
   const [owner, value] = (Reflect.get(handler ?? {}, mark) ?? []) as readonly unknown[];
   return owner === handler ? value : undefined;
 }

@@ -1,5 +1,5 @@
 import type { OutboxEvent } from '../events/event.js';
-import { ownMarkOf, setOwnMark } from './own-mark.js';
+import { getOwnMark, setOwnMark } from './own-mark.js';
 
 /**
  * Says why a route would refuse the event, such as `payload.currency is missing`, or null if it would not. It calls the schemas and no
@@ -16,7 +16,7 @@ export function setRouteCheck(handler: object, check: RouteCheck | null): void {
 
 /** Null unless the handler is a route, or an inbox with one. A user's wrapper or proxy may convert or drop events, and so has none. */
 export function routeCheckOf(handler: object | undefined): RouteCheck | null {
-  return (ownMarkOf(handler, ROUTE_CHECK) ?? null) as RouteCheck | null;
+  return (getOwnMark(handler, ROUTE_CHECK) ?? null) as RouteCheck | null;
 }
 
 /** Whether a stored error is that of a route which did not accept its event's type or payload. */

@@ -1,6 +1,6 @@
 import type { OutboxEvent } from '../events/event.js';
 import type { HandlerContext } from './handler-context.js';
-import { ownMarkOf, setOwnMark } from './own-mark.js';
+import { getOwnMark, setOwnMark } from './own-mark.js';
 
 /*
  * The contract between the pipeline and an inbox with `shareTransactions`. It is not public.
@@ -47,5 +47,5 @@ export function markAsSharing(handler: object, sharing: Sharing): void {
 
 /** Null for any other handler. That includes a user's proxy around the inbox, which expects single events. */
 export function sharingOf(handler: object | undefined): Sharing | null {
-  return (ownMarkOf(handler, SHARING) ?? null) as Sharing | null;
+  return (getOwnMark(handler, SHARING) ?? null) as Sharing | null;
 }

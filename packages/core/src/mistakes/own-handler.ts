@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { callRecordOf } from '../handler/call-record.js';
 import type { HandlerContext } from '../handler/handler-context.js';
-import { ownMarkOf, setOwnMark } from '../handler/own-mark.js';
+import { getOwnMark, setOwnMark } from '../handler/own-mark.js';
 import { explaining, lackOf } from './incomplete.js';
 import { report, type Finding } from './report.js';
 
@@ -50,7 +50,7 @@ export function ownHandler<F extends (...args: never[]) => Promise<void>>(given:
 
 /** An own handler for a caller that awaits it, and so need not pay for the above. Undefined for any other function. */
 export function unwrapped<F extends object>(handler: F): F | undefined {
-  return ownMarkOf(handler, UNWRAPPED) as F | undefined;
+  return getOwnMark(handler, UNWRAPPED) as F | undefined;
 }
 
 export function unfinishedOf(ctx: HandlerContext): Set<Promise<void>> | null | undefined {

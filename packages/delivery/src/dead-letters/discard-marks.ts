@@ -21,7 +21,7 @@ export function discardMarksOf(
   letter: DeadLetter | undefined,
 ): DiscardedEvent[] {
   const traits = letter === undefined ? [] : [...traitsOfLetter(letter), HAS_TRAITS];
-  return [...traits.map((trait) => markOf({ id, key }, trait)), { id, key }];
+  return [...traits.map((trait) => traitMarkOf({ id, key }, trait)), { id, key }];
 }
 
 /** Those of the events that were or may have been discarded. It takes one query unless some id and key is marked. */
@@ -32,7 +32,7 @@ export async function discardedAmong<Event extends DiscardedEvent & Candidate>(
 ): Promise<ReadonlyMap<Event, RowMatch>> {
   const marked = events.length === 0 ? [] : await store.discarded(pipeline, events);
   const asked = marked.flatMap((event) =>
-    [HAS_TRAITS, ...traitsOf(event)].map((trait) => ({ ...markOf(event, trait), event, trait })),
+    [HAS_TRAITS, ...traitsOf(event)].map((trait) => ({ ...traitMarkOf(event, trait), event, trait })),
   );
   const stored = new Map(marked.map((event): [Event, string[]] => [event, []]));
   for (const { event, trait } of asked.length === 0 ? [] : await store.discarded(pipeline, asked))
@@ -41,6 +41,6 @@ export async function discardedAmong<Event extends DiscardedEvent & Candidate>(
   return new Map(verdicts.filter(([, verdict]) => verdict !== 'other'));
 }
 
-function markOf({ id, key }: DiscardedEvent, trait: string): DiscardedEvent {
+function traitMarkOf({ id, key }: DiscardedEvent, trait: string): DiscardedEvent {
   return { id, key: `strandline:${String(crc32(key))} ${trait}` };
 }

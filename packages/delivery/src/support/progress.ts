@@ -23,7 +23,7 @@ export interface Records {
   readonly ahead?: Ahead | undefined;
   /** The pause and holds that the owner had applied. */
   readonly controls?: ControlsVersion | undefined;
-  /** See `markOf`. It may be empty: any value says that the owner has recorded a history. */
+  /** See `spanEndChecksum` in `recovery`. It may be empty: any value says that the owner has recorded a history. */
   readonly historyMark?: string | undefined;
   /** Dead letters from before a change of `outboxes`, or a move of the offset, lie ahead of the watermark. */
   readonly isRenumbered?: boolean | undefined;

@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import type { TableFacts } from '../catalog/table.js';
-import { markOf } from './partitions.js';
+import { detachedPartitionComment } from './partitions.js';
 
 /** Tables that share rows with the outbox, or once did. */
 export interface Family {
@@ -22,7 +22,10 @@ const FIND = `
  * any of them reads rows of this outbox.
  */
 export async function findFamily(sql: pg.Client, table: TableFacts): Promise<Family> {
-  const { rows } = await sql.query<{ name: string; oid: string }>(FIND, [table.oid, markOf(table)]);
+  const { rows } = await sql.query<{ name: string; oid: string }>(FIND, [
+    table.oid,
+    detachedPartitionComment(table),
+  ]);
   return {
     names: new Set([table.name, ...rows.map(({ name }) => name)]),
     oids: new Set([String(table.oid), ...rows.map(({ oid }) => oid)]),

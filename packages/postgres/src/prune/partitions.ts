@@ -119,12 +119,12 @@ export class Partitions {
   }
 
   get #mark(): string {
-    return markOf(this.#table);
+    return detachedPartitionComment(this.#table);
   }
 }
 
 /** The comment that marks a detached partition. It is stored on the server, so its text must not change. */
-export function markOf({ name, oid }: Pick<TableFacts, 'name' | 'oid'>): string {
+export function detachedPartitionComment({ name, oid }: Pick<TableFacts, 'name' | 'oid'>): string {
   return `strandline: a partition of the outbox ${name} (${String(oid)}) that is dropped once all pipelines have settled it`;
 }
 

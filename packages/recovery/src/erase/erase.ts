@@ -9,7 +9,7 @@ import { HORIZON } from '../ledger/records.js';
 import { openErasure, refusal, requireErasable, type EraseContext, type EraseRequest } from './context.js';
 import { listEvents, type Listing } from './listing.js';
 import { beingRetried, refuseDuringReplay, whenRecorded, whenSettled } from './obstacles.js';
-import { findTraces, sharedMarksOf, type Traces } from './traces.js';
+import { findTraces, sharedErasureMarksOf, type Traces } from './traces.js';
 
 /*
  * The steps of an erasure, and what a crash after each leaves:
@@ -113,7 +113,7 @@ async function check(context: EraseContext, listing: Listing): Promise<readonly 
 }
 
 async function mark(context: EraseContext, listing: Listing, traces: readonly Traces[]): Promise<void> {
-  await erasuresOf(context, traces).share(sharedMarksOf(listing), listing.erasure.committedBy);
+  await erasuresOf(context, traces).share(sharedErasureMarksOf(listing), listing.erasure.committedBy);
   for (const { reader, marks } of traces) await addMarks(context.store, reader.pipeline, marks);
 }
 

@@ -4,7 +4,7 @@ import {
   byId,
   fitsRecord,
   hasCommitTime,
-  markOfRecord,
+  erasureMarkOfRecord,
   overlaps,
   traitsOfRecord,
   type EventTrace,
@@ -61,7 +61,7 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
       (one) => !hasCommitTime(one) || traitsOfRecord(one).from <= listing.erasure.committedBy,
     );
     const chosen = all.filter((record) => isListed(record, all, listed, reader));
-    found.marks.push(...marksOf(id, chosen, listed.row, reader, listing));
+    found.marks.push(...erasureMarksOf(id, chosen, listed.row, reader, listing));
     found.entries.push(
       ...history.flatMap((record) => ('span' in record && chosen.includes(record) ? record : [])),
     );
@@ -78,18 +78,21 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
 }
 
 /** The marks for pipelines that come later. They may have other keys, so a row gets the time of its transaction if that is known. */
-export function sharedMarksOf({ rows, records, erasure: { committedBy } }: Listing): ErasureMark[] {
+export function sharedErasureMarksOf({ rows, records, erasure: { committedBy } }: Listing): ErasureMark[] {
   const recorded = byId(records);
   const ofRows = [...rows.values()].map((row): ErasureMark => {
     const last = recorded
       .get(row.id)
       ?.findLast((record) => record.checksum === row.checksum && hasCommitTime(record));
-    return { ...(last ? markOfRecord(last, committedBy) : markOfRow(row, committedBy)), hasRow: true };
+    return {
+      ...(last ? erasureMarkOfRecord(last, committedBy) : erasureMarkOfRow(row, committedBy)),
+      hasRow: true,
+    };
   });
-  return [...ofRows, ...records.map((record) => markOfRecord(record, committedBy))];
+  return [...ofRows, ...records.map((record) => erasureMarkOfRecord(record, committedBy))];
 }
 
-function marksOf(
+function erasureMarksOf(
   id: string,
   chosen: readonly EventTrace[],
   row: EventTrace | undefined,
@@ -97,13 +100,13 @@ function marksOf(
   { erasure: { committedBy } }: Listing,
 ): ErasureMark[] {
   const marks = chosen.map((record, index) => ({
-    ...markOfRecord(record, committedBy),
+    ...erasureMarkOfRecord(record, committedBy),
     hasRow: row !== undefined && index === chosen.length - 1,
   }));
-  return row !== undefined && hasSameKeys ? [...marks, { ...markOfRow(row, committedBy), id }] : marks;
+  return row !== undefined && hasSameKeys ? [...marks, { ...erasureMarkOfRow(row, committedBy), id }] : marks;
 }
 
-function markOfRow(row: EventTrace, committedBy: number): ErasureMark {
+function erasureMarkOfRow(row: EventTrace, committedBy: number): ErasureMark {
   return { ...traitsOfRecord(row), from: 0, to: committedBy, hasRow: true };
 }
 

@@ -18,7 +18,7 @@ import { rowsWithIds } from '../history/recorded-rows.js';
 import { Ledger } from '../ledger/ledger.js';
 import type { StartingLine } from '../ledger/records.js';
 import { idsOf, recordBaseline } from '../repair/baseline.js';
-import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
+import { plannedRowChecksum, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { readIds } from '../repair/unread-ids.js';
 import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
@@ -199,7 +199,7 @@ async function* plannedRows(context: VerifyContext, join: IdJoin): AsyncGenerato
       context.signal.throwIfAborted();
       const rows = page.filter((row) => row !== null);
       await order.check(rows.map((row) => ({ id: row.id, key: keyOf(row, context.config) })));
-      for (const row of rows) planned.set(row.id, markOf(row));
+      for (const row of rows) planned.set(row.id, plannedRowChecksum(row));
     }
     // A row that was deleted meanwhile stays in the plan, whose delivery reports it.
     yield ids.map((id) => ({ id, mark: planned.get(id) ?? '' }));

@@ -123,7 +123,7 @@ export function traitsOfRecord(record: EventTrace): Omit<ErasureMark, 'hasRow'> 
 }
 
 /** @param committedBy the time of the erasure */
-export function markOfRecord(record: EventTrace, committedBy: number): ErasureMark {
+export function erasureMarkOfRecord(record: EventTrace, committedBy: number): ErasureMark {
   const traits = { ...traitsOfRecord(record), hasRow: false };
   if (hasCommitTime(record)) return traits;
   // The time of reading is by another clock, which may be ahead.

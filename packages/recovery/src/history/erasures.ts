@@ -25,7 +25,7 @@ import {
   fitsEvent,
   fitsRecord,
   hasCommitTime,
-  markOfRecord,
+  erasureMarkOfRecord,
   markRowsGone,
   marksById,
   traitsOfRecord,
@@ -114,7 +114,7 @@ export class Erasures {
         const marked = await erasedRecords(known.store, name, entries);
         const marks = entries
           .filter((entry) => !marked.has(entry))
-          .map((entry) => ({ ...markOfRecord(entry, 0), hasRow: entry.hasRow }));
+          .map((entry) => ({ ...erasureMarkOfRecord(entry, 0), hasRow: entry.hasRow }));
         await addMarks(known.store, name, marks);
         return new Set(found.keys());
       },

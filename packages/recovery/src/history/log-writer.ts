@@ -3,7 +3,7 @@ import { matchRow, type Compare } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { countThrough, cutAt, isCut, entriesBetween, logSpans, markOf, spanAfter } from './spans.js';
+import { countThrough, cutAt, isCut, entriesBetween, logSpans, spanEndChecksum, spanAfter } from './spans.js';
 
 /**
  * Follows the log through the history. Where a span exists already, after a crash or after the offset was moved back, the
@@ -36,7 +36,7 @@ export class LogWriter {
 
   mark(watermark: Position): string {
     const span = this.#current();
-    return span === undefined ? '' : markOf(span, watermark);
+    return span === undefined ? '' : spanEndChecksum(span, watermark);
   }
 
   /** Records the events up to a position. After a failure, call it again with the same entries or more. */

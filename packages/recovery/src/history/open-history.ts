@@ -28,7 +28,7 @@ import {
   beforeExpiry,
   furthestSpan,
   isCut,
-  markOf,
+  spanEndChecksum,
   isLogSpan,
   logSpans,
   reachesLog,
@@ -195,5 +195,5 @@ export const historyMarker: HistoryMarker = async ({ name, history }, stream, of
   const span = spans.find(({ id }) => id === last?.id);
   if (last === undefined || span === undefined || isCut(span) || compare(last.through, offset.watermark) < 0)
     throw new Error('the history does not reach the offset');
-  return (end) => fieldsOf({ historyMark: markOf(span, end) });
+  return (end) => fieldsOf({ historyMark: spanEndChecksum(span, end) });
 };

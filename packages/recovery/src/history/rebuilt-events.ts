@@ -36,7 +36,7 @@ export type Marks = ReadonlyMap<string, ReadonlySet<string>>;
  * A position would not do: a dead letter can have another one than its event has in a replay, and a failover reuses them. Nor would
  * the payload's text: dead letters and the log keep a spelling that a migration has rewritten in the table.
  */
-export function markOf(
+export function rebuiltDigestOf(
   { id, type, payloadText: text }: OutboxEvent,
   payloadText = canonicalJson(text),
 ): string {
@@ -44,8 +44,8 @@ export function markOf(
 }
 
 /** The second is the one that version 0.4.0 writes and reads. */
-export function marksOf(event: OutboxEvent): string[] {
-  return [markOf(event), markOf(event, event.payloadText)];
+export function rebuiltDigestsOf(event: OutboxEvent): string[] {
+  return [rebuiltDigestOf(event), rebuiltDigestOf(event, event.payloadText)];
 }
 
 /**
@@ -88,7 +88,7 @@ export class RebuiltEvents implements Rebuilt {
     for (const { until, committedBy, marks } of this.#lists.values())
       if (
         marks.has(event.key) &&
-        marksOf(event).some((mark) => marks.get(event.key)?.has(mark)) &&
+        rebuiltDigestsOf(event).some((mark) => marks.get(event.key)?.has(mark)) &&
         (!this.#isBefore(until, event.position) || recordedTimeOf(event.transaction) <= committedBy)
       )
         return true;

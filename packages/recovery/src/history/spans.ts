@@ -163,7 +163,7 @@ export function isCut({ identity }: HistorySpan): boolean {
  * A partition needs no mark, because its log is not the history's database.
  */
 
-export function markOf({ id, through }: HistorySpan, watermark: Position): string {
+export function spanEndChecksum({ id, through }: HistorySpan, watermark: Position): string {
   return crc32(`${String(id)} ${through} ${watermark}`).toString(36);
 }
 
@@ -171,7 +171,7 @@ function markedSpan(spans: readonly HistorySpan[], offset: OffsetSeed): HistoryS
   const mark = recordsOf(offset.identity).historyMark;
   return spans.find(
     (span) =>
-      markOf(span, offset.watermark) === mark &&
+      spanEndChecksum(span, offset.watermark) === mark &&
       compareIdentities(span.identity, offset.identity, 'cluster') === 'same',
   );
 }

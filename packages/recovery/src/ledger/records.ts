@@ -134,7 +134,7 @@ export const BASELINE = kind('baseline:', { note: json(baseline), item: TEXT });
 
 /** By plan, the ids that a repair delivers. The note is their number, and empty until all are stored. A repair, 0.2.0. */
 export const REPAIR = kind('repair:', { note: COUNT, item: TEXT, page: { size: 100 } });
-/** The `markOf` of the same rows, page for page. A repair, 0.4.0. Older plans have none. */
+/** The `plannedRowChecksum` of the same rows, page for page. A repair, 0.4.0. Older plans have none. */
 export const REPAIR_MARKS = kind('marks of repair:', { item: TEXT, page: REPAIR.page });
 
 const lastRepair = z.object({

@@ -14,7 +14,7 @@ export interface PlannedRow {
 }
 
 /** A row whose mark has changed was updated or is mapped differently, or it is a new row with the same id. */
-export function markOf(row: OutboxEvent): string {
+export function plannedRowChecksum(row: OutboxEvent): string {
   // The key of an unordered row is made from its position.
   return crc32(row.key.replace(row.position, ''), checksumOf(row)).toString(36);
 }

@@ -17,7 +17,7 @@ import {
   type CompleteOutbox,
   type RepairPosition,
 } from '@strandline/delivery';
-import { markOf, planLost, type RepairPlan } from './plan.js';
+import { plannedRowChecksum, planLost, type RepairPlan } from './plan.js';
 import type { ReusedIds } from './reused-ids.js';
 import { readStartPage } from './start-rows.js';
 import { eventsLost } from '../support/events-lost.js';
@@ -71,7 +71,8 @@ export async function readPage(at: RepairPosition, rows: PageRequest): ReturnTyp
   });
   const marks = await plan.marksAfter(at);
   const current = await firstRows(outbox, references);
-  const hasChanged = marks?.some((mark, index) => current[index] && markOf(current[index]) !== mark) === true;
+  const hasChanged =
+    marks?.some((mark, index) => current[index] && plannedRowChecksum(current[index]) !== mark) === true;
   const reused = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
   const found = current.map((row) => (row !== null && reused?.has(row.id) === true ? null : row));
   if (found.includes(null)) await plan.noteDeletedRows();

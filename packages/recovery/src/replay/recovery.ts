@@ -13,7 +13,7 @@ import {
   noteOf,
   withNote,
   type HoldNote,
-  type LivePipeline,
+  type ReplayHost,
 } from './holds/hold-store.js';
 import type { ReplayOptions } from './request/options.js';
 
@@ -29,14 +29,14 @@ type Resume = (options: ReplayOptions, note: HoldNote) => Promise<void>;
  * Lets the pipeline's owner finish the replays whose process has disappeared, so that their keys do not wait for ever.
  */
 export class ReplayRecovery {
-  readonly #live: LivePipeline;
+  readonly #live: ReplayHost;
   readonly #resume: Resume;
   readonly #log: Logger;
   #missed = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(live: LivePipeline, resume: Resume, log: Logger) {
+  constructor(live: ReplayHost, resume: Resume, log: Logger) {
     this.#live = live;
     this.#resume = resume;
     this.#log = log;

@@ -1,6 +1,6 @@
 import type { Position } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
-import type { LivePipeline } from './holds/hold-store.js';
+import type { ReplayHost } from './holds/hold-store.js';
 import type { LiveHold } from './holds/live-hold.js';
 import type { OpenReplayRequest } from './reading/open-replay.js';
 import type { OpenWork } from './work/open-work.js';
@@ -47,7 +47,7 @@ export interface OpenedUnits extends Pick<ReplayPreview, 'omissions' | 'tableOrd
 
 /** What the units of a replay are opened with. */
 export interface UnitsRequest extends OpenReplayRequest {
-  readonly live: LivePipeline;
+  readonly live: ReplayHost;
   readonly openWork: OpenWork;
   readonly tally: Tally;
   /** Null if the replay holds no keys. An undefined key stands for all. */

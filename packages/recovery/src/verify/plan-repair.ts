@@ -11,7 +11,7 @@ import {
 } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
 import type { GapNote } from '../ledger/records.js';
-import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
+import { plannedRowChecksum, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { IdJoin } from '../support/id-join.js';
 import { distinct } from '../coverage/gaps.js';
 import { changeLog, restartIfLost } from './change-log.js';
@@ -231,7 +231,7 @@ async function* plannedRows(
 ): AsyncGenerator<readonly PlannedRow[]> {
   for await (const events of comparison.missingEvents()) {
     const rows = events
-      .map((event) => ({ ...missingRowOf(event, config), mark: markOf(event) }))
+      .map((event) => ({ ...missingRowOf(event, config), mark: plannedRowChecksum(event) }))
       .filter(({ undeliverable }) => undeliverable === null);
     // The comparison has not reported an id that had no row at that moment. A new row may have taken it since.
     await expected.addRows(deliverableIds(rows));

@@ -17,19 +17,19 @@ import type { Sql } from '../common/sql.js';
 const PREFIX = '0'.repeat(16);
 const IS_MARK = `event < x'${PREFIX.slice(0, -1)}1'`;
 
-export function markOf(digest: string): string {
+export function inProgressDigestOf(digest: string): string {
   return PREFIX + digest.slice(PREFIX.length);
 }
 
 /** Marks records that the transaction has inserted. It inserts nothing if that has been rolled back. */
 export function insertMark(table: string, inbox: string, digest: string): string {
-  return `INSERT INTO ${table} (inbox, event, recorded_at) SELECT inbox, x'${markOf(digest)}', recorded_at
+  return `INSERT INTO ${table} (inbox, event, recorded_at) SELECT inbox, x'${inProgressDigestOf(digest)}', recorded_at
     FROM ${table} WHERE inbox = ${literal(inbox)} AND event = x'${digest}'`;
 }
 
 /** One at a time, because a list could be read as a range, which would lock the marks of other transactions. */
 export function deleteMark(table: string, inbox: string, digest: string): string {
-  return `DELETE FROM ${table} WHERE inbox = ${literal(inbox)} AND event = x'${markOf(digest)}'`;
+  return `DELETE FROM ${table} WHERE inbox = ${literal(inbox)} AND event = x'${inProgressDigestOf(digest)}'`;
 }
 
 /** The times of the marks that this connection can see. Usually there is none. */

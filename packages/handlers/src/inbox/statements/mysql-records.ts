@@ -1,7 +1,7 @@
 import { errnoOf } from '@strandline/sql';
 import { NONE_FOUND, without, type Found, type Records } from '../common/database.js';
 import { rolledBackError } from '../common/errors.js';
-import { halfAppliedError, markOf, selectMarks } from './mysql-marks.js';
+import { halfAppliedError, inProgressDigestOf, selectMarks } from './mysql-marks.js';
 import { literal } from './mysql-send.js';
 import { rangesOf, type StoredRecord } from '../common/origins.js';
 import type { Sql } from '../common/sql.js';
@@ -134,7 +134,7 @@ async function insert(
   const after = `',${now})`;
   for (const chunk of chunksOf(digests)) {
     const head = `INSERT INTO ${table} (inbox, event, recorded_at) VALUES ${before}`;
-    const rows = isMarked ? [...chunk, markOf(chunk[0] ?? '')] : chunk;
+    const rows = isMarked ? [...chunk, inProgressDigestOf(chunk[0] ?? '')] : chunk;
     // Joined as a whole, because concatenation would copy the text once more.
     const pieces = rows.map(
       (digest, index) => (index === 0 ? head : '') + digest + (index === rows.length - 1 ? after : ''),

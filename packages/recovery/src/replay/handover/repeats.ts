@@ -2,7 +2,7 @@ import type { OutboxEvent } from '@strandline/core';
 import { isLogPosition, type PipelineConfig } from '@strandline/delivery';
 import { isLogSpan } from '../../history/spans.js';
 import { maxReadKeys } from '../../history/stretches.js';
-import { markOf } from '../../history/rebuilt-events.js';
+import { rebuiltDigestOf } from '../../history/rebuilt-events.js';
 import { nameOf } from './discarded-events.js';
 
 /**
@@ -41,8 +41,8 @@ export class Repeats {
   isCopy(event: OutboxEvent): boolean {
     const marks = this.arePossible ? this.#seen.get(nameOf(event)) : undefined;
     if (marks === undefined) return false;
-    if (marks.includes(markOf(event))) return !isLogPosition(event.position);
-    marks.push(markOf(event));
+    if (marks.includes(rebuiltDigestOf(event))) return !isLogPosition(event.position);
+    marks.push(rebuiltDigestOf(event));
     return false;
   }
 }

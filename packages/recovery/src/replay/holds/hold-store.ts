@@ -21,7 +21,7 @@ import { isStrict } from '../request/mode.js';
 import { endSchema, startSchema, type ReplayRequest } from '../request/options.js';
 
 /** The parts of a pipeline that a replay through the live handler coordinates with. */
-export interface LivePipeline {
+export interface ReplayHost {
   readonly name: string;
   readonly offsets: OffsetStore;
   /** The id under which this process reports. */
@@ -90,7 +90,7 @@ export function withNotes(entries: Iterable<HeldKey>, change: Partial<HoldNote>)
 
 /** Changes the held keys, at once for this process's sessions. `edit` returns null for no change, and may run again. */
 export async function editHolds(
-  live: LivePipeline,
+  live: ReplayHost,
   edit: (held: readonly HeldKey[]) => readonly HeldKey[] | null,
 ): Promise<void> {
   await editControls(live.offsets.controls, live.name, live.sessions(), (read: Controls) => {
@@ -105,18 +105,18 @@ const heartbeatSchema = z.object({ replay: z.string(), by: z.string() });
 export type Heartbeat = z.infer<typeof heartbeatSchema> & Pick<InstanceReport, 'host' | 'pid'>;
 
 /** Replays report under a name of their own, because they are not processes of the pipeline. */
-export function heartbeatName({ name }: LivePipeline): string {
+export function heartbeatName({ name }: ReplayHost): string {
   return name.endsWith(NAMED_HANDLERS) ? name : name + NAMED_HANDLERS;
 }
 
 /** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */
-export function apartFrom(live: LivePipeline): LivePipeline {
+export function apartFrom(live: ReplayHost): ReplayHost {
   return { ...live, name: heartbeatName(live), sessions: () => [], isOwned: () => Promise.resolve(false) };
 }
 
 /** It is not started yet. */
 export function heartbeatOf(
-  live: LivePipeline,
+  live: ReplayHost,
   details: Pick<Heartbeat, 'replay' | 'by'>,
   log: Logger,
 ): InstanceReporter {
@@ -128,7 +128,7 @@ export function heartbeatOf(
   });
 }
 
-export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat[]> {
+export async function heartbeats(live: ReplayHost): Promise<readonly Heartbeat[]> {
   const reports = await live.offsets.instances.list(heartbeatName(live));
   return reports.flatMap(({ host, pid, details }) => {
     const { data } = heartbeatSchema.safeParse(details);
@@ -141,7 +141,7 @@ export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat
  * may be half rebuilt, so a strict replay throws `REPLAY_UNFINISHED` instead.
  */
 export async function keysLeftHeld(
-  live: LivePipeline,
+  live: ReplayHost,
   { name, mode, isLive, handlerName }: ReplayRequest,
   covers: (key: string | undefined) => boolean,
 ): Promise<Set<string>> {

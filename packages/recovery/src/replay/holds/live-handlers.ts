@@ -10,7 +10,7 @@ import {
 import { pause } from '@strandline/core/timing';
 import { PipelineError, readInstanceDetails, type InstanceDetails } from '@strandline/delivery';
 import { busyDigest, holdReportIn, holdReportOf, receiptsFor, type HoldReport } from './hold-receipts.js';
-import type { LivePipeline } from './hold-store.js';
+import type { ReplayHost } from './hold-store.js';
 
 /** Milliseconds. */
 const POLL_INTERVAL = 100;
@@ -58,7 +58,7 @@ export function hasSavedSince(first: Counters, last: Counters, reports: number):
 export class LiveHandlers {
   /** Whether an owner has made a checkpoint for this hold. */
   hasCheckpoint = false;
-  readonly #live: LivePipeline;
+  readonly #live: ReplayHost;
   /** By key, which is undefined for all keys. */
   readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
   readonly #timeout: number;
@@ -76,7 +76,7 @@ export class LiveHandlers {
 
   /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
   constructor(
-    live: LivePipeline,
+    live: ReplayHost,
     entries: ReadonlyMap<string | undefined, HeldKey>,
     timeout: number,
     log: Logger,

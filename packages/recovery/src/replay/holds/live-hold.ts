@@ -24,7 +24,7 @@ import {
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
 import { groupName } from './hold-receipts.js';
-import { editHolds, heartbeatOf, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
+import { editHolds, heartbeatOf, heartbeats, noteOf, withNote, type ReplayHost } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import { isStrict } from '../request/mode.js';
 import type { ReplayRequest } from '../request/options.js';
@@ -36,7 +36,7 @@ const CHECK = 1_000;
 const WARN = { after: 20, every: 300 };
 
 interface LiveHoldOptions {
-  readonly live: LivePipeline;
+  readonly live: ReplayHost;
   readonly request: ReplayRequest;
   /** Undefined stands for all keys. It also serves a replay of one key that must not be stored. */
   readonly keys: readonly (string | undefined)[];

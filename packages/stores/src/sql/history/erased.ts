@@ -48,7 +48,7 @@ export async function erasedAmong(
   const found = await new IdMarks(scope, 'erased').checksums(ids.map((id) => prefix + id));
   return [...found].flatMap(([id, numbers]) =>
     Array.from({ length: numbers.length / NUMBERS }, (_, index) =>
-      markOf(id.slice(prefix.length), numbers.slice(index * NUMBERS)),
+      decodeErasureMark(id.slice(prefix.length), numbers.slice(index * NUMBERS)),
     ),
   );
 }
@@ -87,7 +87,7 @@ function numbersOf({ keyChecksum, checksum, from, to, hasRow }: ErasureMark): nu
   return [flags, keyChecksum ?? 0, checksum ?? 0, ...times];
 }
 
-function markOf(
+function decodeErasureMark(
   id: string,
   [flags = 0, keyChecksum = 0, checksum = 0, ...times]: readonly number[],
 ): ErasureMark {

@@ -68,7 +68,7 @@ export class IdMarks {
 
   /** Returns the marks of the ids that are in the set. */
   async among(ids: readonly string[]): Promise<IdMark[]> {
-    return [...(await this.checksums(ids))].map(markOf);
+    return [...(await this.checksums(ids))].map(decodeIdMark);
   }
 
   /** The same with all their checksums. */
@@ -87,7 +87,7 @@ export class IdMarks {
 
   async page(after: string | null, limit: number): Promise<IdMark[]> {
     const from = after === null ? '-1' : wideHash(after);
-    return (await this.#select('id_hash > ? order by id_hash limit ?', [from, limit])).map(markOf);
+    return (await this.#select('id_hash > ? order by id_hash limit ?', [from, limit])).map(decodeIdMark);
   }
 
   async *pages(): AsyncGenerator<IdMark[]> {
@@ -115,7 +115,7 @@ export class IdMarks {
   }
 }
 
-function markOf([id, checksums]: Stored): IdMark {
+function decodeIdMark([id, checksums]: Stored): IdMark {
   return { id, checksum: checksums[0] ?? null };
 }
 
