@@ -15,7 +15,7 @@ import { checkTokens, type AccessRules } from './guard/access.js';
 import { guard } from './guard/guard.js';
 import { healthRoutes } from './health/routes.js';
 import { HealthWatch } from './health/watch.js';
-import { History } from './live/history.js';
+import { SampleHistory } from './live/history.js';
 import { Reports } from './live/reports.js';
 import { LiveStream } from './live/stream.js';
 import { type Page, pageRoutes } from './page/page.js';
@@ -55,7 +55,7 @@ export class AdminApp {
   readonly listener: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
   readonly #log: Logger;
   readonly #watch: HealthWatch;
-  readonly #history: History;
+  readonly #history: SampleHistory;
   readonly #live: LiveStream;
   readonly #metrics: AppOptions['metrics'];
 
@@ -67,7 +67,7 @@ export class AdminApp {
     this.hasApi = loopback || options.token !== undefined;
     this.#watch = new HealthWatch(pipelines, stalledAfter);
     const health: ApiDependencies['health'] = (pipeline) => this.#watch.health(pipeline);
-    this.#history = new History(pipelines, log);
+    this.#history = new SampleHistory(pipelines, log);
     const history = this.#history;
     const deps: ApiDependencies = {
       pipelines,

@@ -1,7 +1,7 @@
 import { CHANNELS, type Timing } from '@strandline/pipeline';
 import pino from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { History, type Sampled } from '../src/live/history.js';
+import { SampleHistory, type Sampled } from '../src/live/history.js';
 import { Latencies } from '../src/live/latencies.js';
 
 const log = pino({ level: 'silent' });
@@ -32,7 +32,7 @@ function timing(change: Partial<Timing>): Timing {
 test('a sample covers only its own second', () => {
   const { figures, pipeline } = sampled('orders');
   Object.assign(figures, { admitted: 1_000, settled: 1_000 });
-  const history = new History([pipeline], log);
+  const history = new SampleHistory([pipeline], log);
   history.start();
   Object.assign(figures, { admitted: 1_050, settled: 1_020, retries: 3, unsettled: 30, bytes: 900 });
   Object.assign(figures, { succeeded: 12, lettersStored: { failed: 2, behind: 3, overflow: 3 } });
@@ -69,7 +69,7 @@ test('a sample covers only its own second', () => {
 });
 
 test('keeps 15 minutes, unsubscribes when stopped, and has no samples of an unknown pipeline', () => {
-  const history = new History([sampled('orders').pipeline], log);
+  const history = new SampleHistory([sampled('orders').pipeline], log);
   history.start();
   vi.advanceTimersByTime(1_000_000);
   expect(history.of('orders')).toHaveLength(900);
@@ -90,7 +90,7 @@ test('latencies cover the time since the last sample, up to a limit', () => {
 
 test('a failed sample is skipped, and other pipelines are still sampled', () => {
   const broken = { ...sampled('broken').pipeline, details: () => expect.fail('status unavailable') };
-  const history = new History([broken, sampled('healthy').pipeline], log);
+  const history = new SampleHistory([broken, sampled('healthy').pipeline], log);
   history.start();
   vi.advanceTimersByTime(2_000);
   expect([history.of('broken').length, history.of('healthy').length]).toEqual([0, 2]);

@@ -24,7 +24,7 @@ export function rebuildRunOf({ replay, replayRun }: ReplayContext): string | und
 }
 
 /** The words for one kind of destination. */
-export interface Destination {
+export interface DestinationWording {
   /** As in "the webhook". */
   readonly name: string;
   /** Who applies the events. */
@@ -43,10 +43,10 @@ export interface Destination {
 export class RemoteRebuilds implements RemoteClearing {
   readonly isDeclared: boolean;
   readonly remedy: string;
-  readonly #destination: Destination;
+  readonly #destination: DestinationWording;
   readonly #logged = new Set<string>();
 
-  constructor(destination: Destination, isDeclared: boolean) {
+  constructor(destination: DestinationWording, isDeclared: boolean) {
     const { reader, place, guide } = destination;
     this.#destination = destination;
     this.isDeclared = isDeclared;

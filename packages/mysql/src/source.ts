@@ -44,7 +44,7 @@ import type { MysqlConfig } from './config/config.js';
 import { MysqlSourceError } from './config/errors.js';
 import { isTransient, statementError, timeLimitError } from './connection/connect-errors.js';
 import { createConnector, randomServerId, withSession, type Connector } from './connection/connection.js';
-import { lockHolder, lockName, Ownership } from './connection/lock.js';
+import { lockHolder, lockName, OwnershipLock } from './connection/lock.js';
 import { identifyDatabase, readRunningServer } from './continuity/environment.js';
 import { identityOf } from './continuity/identity.js';
 import { compareIdentity, refuseOtherPipeline } from './continuity/whose-offset.js';
@@ -298,7 +298,7 @@ export class MysqlSource implements Source {
 
   async #open(anyServer: Connector, open: OpenRequest, view: View | undefined): Promise<SourceStream> {
     const config = this.#config;
-    let ownership: Ownership | null = null;
+    let ownership: OwnershipLock | null = null;
     try {
       const first = await this.#prepare(anyServer, open);
       this.#server = first.facts.server;
@@ -307,7 +307,7 @@ export class MysqlSource implements Source {
       if (config.outbox === null)
         await refuseOtherPipeline(connector, await open.load(), identityOf(first.facts, first));
       const standby = { waited: false };
-      ownership = await Ownership.take(
+      ownership = await OwnershipLock.take(
         connector,
         config.silenceTimeout,
         anchorOf(first).label,

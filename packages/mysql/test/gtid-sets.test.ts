@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { History, parseExecuted, withGtid } from '../src/position/gtids.js';
+import { ExecutedGtidTracker, parseExecuted, withGtid } from '../src/position/gtids.js';
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B = 'b411fa47-71ca-11e1-9e33-c80aa9429562';
@@ -92,7 +92,7 @@ describe('a GTID set of MySQL, against a plain set', () => {
         const model = new Set([...modelOf(all), gtid]);
         const set = parseExecuted('mysql', withGtid(text, gtid));
         expect(EVERY.filter((each) => set.contains(each))).toEqual(EVERY.filter((each) => model.has(each)));
-        const history = new History('mysql', text);
+        const history = new ExecutedGtidTracker('mysql', text);
         history.add(gtid);
         expect(history.text).toBe(set.text);
       }),
@@ -174,7 +174,7 @@ describe('a GTID position of MariaDB, against a map of its domains', () => {
           const after = parseExecuted('mariadb', withGtid(entries(all).join(','), gtid));
           const expected = entries({ ...all, [domain]: { server: 5, sequence: n } });
           expect(after.text.split(',').sort()).toEqual(expected.sort());
-          const history = new History('mariadb', entries(all).join(','));
+          const history = new ExecutedGtidTracker('mariadb', entries(all).join(','));
           history.add(gtid);
           expect(history.text).toBe(after.text);
         },

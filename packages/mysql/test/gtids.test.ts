@@ -1,7 +1,7 @@
 import { GtidSet, MariadbGtidPosition } from '@vlasky/zongji';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { History, parseExecuted, withGtid, type Flavour } from '../src/position/gtids.js';
+import { ExecutedGtidTracker, parseExecuted, withGtid, type Flavour } from '../src/position/gtids.js';
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B = '4e11fa47-71ca-11e1-9e33-c80aa9429562';
@@ -82,7 +82,7 @@ describe('the executed set after a transaction', () => {
 
 describe('a history', () => {
   it('gives the set executed before each of many transactions', () => {
-    const history = new History('mysql', `${A}:1-5`);
+    const history = new ExecutedGtidTracker('mysql', `${A}:1-5`);
     const marks = Array.from({ length: 300 }, (_, index) => {
       const mark = history.mark();
       history.add(`${A}:${String(index + 7)}`);
@@ -96,7 +96,7 @@ describe('a history', () => {
   });
 
   it('leaves a mark unchanged when GTIDs are added later', () => {
-    const history = new History('mariadb', '0-1-5');
+    const history = new ExecutedGtidTracker('mariadb', '0-1-5');
     const mark = history.mark();
     history.add('0-2-6');
     history.add('1-2-1');
@@ -123,7 +123,7 @@ describe('a history', () => {
   it('has the same text as the equivalent MySQL set', () => {
     fc.assert(
       fc.property(gtids(`${A}:`, `${B}:`, `${A}:shop:`, `${A}:zoo:`), (added) => {
-        const history = new History('mysql', '');
+        const history = new ExecutedGtidTracker('mysql', '');
         const set = new GtidSet();
         for (const gtid of added) {
           expect(history.mark().text).toBe(set.toString());
@@ -138,7 +138,7 @@ describe('a history', () => {
   it('has the same text as the equivalent MariaDB position', () => {
     fc.assert(
       fc.property(gtids('0-1-', '0-11-', '10-1-', '1-1-'), (added) => {
-        const history = new History('mariadb', '');
+        const history = new ExecutedGtidTracker('mariadb', '');
         const position = new MariadbGtidPosition();
         for (const gtid of added) {
           const [domainId = '', serverId = '', seqNo = ''] = gtid.split('-');

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EVENT_TYPES, HEADER_LENGTH } from '../src/protocol/binlog-events.js';
-import { EventFilter } from '../src/protocol/event-filter.js';
+import { BinlogEventFilter } from '../src/protocol/event-filter.js';
 import { PlainRows } from '../src/protocol/plain-rows.js';
 
 const TABLE_ID = 7;
@@ -111,21 +111,21 @@ describe('the event filter', () => {
   const wants = (schema: string, table: string): boolean => `${schema}.${table}` === 'shop.ausgänge';
 
   it('keeps the map and the inserts of a wanted table, and drops its updates and deletes', () => {
-    const filter = new EventFilter({ [TABLE_ID]: {} }, wants);
+    const filter = new BinlogEventFilter({ [TABLE_ID]: {} }, wants);
     const types = [EVENT_TYPES.tableMap, 23, 30, 166, 24, 25, 31, 32, 39, EVENT_TYPES.xid];
     const kept = types.filter((type) => !filter.drops(type, map('ausgänge'), 0));
     expect(kept).toEqual([EVENT_TYPES.tableMap, 23, 30, 166, EVENT_TYPES.xid]);
   });
 
   it('judges each table that has had the id by its own name', () => {
-    const filter = new EventFilter({}, wants);
+    const filter = new BinlogEventFilter({}, wants);
     const tables = ['ausgänge', 'ausgänge', 'ausgänge2', 'ausgänge', 'ausgängE', 'ausgäng', 'ausgänge'];
     const kept = tables.map((table) => !filter.drops(EVENT_TYPES.tableMap, map(table), 0));
     expect(kept).toEqual(tables.map((table) => table === 'ausgänge'));
   });
 
   it('drops the inserts of another table that has taken the id', () => {
-    const filter = new EventFilter({ [TABLE_ID]: {} }, wants);
+    const filter = new BinlogEventFilter({ [TABLE_ID]: {} }, wants);
     expect(filter.drops(EVENT_TYPES.tableMap, map('orders'), 0)).toBe(true);
     expect(filter.drops(30, number(TABLE_ID, 8), 0)).toBe(true);
   });

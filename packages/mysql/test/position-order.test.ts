@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { History, type Flavour } from '../src/position/gtids.js';
+import { ExecutedGtidTracker, type Flavour } from '../src/position/gtids.js';
 import { PositionOrder } from '../src/position/position-order.js';
 import { formatPosition, parsePosition, WHOLE, type LogPosition } from '../src/position/position.js';
 
@@ -127,7 +127,7 @@ function gtidsOf(flavour: Flavour, writes: readonly Write[]): string[] {
 
 /** Every position of a log with its rank: each transaction's start, rows and whole, and the end of the log. */
 function pointsOf(flavour: Flavour, log: readonly string[], server: (n: number) => LogPosition['at']) {
-  const history = new History(flavour, '');
+  const history = new ExecutedGtidTracker(flavour, '');
   const points: { readonly text: string; readonly rank: number }[] = [];
   const add = (n: number, ordinal: number, gtid: string, before: string, rank: number): void => {
     points.push({

@@ -29,7 +29,7 @@ export {
 } from './owner/address-watch.js';
 export type { Connections } from './owner/connections.js';
 export type { Pool } from './owner/pool.js';
-export type { Connected, Session } from './owner/session.js';
+export type { Connected, DriverSession } from './owner/session.js';
 export { ServerChange, View } from './owner/view.js';
 export { MYSQL_SERVER, reachedMysql } from './connect/mysql-server.js';
 export { MYSQL_TIME_LIMITS, NO_MYSQL_TIME_LIMITS, TIME_LIMIT_REMEDY } from './connect/mysql-limits.js';

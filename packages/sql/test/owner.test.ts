@@ -1,7 +1,13 @@
 import { PassThrough } from 'node:stream';
 import { createSecureContext } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { MysqlEndpoint, PostgresEndpoint, ServerChange, type Connected, type Session } from '../src/index.js';
+import {
+  MysqlEndpoint,
+  PostgresEndpoint,
+  ServerChange,
+  type Connected,
+  type DriverSession,
+} from '../src/index.js';
 import { Connections } from '../src/owner/connections.js';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -17,7 +23,7 @@ class Address {
   answers = true;
   loginTime = 0;
   probes = 0;
-  readonly sessions: Session[] = [];
+  readonly sessions: DriverSession[] = [];
   readonly ended: string[] = [];
   readonly connections = new Connections(
     () => 'db',
@@ -58,7 +64,7 @@ class Address {
     return this.connections.viewOf(operation.signal);
   }
 
-  async #logIn(): Promise<Session> {
+  async #logIn(): Promise<DriverSession> {
     if (this.loginTime > 0) await sleep(this.loginTime);
     if (this.leadsTo === null) throw new Error('refused');
     const [server, socket] = [this.leadsTo.toUpperCase(), new PassThrough()];

@@ -7,7 +7,7 @@ import { audited } from './audited.js';
 import type { AuditLog } from '../audit/audit-log.js';
 import { AdminError } from '../errors.js';
 import type { PipelineHealth } from '../health/verdict.js';
-import type { History } from '../live/history.js';
+import type { SampleHistory } from '../live/history.js';
 import type { Reports } from '../live/reports.js';
 import { problemSchema } from './problem.js';
 
@@ -19,7 +19,7 @@ const CHANGE_TIMEOUT = 30_000;
 export interface ApiDependencies {
   readonly pipelines: readonly Pipeline[];
   readonly health: (pipeline: Pipeline) => PipelineHealth;
-  readonly history: Pick<History, 'of'>;
+  readonly history: Pick<SampleHistory, 'of'>;
   readonly reports: Reports;
   readonly audit: AuditLog;
   readonly log: Logger;

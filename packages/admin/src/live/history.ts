@@ -102,7 +102,7 @@ class PipelineHistory {
 /**
  * Samples each pipeline once a second and keeps 15 minutes, so that a newly opened console can show the recent past.
  */
-export class History {
+export class SampleHistory {
   readonly #pipelines: readonly Sampled[];
   readonly #log: Logger;
   #histories: ReadonlyMap<string, PipelineHistory> = new Map();

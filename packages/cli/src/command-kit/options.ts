@@ -3,7 +3,7 @@ import type { Pipeline } from '@strandline/pipeline';
 import { InvalidArgumentError, type Command } from 'commander';
 
 /** The options of every command that loads the config. */
-export interface PipelineOptions {
+export interface PipelineFlags {
   readonly config?: string;
   /** An option of the program, which a command has only if it has copied it from the invocation. */
   readonly dotenv?: string | undefined;

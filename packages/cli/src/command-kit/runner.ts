@@ -4,7 +4,7 @@ import { requireCapability, type Capability } from '../config/capabilities.js';
 import { mustBeConfirmable } from './confirm.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { setDefaultLevel } from '../output/log.js';
-import type { PipelineOptions } from './options.js';
+import type { PipelineFlags } from './options.js';
 import { describeError } from '../output/print-error.js';
 import {
   choosePipeline,
@@ -57,7 +57,7 @@ export class CommandRunner {
 
   /** Loads the config, calls the action with pipelines that are not started, prints any error and sets `exitCode`. */
   async run<K extends Capability = never>(
-    options: PipelineOptions & { readonly yes?: true },
+    options: PipelineFlags & { readonly yes?: true },
     spec: CommandSpec<K>,
     action: Action<NonNullable<Pipeline[K]>>,
   ): Promise<void> {

@@ -2,12 +2,12 @@ import type { DestroyItem, Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
-import { withJson, withPipeline, type PipelineOptions } from '../command-kit/options.js';
+import { withJson, withPipeline, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { written, type Streams } from '../output/streams.js';
 import { json, printable, table } from '../output/text.js';
 
-interface DestroyOptions extends PipelineOptions {
+interface DestroyOptions extends PipelineFlags {
   readonly yes?: true;
   readonly dryRun?: true;
 }

@@ -1,13 +1,13 @@
 import type { EraseReport, Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { confirm } from '../command-kit/confirm.js';
-import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
+import { withJson, withPipeline, withYes, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandContext, CommandRunner } from '../command-kit/runner.js';
 import { written } from '../output/streams.js';
 import { amount, json, printable } from '../output/text.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 
-interface EraseCommandOptions extends PipelineOptions {
+interface EraseCommandOptions extends PipelineFlags {
   readonly key: string;
   readonly yes?: true;
   readonly dryRun?: true;

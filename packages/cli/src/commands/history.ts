@@ -12,14 +12,14 @@ import {
   withJson,
   withPipeline,
   withFullKey,
-  type PipelineOptions,
+  type PipelineFlags,
 } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { explainKeys } from '../inspect/explain-keys.js';
 import { written } from '../output/streams.js';
 import { amount, printable, table, json } from '../output/text.js';
 
-interface HistoryOptions extends PipelineOptions {
+interface HistoryOptions extends PipelineFlags {
   readonly key?: string;
   readonly limit?: number;
 }

@@ -1,11 +1,11 @@
 import type { MigrationReport } from '@strandline/core';
 import type { Command } from 'commander';
-import { withJson, withPipeline, type PipelineOptions } from '../command-kit/options.js';
+import { withJson, withPipeline, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { written } from '../output/streams.js';
 import { json } from '../output/text.js';
 
-interface MigrateOptions extends PipelineOptions {
+interface MigrateOptions extends PipelineFlags {
   readonly apply?: true;
 }
 

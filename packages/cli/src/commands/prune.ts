@@ -3,13 +3,13 @@ import type { PruneReport, Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import { requireCapability } from '../config/capabilities.js';
 import { exitCodes } from '../process/exit-codes.js';
-import { parseDuration, withJson, withPipeline, type PipelineOptions } from '../command-kit/options.js';
+import { parseDuration, withJson, withPipeline, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { untilStopped } from '../process/signals.js';
 import { writtenToReader, type Streams } from '../output/streams.js';
 import { amount, printable, json } from '../output/text.js';
 
-interface PruneCommandOptions extends PipelineOptions {
+interface PruneCommandOptions extends PipelineFlags {
   /** Milliseconds. */
   readonly keep?: number;
   readonly dryRun?: true;

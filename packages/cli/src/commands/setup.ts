@@ -4,7 +4,7 @@ import { internalsOf, isGuarded, type Pipeline } from '@strandline/pipeline';
 import { SetupError } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
-import { withJson, withPipeline, withYes, type PipelineOptions } from '../command-kit/options.js';
+import { withJson, withPipeline, withYes, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { needsNoFlag } from '../config/env-files/env-file.js';
 import { findConfig } from '../config/find-config.js';
@@ -26,7 +26,7 @@ import { recordRefusedCopies } from '../setup/refused-copies.js';
 import { examineStarts, machineNotes, stopsStart } from '../setup/start-checks.js';
 import { reportText, scriptText } from '../setup/text.js';
 
-interface SetupFlags extends PipelineOptions {
+interface SetupFlags extends PipelineFlags {
   readonly url?: string;
   readonly variables: string;
   readonly sql?: true;

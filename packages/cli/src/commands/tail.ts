@@ -7,7 +7,7 @@ import {
   parseLimit,
   withJson,
   withPipeline,
-  type PipelineOptions,
+  type PipelineFlags,
 } from '../command-kit/options.js';
 import { resolveLogTarget, parseLogTarget, LOG_TARGET_HELP } from '../command-kit/log-target.js';
 import type { CommandRunner } from '../command-kit/runner.js';
@@ -44,7 +44,7 @@ export function addTail(program: Command, runner: CommandRunner): void {
     });
 }
 
-interface TailCommandOptions extends PipelineOptions {
+interface TailCommandOptions extends PipelineFlags {
   readonly from?: LogTarget | 'earliest' | 'now';
   readonly key?: string;
   readonly type?: string;

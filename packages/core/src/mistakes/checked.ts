@@ -5,7 +5,7 @@ import { followsFrom, isOfMissingValue, markAsUsers } from './blame.js';
 import { needsWriteWatch, watchingWrites } from './follow-ups.js';
 import { unfinishedOf, unwrapped, withOwnCalls } from './own-handler.js';
 import { canObserve, Reads, type Misread } from './reads.js';
-import { report, type Finding } from './report.js';
+import { report, type MistakeFinding } from './report.js';
 import { isThenable, succeeded } from './results.js';
 import { alwaysReadsInput } from './source-text.js';
 
@@ -92,7 +92,7 @@ export function checkedEffect<Tx, Input, Context extends HandlerContext>(
   };
 }
 
-function findingOf({ name, isOnInput }: Misread, isBatch: boolean, isEffect: boolean): Finding {
+function findingOf({ name, isOnInput }: Misread, isBatch: boolean, isEffect: boolean): MistakeFinding {
   const [who, tx] = isEffect ? ['An effect', 'tx, '] : ['A handler', ''];
   const [single, batch] = [
     `(${tx}event, ctx) => { … }`,

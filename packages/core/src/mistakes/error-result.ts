@@ -1,8 +1,8 @@
 import { callRecordOf } from '../handler/call-record.js';
 import type { HandlerContext } from '../handler/handler-context.js';
-import { report, type Finding } from './report.js';
+import { report, type MistakeFinding } from './report.js';
 
-const ERROR_RESULT: Finding = [
+const ERROR_RESULT: MistakeFinding = [
   'HANDLER_ERROR_RESULT',
   'A handler returned { data: null, error }, as some clients do instead of throwing. That counts as a success, and is not retried.',
   'Write const { error } = await …; if (error) throw error. If the value is no failure, return nothing.',

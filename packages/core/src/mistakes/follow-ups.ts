@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { callRecordOf } from '../handler/call-record.js';
 import type { HandlerContext } from '../handler/handler-context.js';
 import type { ReplayNotes } from '../handler/replay-notes.js';
-import { errorOf, type Finding } from './report.js';
+import { errorOf, type MistakeFinding } from './report.js';
 import { isThenable } from './results.js';
 
 /*
@@ -26,7 +26,7 @@ interface ReplayedCall {
   refusal?: Error;
 }
 
-const FOLLOW_UP: Finding = [
+const FOLLOW_UP: MistakeFinding = [
   'HANDLER_FOLLOW_UP',
   'A handler called insertEvent, insertEvents or emitEvent while ctx.replay was true. The event was not written, because it would exist twice.',
   "Put the call under if (!ctx.replay), and run the command again. If the replay is meant to write events, run it with onMistake: 'warn'.",

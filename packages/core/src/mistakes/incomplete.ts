@@ -5,22 +5,22 @@ import type { HandlerContext } from '../handler/handler-context.js';
 import { readThrown } from '../errors/thrown.js';
 import { followsFrom, isOfMissingValue, isUsers } from './blame.js';
 import { trapInherited } from './reads.js';
-import { errorOf, report, type Finding } from './report.js';
+import { errorOf, report, type MistakeFinding } from './report.js';
 
-const NO_CONTEXT: Finding = [
+const NO_CONTEXT: MistakeFinding = [
   'HANDLER_ARGUMENTS',
   'A wrapper omitted ctx, or copied it.',
   'Pass it on as it is: (event, ctx) => send(event, ctx).',
 ];
 
-const SPREAD: Finding = [
+const SPREAD: MistakeFinding = [
   'HANDLER_ARGUMENTS',
   'A wrapper passed { ...event }, which lacks payload, headers, position and transaction.',
   "Pass the event itself. It is this call's own copy, so you can change it: send(Object.assign(event, { type }), ctx).",
 ];
 
 /** What a wrapper has left out of the arguments. That is no error by itself: a route may need none of it. */
-export function lackOf(input: unknown, ctx: object): Finding | null {
+export function lackOf(input: unknown, ctx: object): MistakeFinding | null {
   if (!('retryAfter' in ctx) || CALL_RECORD in ctx !== Object.hasOwn(ctx, CALL_RECORD)) return NO_CONTEXT;
   const event = Object(Array.isArray(input) ? input[0] : input) as object;
   const isWhole = 'payload' in event && 'headers' in event && 'position' in event && 'transaction' in event;
@@ -36,7 +36,7 @@ export async function explaining(
   call: () => Promise<void>,
   input: unknown,
   ctx: HandlerContext,
-  lack: Finding,
+  lack: MistakeFinding,
 ): Promise<void> {
   const events = (lack === SPREAD ? [input].flat() : []).map((event) => Object(event) as object);
   const isLacking = (name: string): boolean => events.some((event) => !(name in event));

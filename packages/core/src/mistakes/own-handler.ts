@@ -3,7 +3,7 @@ import { callRecordOf } from '../handler/call-record.js';
 import type { HandlerContext } from '../handler/handler-context.js';
 import { getOwnMark, setOwnMark } from '../handler/own-mark.js';
 import { explaining, lackOf } from './incomplete.js';
-import { report, type Finding } from './report.js';
+import { report, type MistakeFinding } from './report.js';
 
 /** The same in any copy of Strandline. */
 const UNWRAPPED = Symbol.for('strandline.ownHandler');
@@ -13,7 +13,7 @@ const EFFECT = new AsyncLocalStorage<{ readonly record: unknown; readonly unfini
 
 type Call = (...args: readonly unknown[]) => Promise<void>;
 
-export const NOT_AWAITED: Finding = [
+export const NOT_AWAITED: MistakeFinding = [
   'HANDLER_NOT_AWAITED',
   'A handler did not wait for a route, inbox, webhook or relay that it called.',
   'Write await send(event, ctx), and in a batch use for…of instead of forEach.',

@@ -2,14 +2,14 @@ import { inspect, types } from 'node:util';
 import type { HandlerContext } from '../handler/handler-context.js';
 import { warnOfErrorResult } from './error-result.js';
 import { NOT_AWAITED, unfinishedOf, unwrapped } from './own-handler.js';
-import { report, type Finding } from './report.js';
+import { report, type MistakeFinding } from './report.js';
 
 type Members = Readonly<Record<PropertyKey, unknown>>;
 
 const FAILURE = 'HANDLER_RETURNED_FAILURE';
 
 /** Work that does nothing until it is started, by two methods that no row or entity has together. */
-const UNSTARTED: readonly (readonly [string, string, Finding])[] = [
+const UNSTARTED: readonly (readonly [string, string, MistakeFinding])[] = [
   ['subscribe', 'pipe', unstarted('an Observable', 'await lastValueFrom(observable)')],
   ['execute', 'compile', unstarted('a query builder', 'await query.execute()')],
   ['execute', 'getQuery', unstarted('a query builder', 'await query.execute()')],
@@ -26,7 +26,7 @@ export function failureOf(result: unknown, ctx: HandlerContext, endsCall = true)
   const unfinished = endsCall ? unfinishedOf(ctx) : null;
   if (result === undefined && !unfinished?.size) return null;
   const running: unknown[] = [...(unfinished ?? [])];
-  let finding: Finding | null = running.length > 0 ? NOT_AWAITED : null;
+  let finding: MistakeFinding | null = running.length > 0 ? NOT_AWAITED : null;
   try {
     if (Object(result) === result) finding = findingOf(result as Members) ?? finding;
     if (finding === null) warnOfErrorResult(result, ctx);
@@ -53,7 +53,7 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof value === 'object' && value !== null && typeof (value as Members)['then'] === 'function';
 }
 
-function findingOf(result: Members): Finding | null {
+function findingOf(result: Members): MistakeFinding | null {
   if (Array.isArray(result)) {
     // Errors and responses in an array may have been dealt with, as by `ctx.fail`.
     const remedy = 'Write for (const event of events) await …';
@@ -81,7 +81,7 @@ function findingOf(result: Members): Finding | null {
   return unstartedIn(result);
 }
 
-function unstartedIn(value: Members): Finding | null {
+function unstartedIn(value: Members): MistakeFinding | null {
   return (
     UNSTARTED.find(
       ([one, other]) => typeof value[one] === 'function' && typeof value[other] === 'function',
@@ -89,7 +89,7 @@ function unstartedIn(value: Members): Finding | null {
   );
 }
 
-function unstarted(name: string, start: string): Finding {
+function unstarted(name: string, start: string): MistakeFinding {
   return [
     'HANDLER_NOT_STARTED',
     `A handler returned ${name}, which does nothing by itself.`,

@@ -5,7 +5,7 @@ import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
 import type { SessionView } from '../session/view.js';
 import type { SqlControls } from '../state/sql-controls.js';
-import type { SqlInstances } from '../state/sql-instances.js';
+import type { MirroredInstances } from '../state/sql-instances.js';
 import type { CompleteSource } from '../support/complete-ports.js';
 import { PipelineError } from '../support/errors.js';
 import type { Happenings } from '../telemetry/happenings.js';
@@ -20,7 +20,7 @@ export interface OperationsContext {
   readonly identity: IdentityCheck;
   /** Null without a SQL store. */
   readonly sqlControls: Pick<SqlControls, 'sync' | 'pauseInOffsetStore'> | null;
-  readonly sqlInstances: SqlInstances | null;
+  readonly sqlInstances: MirroredInstances | null;
   readonly happenings: Happenings;
   readonly lifecycle: Pick<Lifecycle, 'state'>;
   readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };

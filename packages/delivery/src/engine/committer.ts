@@ -28,7 +28,7 @@ const SQL_STORE = {
 };
 
 /** The rest of an offset, read at the same instant as its watermark. */
-export interface Checkpoint {
+export interface ProgressReading {
   /** The ranges above the watermark that this owner or an earlier one has settled. */
   readonly completed: readonly PositionRange[];
   /** Everything that committed before this time is settled. Null when unknown. */
@@ -83,7 +83,7 @@ export class Committer {
   /** The source's running server, once it is known. Each commit records it. */
   ownerServer: string | undefined;
   readonly #context: SessionContext;
-  readonly #checkpoint: () => Checkpoint;
+  readonly #checkpoint: () => ProgressReading;
   readonly #saved: (watermark: Position) => void;
   readonly #prerequisite: CommitPrerequisite | null;
   readonly #letters: LettersRecord | null;
@@ -110,7 +110,7 @@ export class Committer {
   /** @param saved called once the store has acknowledged a watermark */
   constructor(
     context: SessionContext,
-    checkpoint: () => Checkpoint,
+    checkpoint: () => ProgressReading,
     saved: (watermark: Position) => void,
     prerequisite: CommitPrerequisite | null = null,
     letters: LettersRecord | null = null,

@@ -82,7 +82,7 @@ export interface Facts {
   /** Whether this user still sees the outbox that the checkpoint was saved for. */
   readonly seesFormerOutbox: boolean | StrandlineError;
 
-  readonly comparison: Comparison | StrandlineError;
+  readonly comparison: OffsetComparison | StrandlineError;
   /** A process of the pipeline reports that it reaches its source. */
   readonly isSourceReached: boolean;
   /** The offset of the comparison changes while it is watched. */
@@ -161,7 +161,7 @@ export interface ConfigFacts {
 }
 
 /** How the source judges the saved offset. */
-export type Comparison =
+export type OffsetComparison =
   | { readonly kind: 'none' }
   | { readonly kind: 'offset store down'; readonly cause: unknown }
   /** Only the configured names were compared, and they match. */

@@ -4,7 +4,7 @@ import { loadAnyOffset } from '../state/any-offset.js';
 import { readInstanceDetails } from '../status/instance-details.js';
 import { isRetryable } from '../support/errors.js';
 import { nextSave, RECENT } from './being-saved.js';
-import type { Comparison } from './facts.js';
+import type { OffsetComparison } from './facts.js';
 import type { Readers } from './judge.js';
 import { unavailable, type ReadContext } from './read-stores.js';
 
@@ -24,7 +24,7 @@ export function offsetReaders(config: ProgressConfig, context: ReadContext): Rea
   };
 }
 
-async function compare(config: ProgressConfig, { signal, log }: ReadContext): Promise<Comparison> {
+async function compare(config: ProgressConfig, { signal, log }: ReadContext): Promise<OffsetComparison> {
   const { name: pipeline, source, partitioned, deadLetters } = config;
   const first = partitioned?.partition(0) ?? source;
   if (first.compareIdentity === undefined) return { kind: 'none' };

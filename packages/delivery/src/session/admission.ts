@@ -16,7 +16,7 @@ import { yieldToEventLoop } from '../support/promises.js';
 import { parkable } from '../support/undeliverable.js';
 import { emit } from '../telemetry/channels.js';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
-import type { Checkpoint, Committer } from '../engine/committer.js';
+import type { ProgressReading, Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import type { Recorder } from '../engine/recorder.js';
 import type { AlreadySettled } from './already-settled.js';
@@ -69,7 +69,7 @@ export class Admission {
     return (executor.progress.oldest ?? this.newest)?.transaction.commitTime ?? null;
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): ProgressReading {
     const completed = this.#earlier.joinedTo(this.#context.executor.progress.completed());
     return { completed, settledBefore: this.settledBefore };
   }

@@ -29,7 +29,7 @@ export function hasOlderProcess(reports: readonly InstanceReport[]): boolean {
  * texts, so that older commands still see every process. It also gets one while the SQL store refuses or delays the report,
  * as a read-only server or a locked table does.
  */
-export class SqlInstances implements InstanceStore {
+export class MirroredInstances implements InstanceStore {
   readonly #tables: StateTables;
   readonly #offsets: InstanceStore;
   readonly #log: Logger;

@@ -3,7 +3,7 @@ import type { PipelineConfig } from '../config/config.js';
 import { overlay } from '../support/overlay.js';
 import { withLogKeys } from './redact.js';
 import { SqlControls } from './sql-controls.js';
-import { SqlInstances } from './sql-instances.js';
+import { MirroredInstances } from './sql-instances.js';
 import { StateTables } from './state-tables.js';
 
 /** Decides where a pipeline keeps its pause, holds and instance reports. */
@@ -13,7 +13,7 @@ export class StateRouter {
   readonly offsetStore: OffsetStore;
   /** Null without a SQL store. */
   readonly sqlControls: SqlControls | null = null;
-  readonly sqlInstances: SqlInstances | null = null;
+  readonly sqlInstances: MirroredInstances | null = null;
   readonly #tables: StateTables | null = null;
   readonly #isPlain: boolean;
 
@@ -29,7 +29,7 @@ export class StateRouter {
     }
     this.#tables = new StateTables(store, log);
     this.sqlControls = new SqlControls(this.#tables, offsets);
-    this.sqlInstances = new SqlInstances(this.#tables, instances, log);
+    this.sqlInstances = new MirroredInstances(this.#tables, instances, log);
     this.offsets = overlay(offsets, { controls: this.sqlControls, instances: this.sqlInstances });
   }
 

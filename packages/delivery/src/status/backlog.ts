@@ -10,7 +10,7 @@ const LAG_SAMPLES = 21;
 const LARGE_LAG = 1024 * 1024;
 
 /** Measures, in one ownership session, for how long the backlog has grown: in the log, and after it was read. */
-export class Backlog {
+export class BacklogGrowth {
   readonly #takeover = Date.now();
   #pending = new Growth();
   readonly #unread = new Growth();

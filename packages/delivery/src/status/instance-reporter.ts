@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { InstanceStore, InstanceReport, Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import type { SqlInstances } from '../state/sql-instances.js';
+import type { MirroredInstances } from '../state/sql-instances.js';
 import { errorFields } from '../support/error-fields.js';
 import { errorWarning } from '../support/warnings.js';
 
@@ -22,7 +22,7 @@ export type InstanceView = Pick<InstanceReport, 'state' | 'epoch' | 'details'>;
 interface InstanceReporterOptions {
   readonly register: InstanceStore;
   /** Gets the reports that fall due while `register` has not answered. */
-  readonly meanwhile?: Pick<SqlInstances, 'renew'> | null;
+  readonly meanwhile?: Pick<MirroredInstances, 'renew'> | null;
   readonly pipeline: string;
   readonly log: Logger;
   readonly snapshot: () => InstanceView;

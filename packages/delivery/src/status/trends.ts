@@ -1,4 +1,4 @@
-import { Backlog } from './backlog.js';
+import { BacklogGrowth } from './backlog.js';
 import { NO_TRENDS, type Trends } from './instance-details.js';
 import type { PartitionStatus, PipelineStatus } from './status.js';
 
@@ -35,7 +35,7 @@ export class TrendMonitor {
 /** The trends of one ownership session. A time is NaN while its condition does not hold. */
 class SessionTrends {
   readonly epoch: number | null;
-  readonly #backlog = new Backlog();
+  readonly #backlog = new BacklogGrowth();
   #last: PipelineStatus | null = null;
   /** By partition, so that the others do not hide one that is stalled. */
   #stalledSince = new Map<number, number>();

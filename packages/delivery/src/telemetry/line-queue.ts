@@ -7,7 +7,7 @@ const RETRY_INTERVAL = 20;
 /** Milliseconds that an exit waits for all lines, and then for the last ones. Docker kills a container after 10 seconds. */
 const EXIT_WAITS = [2_000, 3_000] as const;
 
-export interface Destination {
+export interface LineSink {
   /** Returns the number of bytes that it took. It throws instead of waiting, with `EAGAIN` if the reader is behind. */
   write(bytes: Buffer): number;
   /** Blocks the thread. */
@@ -27,7 +27,7 @@ export interface Destination {
 export class LineQueue {
   /** All lines that were dropped so far. */
   dropped = 0;
-  readonly #destination: Destination;
+  readonly #destination: LineSink;
   readonly #lines: string[] = [];
   /** The characters in `#lines`. */
   #size = 0;
@@ -37,7 +37,7 @@ export class LineQueue {
   #reported = 0;
   #isRetryDue = false;
 
-  constructor(destination: Destination) {
+  constructor(destination: LineSink) {
     this.#destination = destination;
   }
 

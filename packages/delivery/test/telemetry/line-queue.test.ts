@@ -1,9 +1,9 @@
 import { Random, testSeed } from '@strandline/test-kit';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { LineQueue, MAX_WAITING, type Destination } from '../../src/telemetry/line-queue.js';
+import { LineQueue, MAX_WAITING, type LineSink } from '../../src/telemetry/line-queue.js';
 
 /** Takes `room` more bytes, and then fails with `code`. */
-class Device implements Destination {
+class Device implements LineSink {
   room = 0;
   code = 'EAGAIN';
   /** The bytes that the reader takes during each sleep. */

@@ -15,7 +15,7 @@ import { METADATA, viewOf, type ClusterView } from './metadata.js';
 import { canRotate, loginFailure } from './sasl.js';
 
 /** A broker id, a broker address, or any reachable broker. */
-export type Destination = number | BrokerAddress | 'any';
+export type BrokerTarget = number | BrokerAddress | 'any';
 
 interface RequestOptions {
   /** Requests with the same purpose share one connection per broker, which answers them in order. Default `control`. */
@@ -88,7 +88,7 @@ export class Cluster {
 
   /** Sends a request in the newest version that the broker supports, and returns the response. */
   async send<Args extends unknown[], Response>(
-    to: Destination,
+    to: BrokerTarget,
     apis: readonly Api<Args, Response>[],
     args: Args,
     { purpose = 'control', timeout = this.config.requestTimeout }: RequestOptions = {},
@@ -124,7 +124,7 @@ export class Cluster {
     }
   }
 
-  async supports(to: Destination, apis: readonly Api<never[], unknown>[]): Promise<boolean> {
+  async supports(to: BrokerTarget, apis: readonly Api<never[], unknown>[]): Promise<boolean> {
     const connection = await this.#connection(to, 'control', this.config.requestTimeout);
     return newestSupported(apis, await this.#versionsOf(connection)) !== null;
   }
@@ -139,7 +139,7 @@ export class Cluster {
     this.#connections.close(purpose);
   }
 
-  async #connection(to: Destination, purpose: string, timeout: number): Promise<Connection> {
+  async #connection(to: BrokerTarget, purpose: string, timeout: number): Promise<Connection> {
     if (to === 'any') return this.#anyConnection(purpose, timeout);
     if (typeof to !== 'number') return this.#open(purpose, to, timeout);
     const broker = this.#brokers.get(to);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { PartitionQueue } from '../../src/relay/producer/partition-queue.js';
 import { Submission } from '../../src/relay/producer/submission.js';
-import { verdictOf, type Verdict } from '../../src/relay/producer/verdict.js';
+import { verdictOf, type BatchOutcome } from '../../src/relay/producer/verdict.js';
 import { encodeRecord } from '../../src/relay/wire/record.js';
 import { testLog } from './fixtures.js';
 import { PartitionLog, sequencesOf } from './partition-log.js';
@@ -51,8 +51,8 @@ function next(queue: PartitionQueue): ReturnType<typeof sequencesOf> | null {
   return sequencesOf(bytes);
 }
 
-const retry: Verdict = { kind: 'retry', code: 'REQUEST_TIMED_OUT' };
-const written: Verdict = { kind: 'written' };
+const retry: BatchOutcome = { kind: 'retry', code: 'REQUEST_TIMED_OUT' };
+const written: BatchOutcome = { kind: 'written' };
 
 describe('a batch whose outcome is unknown', () => {
   test('is resent byte for byte, even if more records have arrived', () => {
@@ -171,7 +171,7 @@ describe('a batch that was certainly not written', () => {
     const sent: (readonly string[])[] = [];
     for (let batch = next(queue); batch !== null; batch = next(queue)) {
       sent.push(batch.names);
-      const tooLarge: Verdict = { kind: 'too-large', code: 'MESSAGE_TOO_LARGE' };
+      const tooLarge: BatchOutcome = { kind: 'too-large', code: 'MESSAGE_TOO_LARGE' };
       queue.settle(batch.names.includes('LARGE') ? tooLarge : written, reason);
     }
     expect(submissions.map(({ end }) => end)).toEqual([

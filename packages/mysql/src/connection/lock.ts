@@ -18,7 +18,7 @@ const MAX_HEARTBEAT_TIMEOUT = 10_000;
  * A connection can also die silently. The server drops the holder after twice `timeout` without a query. The holder
  * gives up when a heartbeat is unanswered for one `timeout`, so it notices the loss first.
  */
-export class Ownership {
+export class OwnershipLock {
   readonly #session: MysqlClient;
   readonly #timeout: number;
   readonly #loss = new AbortController();
@@ -47,7 +47,7 @@ export class Ownership {
     mode: 'wait' | 'fail',
     standby: (owner: string) => void,
     signal: AbortSignal,
-  ): Promise<Ownership> {
+  ): Promise<OwnershipLock> {
     const timeout = Math.min(silenceTimeout, MAX_HEARTBEAT_TIMEOUT);
     const session = await connector.connect();
     const abort = (): void => {
@@ -68,7 +68,7 @@ export class Ownership {
         while (!(await tryLock(session, name, WAIT_SECONDS, timeout).catch(unlessTimeLimit)))
           signal.throwIfAborted();
       }
-      return new Ownership(session, timeout);
+      return new OwnershipLock(session, timeout);
     } catch (error) {
       session.destroy();
       signal.throwIfAborted();

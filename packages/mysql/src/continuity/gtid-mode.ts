@@ -3,7 +3,7 @@ import { readExecutedBefore } from '../catalog/binlog.js';
 import type { LogFiles } from '../catalog/log-files.js';
 import type { ServerFacts } from '../catalog/server.js';
 import { transactionStarts } from '../catalog/transaction-starts.js';
-import { History, parseExecuted } from '../position/gtids.js';
+import { ExecutedGtidTracker, parseExecuted } from '../position/gtids.js';
 import type { FilePosition, LogPoint } from '../position/position.js';
 import { wrongGtidMode } from './stream-errors.js';
 
@@ -43,7 +43,7 @@ async function executedAt(
 ): Promise<string> {
   const before = await readExecutedBefore(sql, facts, at.file);
   if (next !== undefined && before === (await readExecutedBefore(sql, facts, next.file))) return before;
-  const history = new History('mysql', before);
+  const history = new ExecutedGtidTracker('mysql', before);
   for await (const { offset, gtid } of transactionStarts(sql, { file: at.file, offset: 4 })) {
     if (offset >= at.offset) break;
     if (gtid !== '') history.add(gtid);

@@ -146,7 +146,7 @@ const EXACT_DIGITS = 15;
  * Tracks the executed set from one transaction to the next. Every position contains its text, so this must be cheap.
  * Transactions are usually consecutive, and then only one number in the text changes. Other cases use zongji's sets.
  */
-export class History {
+export class ExecutedGtidTracker {
   readonly #flavour: Flavour;
   #now: GtidMark;
   /**

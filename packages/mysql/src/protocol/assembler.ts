@@ -1,5 +1,5 @@
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
-import { History, type Flavour, type SplitGtid } from '../position/gtids.js';
+import { ExecutedGtidTracker, type Flavour, type SplitGtid } from '../position/gtids.js';
 import { compareFiles, formatPosition, WHOLE, type FilePosition } from '../position/position.js';
 import {
   groupStartOf,
@@ -108,7 +108,7 @@ export interface PassedPoint {
 export class Assembler {
   readonly #options: AssemblerOptions;
   readonly #sink: AssemblerSink;
-  readonly #history: History | null;
+  readonly #history: ExecutedGtidTracker | null;
   readonly #prepared = new PreparedTransactions();
   /** The end of the last event read. */
   #end: { readonly file: string; offset: number; begun: number | null } = {
@@ -135,7 +135,7 @@ export class Assembler {
     const { reading, gtids, flavour } = options;
     this.#options = options;
     this.#sink = sink;
-    this.#history = gtids ? new History(flavour, reading.start.executed) : null;
+    this.#history = gtids ? new ExecutedGtidTracker(flavour, reading.start.executed) : null;
     this.#skipping = reading.proven !== null || reading.skipThrough !== null;
   }
 

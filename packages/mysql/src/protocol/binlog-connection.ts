@@ -5,7 +5,7 @@ import { connectError } from '../connection/connect-errors.js';
 import { EVENT_TYPES, HEADER, type BinlogEvent } from './binlog-events.js';
 import { CHECKSUM_LENGTH } from './checksum.js';
 import { DumpReader, type PacketLibrary } from './dump-reader.js';
-import { EventFilter } from './event-filter.js';
+import { BinlogEventFilter } from './event-filter.js';
 import {
   checkPacket,
   clearPaused,
@@ -229,7 +229,7 @@ export class BinlogConnection {
       this.fail(new Error('Connection lost: the server ended the binlog stream'));
     });
     this.#takeOverFlow(connection);
-    this.#interceptPackets(raw, new EventFilter(raw.tableMap, wants));
+    this.#interceptPackets(raw, new BinlogEventFilter(raw.tableMap, wants));
     this.#heardAt = performance.now();
   }
 
@@ -263,7 +263,7 @@ export class BinlogConnection {
   }
 
   /** Passes each packet of the dump to a `DumpReader` before zongji sees it. */
-  #interceptPackets(raw: RawZongji, filter: EventFilter): void {
+  #interceptPackets(raw: RawZongji, filter: BinlogEventFilter): void {
     const { connection } = raw;
     const handlePacket = connection.handlePacket.bind(connection);
     const handle = (packet: RawPacket): void => {
@@ -317,7 +317,7 @@ export class BinlogConnection {
     }
   }
 
-  #readerOf(raw: RawZongji, filter: EventFilter, handle: (packet: RawPacket) => void): DumpReader {
+  #readerOf(raw: RawZongji, filter: BinlogEventFilter, handle: (packet: RawPacket) => void): DumpReader {
     const { connection } = raw;
     const library: PacketLibrary = {
       checksum: raw.useChecksum ? CHECKSUM_LENGTH : 0,

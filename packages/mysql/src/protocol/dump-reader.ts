@@ -3,7 +3,7 @@ import { EVENT_TYPES, HEADER, HEADER_LENGTH, isUnknown, type BinlogEvent } from 
 import { uint16At, uint32At, uint8At } from './bytes.js';
 import { CHECKSUM_LENGTH, ChecksumMismatch, hasValidChecksum } from './checksum.js';
 import { gtidCommitTime } from './commit-time.js';
-import type { EventFilter } from './event-filter.js';
+import type { BinlogEventFilter } from './event-filter.js';
 import { Framing } from './framing.js';
 import type { RawPacket } from './internals.js';
 import { PlainRows } from './plain-rows.js';
@@ -18,7 +18,7 @@ export interface PacketLibrary {
   readonly isMariadb: boolean;
   /** Its table maps by table id. */
   readonly tableMap: Readonly<Record<number, unknown>>;
-  readonly filter: Pick<EventFilter, 'drops'>;
+  readonly filter: Pick<BinlogEventFilter, 'drops'>;
   read(packet: RawPacket): void;
   /** Reading is paused or has ended. A getter would make V8 store this object, which each event reads, as a dictionary. */
   isHeld(): boolean;

@@ -9,7 +9,7 @@ const UPDATES_AND_DELETES = new Set([24, 25, 31, 32, 39, 167, 168, 170, 171]);
  * Recognises the events that cannot add an outbox row: the table maps and inserts of other tables, and all updates and
  * deletes. They are most of a production log, and zongji builds several objects for each before it drops one.
  */
-export class EventFilter {
+export class BinlogEventFilter {
   readonly #maps: Record<number, unknown>;
   readonly #wants: (schema: string, table: string) => boolean;
   readonly #names = new TableNames();

@@ -1,4 +1,4 @@
-import type { MysqlClient, Session } from '@strandline/sql';
+import type { MysqlClient, DriverSession } from '@strandline/sql';
 import { queryRows } from '../connection/connection.js';
 import type { LiveLogOptions } from './live-log-options.js';
 import { BinlogConnection } from './binlog-connection.js';
@@ -9,7 +9,7 @@ const HEARTBEAT = 1_000;
 interface Reading {
   readonly file: string;
   readonly begun: number;
-  readonly session: Session;
+  readonly session: DriverSession;
   readonly resets: string;
 }
 

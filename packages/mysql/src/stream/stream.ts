@@ -16,7 +16,7 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFollower } from './log-follower.js';
 import { ServerConditions } from './server-conditions.js';
 import type { ReadTracker } from './read-tracker.js';
-import type { Ownership } from '../connection/lock.js';
+import type { OwnershipLock } from '../connection/lock.js';
 import { PositionOrder } from '../position/position-order.js';
 import type { LogPosition } from '../position/position.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
@@ -29,7 +29,7 @@ interface StreamOptions {
   readonly tracker: ReadTracker;
   /** The position from which the log is read. */
   readonly from: LogPosition;
-  readonly ownership: Ownership;
+  readonly ownership: OwnershipLock;
   /** The rest of the start snapshot, which precedes the log. */
   readonly snapshot: SnapshotPhase | null;
   /** The dump, already started unless a snapshot precedes it. */

@@ -4,7 +4,7 @@ import { anchorOf, findSourceTables } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError, type MysqlErrorCode } from '../config/errors.js';
 import { withSession, type Connector } from '../connection/connection.js';
-import { Ownership } from '../connection/lock.js';
+import { OwnershipLock } from '../connection/lock.js';
 import { identityOf } from '../continuity/identity.js';
 import { formatPosition } from '../position/position.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
@@ -37,7 +37,7 @@ export async function takeRepairLock(
 ): Promise<RepairLock> {
   const { label } = anchorOf(await withSession(connector, (sql) => findSourceTables(sql, config)));
   const name = `${pipeline}/repair`;
-  const lock = await Ownership.take(
+  const lock = await OwnershipLock.take(
     connector,
     config.silenceTimeout,
     label,

@@ -3,7 +3,7 @@ import { parseLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
 
 /** A position up to which the stream is known to be complete, and from which it is about to be read. */
-export interface Checkpoint {
+export interface ContinuityPoint {
   /** The server's identity as recorded at that position. Fields that were not recorded are absent. */
   readonly identity: SourceIdentity;
   readonly position: Position;
@@ -19,7 +19,7 @@ export interface SavedPosition extends OffsetSeed {
 }
 
 /** The LSN is 0 for a snapshot position whose identity does not record the snapshot. */
-export function checkpointOf({ identity, watermark: position, completed }: SavedPosition): Checkpoint {
+export function checkpointOf({ identity, watermark: position, completed }: SavedPosition): ContinuityPoint {
   const parsed = parsePosition(position);
   const lsn = parsed.kind === 'log' ? parsed.lsn : (parseLsn(identity['snapshotLsn'] ?? '') ?? 0n);
   return { identity, position, lsn, furthest: completed?.at(-1)?.last };

@@ -9,7 +9,7 @@ import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js
 import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
 import { auditLog, waitForWriters } from './audit.js';
-import type { SlotAccess, Checkpoint } from './checkpoint.js';
+import type { SlotAccess, ContinuityPoint } from './checkpoint.js';
 import { traceLineage } from './lineage.js';
 import { lostCommits } from './lost-commits.js';
 import type { ReadMark } from './read-mark.js';
@@ -38,7 +38,7 @@ export interface Continuity {
 export async function checkContinuity(
   session: CheckedSession,
   request: SessionRequest,
-  from: Checkpoint,
+  from: ContinuityPoint,
   access: SlotAccess,
 ): Promise<Continuity> {
   const history = await checkHistory(session, request, from, access);
@@ -86,7 +86,7 @@ async function settledExceptions(
 async function checkHistory(
   session: CheckedSession,
   request: SessionRequest,
-  from: Checkpoint,
+  from: ContinuityPoint,
   access: SlotAccess,
 ): Promise<Pick<Continuity, 'lsn' | 'mark'>> {
   const { server, slot, clock } = session;
@@ -108,7 +108,7 @@ async function checkHistory(
 async function checkCoverage(
   session: CheckedSession,
   request: SessionRequest,
-  from: Checkpoint,
+  from: ContinuityPoint,
   access: SlotAccess,
 ): Promise<void> {
   const { slot, signal } = access;
@@ -186,7 +186,7 @@ async function checkCoverage(
 async function checkOutboxes(
   { sql, outboxes, identity: now }: CheckedSession,
   request: SessionRequest,
-  { identity: before, position, lsn }: Checkpoint,
+  { identity: before, position, lsn }: ContinuityPoint,
   access: SlotAccess,
 ): Promise<void> {
   if (outboxes === null) return;
@@ -213,7 +213,7 @@ async function checkOutboxes(
   throw gapError('PG_PUBLICATION_CHANGED', problem, access, position);
 }
 
-function wasReplaced({ identity: before }: Checkpoint, { identity: now }: CheckedSession): boolean {
+function wasReplaced({ identity: before }: ContinuityPoint, { identity: now }: CheckedSession): boolean {
   return (before['tableOid'] ?? now.tableOid) !== now.tableOid;
 }
 

@@ -4,7 +4,7 @@ import { readWalEnds } from '../catalog/wal.js';
 import { maxLsn, minLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, readBound } from '../position/position.js';
 import { parseMicros } from '../position/timestamps.js';
-import type { Checkpoint } from './checkpoint.js';
+import type { ContinuityPoint } from './checkpoint.js';
 import { wasOverwritten, type SlotProbe } from './overwritten.js';
 import { savedMark, type ReadMark } from './read-mark.js';
 import type { SessionRequest } from './session-request.js';
@@ -37,7 +37,7 @@ export interface Lineage {
 export async function traceLineage(
   { sql, server }: ConnectedServer,
   request: SessionRequest,
-  from: Checkpoint,
+  from: ContinuityPoint,
   probe: SlotProbe | null,
 ): Promise<Lineage> {
   const settled = maxLsn(from.lsn, readBound(from.furthest ?? from.position));

@@ -5,7 +5,7 @@ import { hasSlot } from '../catalog/slot.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
 import { logPosition, readBound } from '../position/position.js';
-import { checkpointOf, type SlotAccess, type Checkpoint, type SavedPosition } from './checkpoint.js';
+import { checkpointOf, type SlotAccess, type ContinuityPoint, type SavedPosition } from './checkpoint.js';
 import { findUsableSlot } from './copied-slot.js';
 import { traceLineage, type Lineage } from './lineage.js';
 import { describeReusableIds } from './reusable-ids.js';
@@ -20,7 +20,7 @@ export interface Resumption {
 }
 
 interface Loss {
-  readonly from: Checkpoint;
+  readonly from: ContinuityPoint;
   readonly lineage: Lineage;
   readonly role: SlotAccess['role'];
 }

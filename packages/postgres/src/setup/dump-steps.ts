@@ -2,7 +2,7 @@ import { DEAD_LETTER_SCHEMA, optional, type Choice, type Step } from '@strandlin
 import { quoteName, quoteTable } from '@strandline/sql';
 import type { DumpRole } from '../catalog/dump-roles.js';
 import type { StoreRole } from '../catalog/privileges.js';
-import { ownerOf, SESSION, step, superuser, type Executor } from './executors.js';
+import { ownerOf, SESSION, step, superuser, type StepRole } from './executors.js';
 import type { Needs } from './needs.js';
 import type { SetupServer } from './server.js';
 
@@ -30,7 +30,7 @@ export function storeDumpSteps(
   server: SetupServer,
   readers: readonly DumpRole[],
   roles: readonly StoreRole[],
-  owner: Executor,
+  owner: StepRole,
 ): Step[] {
   const { user } = server;
   const schema = quoteName(DEAD_LETTER_SCHEMA);
@@ -56,7 +56,7 @@ export function storeDumpSteps(
   return [...grant(outsiders, `grant usage on schema ${schema}`, owner), ...present, ...future];
 }
 
-function grant(readers: readonly DumpRole[], statement: string, executor: Executor): Step[] {
+function grant(readers: readonly DumpRole[], statement: string, executor: StepRole): Step[] {
   if (readers.length === 0) return [];
   const names = readers.map(({ name }) => quoteName(name)).join(', ');
   const why = `Without this, a pg_dump by ${names} is refused.`;

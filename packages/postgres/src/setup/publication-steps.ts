@@ -4,7 +4,7 @@ import { distinctOwners, lendCreate, type Owner } from '../catalog/owners.js';
 import { createSlotStatement } from '../catalog/create-slot.js';
 import { publishStatement, publishWithInserts } from '../catalog/publication.js';
 import { logName } from '../catalog/table.js';
-import { deferred, namedRole, ownerOf, SESSION, step, superuser, type Executor } from './executors.js';
+import { deferred, namedRole, ownerOf, SESSION, step, superuser, type StepRole } from './executors.js';
 import { publicationOf, slotOf, type Needs } from './needs.js';
 import type { SetupServer } from './server.js';
 
@@ -34,7 +34,7 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
     );
     const names = tables.map((table) => ({ name: logName(table), sqlName: quoteTable(table) }));
     const publish = tables.length === 0 ? null : publishStatement({ ...found, name }, names);
-    const add = (executor: Executor): Step[] =>
+    const add = (executor: StepRole): Step[] =>
       publish === null ? [] : [step(publish, 'The existing publication lacks the outbox.', executor)];
     // Without that option a partitioned table is not listed under its own name, so tables that are listed can do without it.
     const isNeeded = options !== VIA_ROOT || tables.length > 0;
@@ -58,7 +58,7 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
     hasWildcard && server.isSuperuser
       ? ['all tables', 'Publishes all inserts, including those into new tables that match the pattern.']
       : [`table ${unpublished}`, `Publishes the inserts into the outbox.${later}`];
-  const create = (executor: Executor, owner: Owner | null): Step[] =>
+  const create = (executor: StepRole, owner: Owner | null): Step[] =>
     withCreate(
       server,
       owner,
@@ -89,7 +89,7 @@ export function slotSteps(server: SetupServer, { hasSlot }: Needs, choice: Choic
 function asOwnerOfAll(
   server: SetupServer,
   owners: readonly Owner[],
-  stepsOf: (executor: Executor, owner: Owner | null) => Step[],
+  stepsOf: (executor: StepRole, owner: Owner | null) => Step[],
 ): Step[] {
   const [first, second] = distinctOwners(owners);
   if (first !== undefined && second === undefined) return stepsOf(ownerOf('table', first), first);

@@ -9,7 +9,7 @@ import {
   SESSION,
   step,
   superuser,
-  type Executor,
+  type StepRole,
 } from './executors.js';
 import type { Needs } from './needs.js';
 import type { SetupServer } from './server.js';
@@ -65,8 +65,8 @@ export function ifOnlyPipeline(
   server: SetupServer,
   needs: Needs,
   role: string,
-  executor: Executor,
-): Executor {
+  executor: StepRole,
+): StepRole {
   if (needs.role === null) return executor;
   return deferred(server, executor, `if only the pipeline logs in as ${quoteName(role)}`);
 }
@@ -81,7 +81,7 @@ export function bypassesPolicies(server: SetupServer, needs: Needs): boolean {
 export function rowSecuritySteps(server: SetupServer, needs: Needs, { role }: Choice): Step[] {
   const hidden = needs.tables.filter(({ hidesRows }) => hidesRows);
   if (hidden.length === 0) return [];
-  const checked = (executor: Executor): Executor => ifOnlyPipeline(server, needs, role, executor);
+  const checked = (executor: StepRole): StepRole => ifOnlyPipeline(server, needs, role, executor);
   const problem = 'Row-level security hides outbox rows from snapshots, replay, verify and repair.';
   const mayBypass = mayGive(server, needs, server.bypassesRowSecurity);
   if (bypassesPolicies(server, needs))

@@ -1,7 +1,7 @@
 import { quoteName } from '@strandline/sql';
 import { DEAD_LETTER_SCHEMA, type Step } from '@strandline/source-kit/setup';
 import type { StoreRole } from '../catalog/privileges.js';
-import { SESSION, step, superuser, type Executor } from './executors.js';
+import { SESSION, step, superuser, type StepRole } from './executors.js';
 import type { SetupServer } from './server.js';
 
 /*
@@ -17,7 +17,7 @@ const PRIVILEGES = 'select, insert, update, delete';
  *
  * @param owner the owner of the schema, which has created any tables that no pipeline's role has
  */
-export function sharingSteps(server: SetupServer, roles: readonly StoreRole[], owner: Executor): Step[] {
+export function sharingSteps(server: SetupServer, roles: readonly StoreRole[], owner: StepRole): Step[] {
   const { user } = server;
   const schema = quoteName(DEAD_LETTER_SCHEMA);
   const by = roles.some(({ access }) => access === 'none') ? superuser(server) : SESSION;

@@ -12,7 +12,7 @@ import {
 import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
 import { findWritten } from '../catalog/outboxes.js';
 import { afterCatalogChange } from '../continuity/catalog-change.js';
-import type { SlotAccess, Checkpoint } from '../continuity/checkpoint.js';
+import type { SlotAccess, ContinuityPoint } from '../continuity/checkpoint.js';
 import { checkContinuity, type Continuity } from '../continuity/continuity.js';
 import { markFields, type ReadMark } from '../continuity/read-mark.js';
 import type { CheckedSession } from '../continuity/session.js';
@@ -87,7 +87,7 @@ export class Gate implements DecoderSink {
   }
 
   /** The last position that was handed over. The next connection resumes here. */
-  get checkpoint(): Checkpoint {
+  get checkpoint(): ContinuityPoint {
     const position = this.#position;
     const mark = this.#mark;
     const to = maxLsn(mark.to, readBound(position));

@@ -17,7 +17,7 @@ import type { LogRelease } from './log-release.js';
 import { decoderOptions, type CheckedSession } from '../continuity/session.js';
 import { findMissingStandby, isReadOnly } from '../catalog/settings.js';
 import { walFacts } from '../catalog/wal.js';
-import type { Checkpoint } from '../continuity/checkpoint.js';
+import type { ContinuityPoint } from '../continuity/checkpoint.js';
 import type { Continuity } from '../continuity/continuity.js';
 import { Gate } from './gate.js';
 import { SlotConfirmation } from './slot-confirmation.js';
@@ -167,7 +167,7 @@ export class LiveLog {
    * The last position that was handed over. Anything decoded beyond it is unchecked, and the next connection reads it
    * again.
    */
-  get checkpoint(): Checkpoint {
+  get checkpoint(): ContinuityPoint {
     const { checkpoint } = this.#gate;
     const position = this.#handedOver;
     return position === null ? checkpoint : { ...checkpoint, position, lsn: logPoint(position).lsn };

@@ -23,7 +23,7 @@ import {
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
-import { checkpointOf, type Checkpoint } from '../continuity/checkpoint.js';
+import { checkpointOf, type ContinuityPoint } from '../continuity/checkpoint.js';
 import { findReadableSlot } from '../continuity/copied-slot.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
@@ -32,7 +32,7 @@ export interface StartingPoint {
   /** The saved offset, if any. It decides whether the start snapshot comes first. */
   readonly offset: Offset | null;
   /** Streaming starts here, after the continuity check. */
-  readonly from: Checkpoint;
+  readonly from: ContinuityPoint;
   /** The slot's confirmed LSN: that of `from`, or an earlier one with retention. */
   readonly confirmed: Lsn;
   /** The snapshot to read the table in, when the slot was created just now. */
@@ -76,7 +76,7 @@ export async function startingPoint(
   return resuming(saved, slot.confirmed, from);
 }
 
-function resuming(offset: Offset | null, confirmed: Lsn, from: Checkpoint): StartingPoint {
+function resuming(offset: Offset | null, confirmed: Lsn, from: ContinuityPoint): StartingPoint {
   return { offset, from, confirmed, exportedSnapshot: null, release: () => Promise.resolve() };
 }
 

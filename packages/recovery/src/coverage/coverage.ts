@@ -5,9 +5,9 @@ import { stretchesOf, type Range } from './divide.js';
 import { mayOmitEvents, mayPrecedeRepairedRows } from './unchecked-log.js';
 
 /** `unknown`: no event is known to be missing, but some may have been lost. */
-export type Verdict = 'complete' | 'missing' | 'unknown';
+export type CoverageVerdict = 'complete' | 'missing' | 'unknown';
 
-export function verdictOf(isMissing: boolean, doubts: readonly unknown[]): Verdict {
+export function verdictOf(isMissing: boolean, doubts: readonly unknown[]): CoverageVerdict {
   if (isMissing) return 'missing';
   return doubts.length > 0 ? 'unknown' : 'complete';
 }

@@ -44,7 +44,7 @@ export function idAt(words: Int32Array, at: number): string {
 }
 
 /** Records in memory. */
-export class Records {
+export class IdRecordBuffer {
   /** Its first `length` words are in use. */
   buffer = new Int32Array(0);
   length = 0;
@@ -66,7 +66,7 @@ export class Records {
 }
 
 /** A hash table with the lowest tag of each id. In its records, the hash is replaced by a link to the slot's next record. */
-export class IdTable extends Records {
+export class IdTable extends IdRecordBuffer {
   #heads = new Int32Array(0);
   /** A slot is the high bits of a hash, because the records of a partition share the low ones. */
   #shift = 0;

@@ -3,7 +3,7 @@ import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { PipelineError } from '@strandline/delivery';
-import { Records } from './id-record.js';
+import { IdRecordBuffer } from './id-record.js';
 
 /** Extents that are read at once. */
 const READ_AHEAD = 4;
@@ -66,7 +66,7 @@ async function openUnlinked(): Promise<FileHandle> {
 }
 
 /** A sequence of id records that moves from memory to a file as it grows. Many spools share the file. */
-export class Spool extends Records {
+export class Spool extends IdRecordBuffer {
   #spilled = 0;
   readonly #file: SpoolFile;
   readonly #limit: number;

@@ -1,6 +1,6 @@
 import type { GapKind, RemedyCommand } from '@strandline/core';
 import type { Doubt } from '../history/notes.js';
-import type { Verdict } from '../coverage/coverage.js';
+import type { CoverageVerdict } from '../coverage/coverage.js';
 
 /** A committed row that was never delivered, and that the stream will not deliver. */
 export interface MissingRow {
@@ -24,7 +24,7 @@ export interface LogGap {
 
 /** Each row of one snapshot of the table is counted once. Rows that were deleted before it cannot be judged. */
 export interface VerifyReport {
-  readonly verdict: Verdict;
+  readonly verdict: CoverageVerdict;
   /** Why events may have been lost beyond the missing rows. They are reported until an operator accepts them. */
   readonly doubts: readonly Doubt[];
   readonly table: string;
@@ -95,7 +95,7 @@ export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted'> 
 
 export interface RepairReport {
   /** After the repair. It is `missing` while the repair is unfinished, or undeliverable rows remain. */
-  readonly verdict: Verdict;
+  readonly verdict: CoverageVerdict;
   readonly doubts: readonly Doubt[];
   /** The result of the comparison before the repair. */
   readonly found: VerifyReport;

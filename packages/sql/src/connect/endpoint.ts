@@ -1,7 +1,7 @@
 import { isReloadable, reloadable, reloadableOptions } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { Connections } from '../owner/connections.js';
-import type { Connected, Session } from '../owner/session.js';
+import type { Connected, DriverSession } from '../owner/session.js';
 import { connectionLimitRemedy } from '../errors/connection-limit.js';
 import { isRefusedLogin, type SqlErrorKind } from '../errors/kinds.js';
 import { ConnectionError } from '../errors/connection-error.js';
@@ -86,7 +86,7 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
     return isRefusedLogin(this.errorKind(error)) || connectionLimitRemedy(error) !== null;
   }
 
-  protected abstract probe(signal: AbortSignal): Promise<Session>;
+  protected abstract probe(signal: AbortSignal): Promise<DriverSession>;
 
   protected async register<T extends Connected>(opened: T, signal: AbortSignal | undefined): Promise<T> {
     const added = this.connections.add(opened.session);

@@ -3,7 +3,7 @@ import { withDeadline, within } from '@strandline/core/timing';
 import type { Connection, ConnectionOptions, Query, QueryOptions, QueryResult } from 'mysql2';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import type { Session } from '../owner/session.js';
+import type { DriverSession } from '../owner/session.js';
 import { MYSQL_SERVER, reachedMysql } from './mysql-server.js';
 
 /** See `MysqlEndpoint`, which opens the clients. */
@@ -49,7 +49,7 @@ export class MysqlClient {
   #isEnding = false;
   #isInTransaction = false;
   /** Set by `connect`. */
-  session!: Session;
+  session!: DriverSession;
   /** See `Connected`. */
   grants: string | undefined;
 

@@ -2,7 +2,7 @@ import { connect, isIP } from 'node:net';
 import type { ConnectionOptions } from 'mysql2';
 import { mysqlErrorKind } from '../errors/mysql.js';
 import { mysqlSettings, type MysqlSettings } from '../url/mysql-url.js';
-import type { Session } from '../owner/session.js';
+import type { DriverSession } from '../owner/session.js';
 import { MysqlClient, type MysqlClientSettings } from './mysql-client.js';
 import { Endpoint } from './endpoint.js';
 import { tlsFailureOf } from '../errors/driver-error.js';
@@ -41,7 +41,7 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
     return this.register(await MysqlClient.connect(this, settings), settings.signal);
   }
 
-  protected async probe(signal: AbortSignal): Promise<Session> {
+  protected async probe(signal: AbortSignal): Promise<DriverSession> {
     const options = { connectTimeout: this.probeTimeout };
     const prepare = (): Promise<void> => Promise.resolve();
     return (await MysqlClient.connect(this, { options, queryTimeout: Infinity, signal, prepare })).session;

@@ -8,7 +8,7 @@ import {
   type PostgresSettings,
   type ServerRole,
 } from '../url/postgres-url.js';
-import type { Session } from '../owner/session.js';
+import type { DriverSession } from '../owner/session.js';
 import { describe, endClient, type PostgresConnection, type PostgresLogin } from './postgres-session.js';
 import { Endpoint } from './endpoint.js';
 import { codeOf, messageOf, tlsFailureOf } from '../errors/driver-error.js';
@@ -94,7 +94,7 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     );
   }
 
-  protected async probe(signal: AbortSignal): Promise<Session> {
+  protected async probe(signal: AbortSignal): Promise<DriverSession> {
     const settings = {
       application_name: 'strandline address check',
       connectionTimeoutMillis: this.probeTimeout,

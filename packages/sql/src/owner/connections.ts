@@ -7,7 +7,7 @@ import {
   type ReachedServer,
 } from './address-watch.js';
 import { Pool } from './pool.js';
-import type { Connected, Session } from './session.js';
+import type { Connected, DriverSession } from './session.js';
 import { View } from './view.js';
 
 /** Milliseconds that a statement waits for an overdue check. */
@@ -17,7 +17,7 @@ const LONGEST_WAIT = 1_000;
 const LASTING_REFUSALS = 2;
 
 /** Opens a session without settings, and does not register it. */
-type Probe = (signal: AbortSignal) => Promise<Session>;
+type Probe = (signal: AbortSignal) => Promise<DriverSession>;
 
 /**
  * The owner of a process's sessions with one address. It lends them from pools, and keeps them on the primary that the address
@@ -31,7 +31,7 @@ export class Connections {
   readonly #address: () => string;
   readonly #open: Probe;
   readonly #isRefusal: (error: unknown) => boolean;
-  readonly #sessions = new Set<Session>();
+  readonly #sessions = new Set<DriverSession>();
   readonly #pools = new Map<string, Pool<Connected>>();
   readonly #views = new WeakMap<AbortSignal, View>();
   readonly #holders = new Set<object>();
@@ -120,7 +120,7 @@ export class Connections {
   }
 
   /** Registers a new session. If it has reached another server than the open ones, the address is checked. Never rejects. */
-  async add(session: Session): Promise<void> {
+  async add(session: DriverSession): Promise<void> {
     if (session.socket.destroyed) return;
     if (this.#sessions.size === 0) this.#watch();
     this.#sessions.add(session);

@@ -1,4 +1,4 @@
-import type { Session } from './session.js';
+import type { DriverSession } from './session.js';
 
 /** Each source reports it under a transient code of its own. */
 export class ServerChange extends Error {
@@ -25,7 +25,7 @@ export class View {
   }
 
   /** Closes a session with another server, and throws `ServerChange`. */
-  admit(session: Session): void {
+  admit(session: DriverSession): void {
     this.server ??= session.server;
     if (session.server === this.server) return;
     void session.end();

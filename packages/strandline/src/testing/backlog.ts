@@ -8,7 +8,7 @@ import { markAsBacklog, overlay } from '@strandline/pipeline';
  * The events wait here and not in a paused pipeline. A pause would stop reading at a full window, before the end of the backlog. Here
  * they occupy no window and start no timer, and a backlog that exceeds the window is admitted as room becomes free.
  */
-export class Backlog {
+export class HeldBackEvents {
   readonly source: Source;
   /** The end of the log at the latest `release`. */
   #end: Position | null = null;

@@ -11,7 +11,7 @@ import {
   type PipelineOptions,
 } from '@strandline/pipeline';
 import { memoryOffsets } from '@strandline/stores/local';
-import { Backlog } from './backlog.js';
+import { HeldBackEvents } from './backlog.js';
 import { SILENT_LOG } from './context.js';
 import { withoutStore } from './store-options.js';
 import { throwawaySource } from './test-database.js';
@@ -68,7 +68,7 @@ export async function testPipeline(
     );
   const name = `test-${randomBytes(8).toString('hex')}`;
   const throwaway = await throwawaySource(options, database, name, url);
-  const backlog = isBacklog ? new Backlog(throwaway.source) : null;
+  const backlog = isBacklog ? new HeldBackEvents(throwaway.source) : null;
   const copy = definePipeline({
     log: SILENT_LOG,
     ...(withoutStore(options) as PipelineOptions),
@@ -124,7 +124,7 @@ function oneAtATime(run: () => Promise<void>): () => Promise<void> {
 async function untilSettled(
   copy: Pipeline,
   errors: ReadonlyMap<string, unknown>,
-  backlog: Backlog | null,
+  backlog: HeldBackEvents | null,
 ): Promise<void> {
   const request = { pipeline: copy.name, signal: new AbortController().signal, log: SILENT_LOG };
   for (let before = -1; before !== copy.status().settled;) {

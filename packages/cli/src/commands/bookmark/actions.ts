@@ -2,7 +2,7 @@ import { advise, bytesText, durationText, strandline } from '@strandline/core';
 import type { BookmarkClient, BookmarkView } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import type { parseLogTarget } from '../../command-kit/log-target.js';
 import type { CommandContext } from '../../command-kit/runner.js';
 import { written } from '../../output/streams.js';
@@ -10,11 +10,11 @@ import { amount, json, printable, table } from '../../output/text.js';
 
 type BookmarkContext = CommandContext<BookmarkClient>;
 
-export interface CreateOptions extends PipelineOptions {
+export interface CreateOptions extends PipelineFlags {
   readonly at?: ReturnType<typeof parseLogTarget>;
 }
 
-export interface DeleteOptions extends PipelineOptions {
+export interface DeleteOptions extends PipelineFlags {
   readonly yes?: true;
 }
 
@@ -40,7 +40,7 @@ export async function create(
 
 export async function list(
   { pipeline, client, streams }: BookmarkContext,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const bookmarks = await client.list();
   const rows = bookmarks.length === 0 ? '' : table([HEAD, ...bookmarks.map(row)]);
@@ -56,7 +56,7 @@ export async function list(
 export async function show(
   { pipeline, client, streams }: BookmarkContext,
   name: string,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const bookmark = await client.show(name);
   if (bookmark === null) throw noBookmark(pipeline, name);

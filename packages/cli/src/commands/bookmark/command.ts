@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander';
-import { withJson, withPipeline, withYes, type PipelineOptions } from '../../command-kit/options.js';
+import { withJson, withPipeline, withYes, type PipelineFlags } from '../../command-kit/options.js';
 import { parseLogTarget, LOG_TARGET_HELP, resolveLogTarget } from '../../command-kit/log-target.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { create, list, remove, show, type CreateOptions, type DeleteOptions } from './actions.js';
@@ -39,12 +39,12 @@ export function addBookmark(program: Command, runner: CommandRunner): void {
 
   withJson(withPipeline(group.command('list')))
     .description('list bookmarks')
-    .action((options: PipelineOptions) => runner.run(options, spec, (context) => list(context, options)));
+    .action((options: PipelineFlags) => runner.run(options, spec, (context) => list(context, options)));
 
   withJson(withPipeline(group.command('show')))
     .description('show a bookmark and the source it belongs to')
     .argument('<name>', 'the bookmark name')
-    .action((name: string, options: PipelineOptions) =>
+    .action((name: string, options: PipelineFlags) =>
       runner.run(options, spec, (context) => show(context, name, options)),
     );
 

@@ -12,7 +12,7 @@ import {
   type ControlClient,
 } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import type { CommandContext } from '../../command-kit/runner.js';
 import { waitText } from '../../output/key-wait.js';
 import { written, type Streams } from '../../output/streams.js';
@@ -20,7 +20,7 @@ import { amount, commandHint, json, orderText, printable } from '../../output/te
 
 export type ControlContext = CommandContext<ControlClient>;
 
-export interface AttributionOptions extends PipelineOptions {
+export interface AttributionOptions extends PipelineFlags {
   readonly by?: string;
   readonly note?: string;
 }
@@ -43,7 +43,7 @@ export async function pause(
 
 export async function resume(
   { pipeline, client, streams }: ControlContext,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const { was, changed } = await client.resume();
   const text =
@@ -68,7 +68,7 @@ export async function hold(
 export async function release(
   { pipeline, client, streams }: ControlContext,
   key: string,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const { was, changed } = await client.release(key);
   if (was === null && changed)
@@ -113,7 +113,7 @@ async function notHeldError(
 
 export async function list(
   { pipeline, client, streams }: ControlContext,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const controls = await client.controls();
   const { paused, held: whole } = controls;
@@ -160,11 +160,6 @@ function userName(): string {
   }
 }
 
-async function answer(
-  streams: Streams,
-  options: PipelineOptions,
-  value: unknown,
-  text: string,
-): Promise<void> {
+async function answer(streams: Streams, options: PipelineFlags, value: unknown, text: string): Promise<void> {
   await written(streams.stdout, options.json === true ? json(value) : `${text}\n`);
 }

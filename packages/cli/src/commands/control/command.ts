@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
+import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { hold, list, pause, release, resume, type AttributionOptions } from './actions.js';
 import { addRetryAll } from './retry-all.js';
@@ -25,7 +25,7 @@ export function addControl(program: Command, runner: CommandRunner): void {
   withJson(withPipeline(program.command('resume')))
     .description('resume a paused pipeline')
     .addHelpText('after', HELP)
-    .action((options: PipelineOptions) => runner.run(options, spec, (context) => resume(context, options)));
+    .action((options: PipelineFlags) => runner.run(options, spec, (context) => resume(context, options)));
 
   addRetryAll(program, runner);
 
@@ -44,13 +44,13 @@ export function addControl(program: Command, runner: CommandRunner): void {
   withJson(withPipeline(keys.command('release')))
     .description('release a held key')
     .argument('<key>', 'the event key')
-    .action((key: string, options: PipelineOptions) =>
+    .action((key: string, options: PipelineFlags) =>
       runner.run(options, spec, (context) => release(context, key, options)),
     );
 
   withJson(withPipeline(keys.command('list')))
     .description('list held keys: who holds them and why, and how they resume')
-    .action((options: PipelineOptions) => runner.run(options, spec, (context) => list(context, options)));
+    .action((options: PipelineFlags) => runner.run(options, spec, (context) => list(context, options)));
 }
 
 function withAttribution(command: Command): Command {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { exitCodes } from '../../process/exit-codes.js';
-import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
+import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { written } from '../../output/streams.js';
 import { amount, commandHint, json } from '../../output/text.js';
@@ -19,7 +19,7 @@ export function addRetryAll(program: Command, runner: CommandRunner): void {
   withJson(withPipeline(program.command('retry-all')))
     .description('retry all parked, halted and backing-off keys now')
     .addHelpText('after', HELP)
-    .action((options: PipelineOptions) =>
+    .action((options: PipelineFlags) =>
       runner.run(options, {}, async ({ streams }, [pipeline]) => {
         const { name } = pipeline;
         const { parked, live, complete } = await pipeline.retryAll();

@@ -5,7 +5,7 @@ import {
   withYes,
   parseLimit,
   withFullKey,
-  type PipelineOptions,
+  type PipelineFlags,
 } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { CliError } from '../../errors.js';
@@ -13,7 +13,7 @@ import { explainKeys } from '../../inspect/explain-keys.js';
 import { exportLetters, type ExportOptions } from './export.js';
 import { list, type ListOptions } from './list.js';
 import { withFilter, withState, type DeadLetterContext } from './options.js';
-import { isEverything, retry, type RetryOptions } from './retry.js';
+import { isEverything, retry, type RetryFlags } from './retry.js';
 import { show } from './show.js';
 import { discard, skip, type DiscardOptions, type KeyOptions } from './skip-discard.js';
 
@@ -33,7 +33,7 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .command('dead-letters')
     .description('inspect, retry, skip or discard dead letters')
     .addHelpText('after', HELP);
-  const run = <Options extends PipelineOptions & { readonly key?: string; readonly group?: string }>(
+  const run = <Options extends PipelineFlags & { readonly key?: string; readonly group?: string }>(
     options: Options,
     command: (context: DeadLetterContext, options: Options) => Promise<void>,
     confirms?: string,
@@ -65,14 +65,14 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
   withJson(withPipeline(group.command('show')))
     .description('show a dead letter with its payload and stack trace')
     .argument('<number>', 'the number shown by dead-letters list')
-    .action((id: string, options: PipelineOptions) => run(options, (context) => show(context, id, options)));
+    .action((id: string, options: PipelineFlags) => run(options, (context) => show(context, id, options)));
 
   withYes(withFilter(withJson(withPipeline(group.command('retry')))))
     .description('retry the matching keys: their dead letters run in order, before newer events')
     .addOption(
       new Option('--state <state>', 'only dead letters in this state').choices(['waiting', 'skipped']),
     )
-    .action((options: RetryOptions) =>
+    .action((options: RetryFlags) =>
       run(options, retry, isEverything(options) ? 'Retrying all dead letters' : undefined),
     );
 

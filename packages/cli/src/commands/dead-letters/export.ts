@@ -1,5 +1,5 @@
 import { letterRecord } from '@strandline/pipeline';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { writtenToReader } from '../../output/streams.js';
 import { amount, json } from '../../output/text.js';
 import { countsLine } from './letter-record.js';
@@ -11,7 +11,7 @@ import {
   type StateOption,
 } from './options.js';
 
-export interface ExportOptions extends PipelineOptions, FilterOptions {
+export interface ExportOptions extends PipelineFlags, FilterOptions {
   readonly state: StateOption;
   readonly limit?: number;
 }

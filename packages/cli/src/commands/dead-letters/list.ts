@@ -1,6 +1,6 @@
 import { cutChain, joinCauses } from '@strandline/core';
 import { summariesOf, type DeadLetterClient, type DeadLetterQuery } from '@strandline/pipeline';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable, table } from '../../output/text.js';
 import { letterSummary, countsLine, type LetterSummary } from './letter-record.js';
@@ -12,7 +12,7 @@ import {
   type StateOption,
 } from './options.js';
 
-export interface ListOptions extends PipelineOptions, FilterOptions {
+export interface ListOptions extends PipelineFlags, FilterOptions {
   readonly state: StateOption;
   readonly limit: number;
   readonly after?: string;

@@ -1,13 +1,13 @@
 import type { DeadLetterState } from '@strandline/core';
 import { shortKey } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable } from '../../output/text.js';
 import { countsLine } from './letter-record.js';
 import { filterOf, type DeadLetterContext, type FilterOptions } from './options.js';
 
-export interface RetryOptions extends PipelineOptions, FilterOptions {
+export interface RetryFlags extends PipelineFlags, FilterOptions {
   readonly state?: Extract<DeadLetterState, 'waiting' | 'skipped'>;
   readonly yes?: true;
 }
@@ -15,13 +15,13 @@ export interface RetryOptions extends PipelineOptions, FilterOptions {
 const MAX_LISTED_KEYS = 10;
 
 /** Whether the retry has no filter other than the state. */
-export function isEverything(options: RetryOptions): boolean {
+export function isEverything(options: RetryFlags): boolean {
   return Object.keys(filterOf(options)).length === 0;
 }
 
 export async function retry(
   { pipeline, client, streams, explain }: DeadLetterContext,
-  options: RetryOptions,
+  options: RetryFlags,
 ): Promise<void> {
   const { state, yes } = options;
   if (isEverything(options)) {

@@ -1,7 +1,7 @@
 import { advise, strandline, type FailureHistory } from '@strandline/core';
 import { errorText, letterRecord, shortKey, type LetterRecord } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { json, printable, printableLines, table } from '../../output/text.js';
 import { countsLine } from './letter-record.js';
@@ -10,7 +10,7 @@ import type { DeadLetterContext } from './options.js';
 export async function show(
   { pipeline, client, streams, explain }: DeadLetterContext,
   id: string,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const found = await client.show(id);
   if (found === null) {

@@ -2,13 +2,13 @@ import { advise, strandline } from '@strandline/core';
 import { shortKey } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable } from '../../output/text.js';
 import { countsLine, letterSummary } from './letter-record.js';
 import type { DeadLetterContext } from './options.js';
 
-export interface KeyOptions extends PipelineOptions {
+export interface KeyOptions extends PipelineFlags {
   readonly key: string;
   readonly yes?: true;
 }

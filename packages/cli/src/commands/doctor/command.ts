@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { exitCodes } from '../../process/exit-codes.js';
-import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
+import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
@@ -18,7 +18,7 @@ Exit codes:
   2    invalid arguments or config
 `;
 
-interface DoctorOptions extends PipelineOptions {
+interface DoctorOptions extends PipelineFlags {
   readonly onlyProblems?: true;
 }
 

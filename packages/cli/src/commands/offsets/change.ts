@@ -1,14 +1,14 @@
 import { advise, bytesText, pasteable, SNAPSHOT_PREFIX, strandline } from '@strandline/core';
 import type { OffsetMove, Review, OffsetClient } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import type { CommandContext } from '../../command-kit/runner.js';
 import { written } from '../../output/streams.js';
 import { json, printable } from '../../output/text.js';
 
 export type OffsetContext = CommandContext<OffsetClient>;
 
-export interface ChangeOptions extends PipelineOptions {
+export interface ChangeOptions extends PipelineFlags {
   readonly yes?: true;
   readonly force?: true;
 }

@@ -2,7 +2,7 @@ import { readTextFile, refuseInvalidText } from '@strandline/core/files';
 import type { OffsetClient } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { CliError } from '../../errors.js';
-import { withJson, withPipeline, withYes, type PipelineOptions } from '../../command-kit/options.js';
+import { withJson, withPipeline, withYes, type PipelineFlags } from '../../command-kit/options.js';
 import { parseLogTarget, LOG_TARGET_HELP, resolveLogTarget } from '../../command-kit/log-target.js';
 import type { CommandRunner, Action } from '../../command-kit/runner.js';
 import { written } from '../../output/streams.js';
@@ -41,11 +41,11 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
 
   withJson(withPipeline(group.command('show')))
     .description('show the offset, the range of the log, and the offset that undo would restore')
-    .action((options: PipelineOptions) => run(options, (context) => show(context, options)));
+    .action((options: PipelineFlags) => run(options, (context) => show(context, options)));
 
   withJson(withPipeline(group.command('list')))
     .description('list the offsets of all pipelines and environments in the offset store')
-    .action((options: PipelineOptions) =>
+    .action((options: PipelineFlags) =>
       runner.run(options, WITHOUT_DATABASE, ({ streams }, pipelines) => list(pipelines, options, streams)),
     );
 
@@ -103,7 +103,7 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
   withPipeline(group.command('export'))
     .description('print the offset as JSON, for a backup')
     .option('--json', 'no effect: the output is always JSON')
-    .action((options: PipelineOptions) =>
+    .action((options: PipelineFlags) =>
       run(options, async ({ client, streams }) => written(streams.stdout, await client.export())),
     );
 

@@ -1,13 +1,13 @@
 import { bytesText, makePasteable, remedyOf } from '@strandline/core';
 import type { OffsetView } from '@strandline/pipeline';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable, table } from '../../output/text.js';
 import type { OffsetContext } from './change.js';
 
 export async function show(
   { pipeline, client, streams }: OffsetContext,
-  options: PipelineOptions,
+  options: PipelineFlags,
 ): Promise<void> {
   const view = await client.show();
   const { offset, former, replaced, log, trouble } = view;

@@ -1,6 +1,6 @@
 import { internalsOf, type OffsetMove, type Pipeline } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { unsupported } from '../../config/capabilities.js';
 import { CliError } from '../../errors.js';
 import { written, type Streams } from '../../output/streams.js';
@@ -14,7 +14,7 @@ type Removal = Awaited<ReturnType<StoredOffsets['remove']>>;
 /** `offsets list`, for the stores of all these pipelines. */
 export async function list(
   pipelines: readonly Pipeline[],
-  options: PipelineOptions,
+  options: PipelineFlags,
   streams: Streams,
 ): Promise<void> {
   const found = new Map<string, StoredOffset>();

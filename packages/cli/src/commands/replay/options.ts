@@ -3,7 +3,7 @@ import { readTextFile, refuseInvalidText } from '@strandline/core/files';
 import { currentInvocation } from '@strandline/core/remedy';
 import { shellWord, type LogTarget, type Pipeline, type RebuildOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
-import { withFullKey, type PipelineOptions } from '../../command-kit/options.js';
+import { withFullKey, type PipelineFlags } from '../../command-kit/options.js';
 import { parseLogTarget, resolveLogTarget } from '../../command-kit/log-target.js';
 import { CliError } from '../../errors.js';
 import type { Streams } from '../../output/streams.js';
@@ -13,7 +13,7 @@ interface Argument<T> {
   readonly target: T;
 }
 
-export interface RebuildCommandOptions extends PipelineOptions {
+export interface RebuildCommandOptions extends PipelineFlags {
   /** A list if the flag was repeated. */
   readonly key?: string | readonly string[];
   readonly keysChangedSince?: Argument<LogTarget>;

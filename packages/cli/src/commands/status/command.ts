@@ -1,7 +1,7 @@
 import type { Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
-import { withJson, withPipeline, type PipelineOptions } from '../../command-kit/options.js';
+import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandContext, CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
 import { colorsFor, written } from '../../output/streams.js';
@@ -10,7 +10,7 @@ import { collectStatus } from '../../inspect/collect.js';
 import { reportOf, type StatusReport } from '../../inspect/report.js';
 import { statusText } from './text.js';
 
-interface StatusOptions extends PipelineOptions {
+interface StatusOptions extends PipelineFlags {
   readonly watch?: true;
 }
 

@@ -2,7 +2,7 @@ import type { MissingRow, Pipeline, RepairReport, VerifyReport } from '@strandli
 import { confirm, mustBeConfirmable } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
-import type { PipelineOptions } from '../../command-kit/options.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { written, type Streams } from '../../output/streams.js';
 import { adviceText, repairText, reportText, risksText, rowText } from './text.js';
 
@@ -14,7 +14,7 @@ const EXIT_CODES: Readonly<Record<VerifyReport['verdict'], ExitCode>> = {
 /** Milliseconds between two lines of progress. */
 const PROGRESS_INTERVAL = 2_000;
 
-export interface VerifyCommandOptions extends PipelineOptions {
+export interface VerifyCommandOptions extends PipelineFlags {
   readonly repair?: true;
   readonly failover?: true;
   readonly accept?: true;

@@ -7,7 +7,7 @@ import {
   type IdentityMismatch,
   type RemedyLike,
 } from '@strandline/core';
-import type { Comparison, Facts, Intent, Objection } from '../facts.js';
+import type { OffsetComparison, Facts, Intent, Objection } from '../facts.js';
 
 /**
  * Refuses a command from a config whose source is not the one that the pipeline's offset belongs to, such as staging's when it
@@ -52,7 +52,7 @@ export function replacedOffset(intent: Intent, facts: Facts): Objection | null {
 function unverified(
   intent: Intent,
   facts: Facts,
-  comparison: Exclude<Comparison, { kind: 'mismatch' }>,
+  comparison: Exclude<OffsetComparison, { kind: 'mismatch' }>,
 ): Objection | null {
   if (comparison.kind === 'none') return null;
   const warning = { refuses: false, remedy: '', cause: comparison.cause };

@@ -6,7 +6,7 @@ import type { StoredRecord } from './origins.js';
 import type { InboxTable, Pruning } from './table.js';
 
 /** The rows to insert into the inbox table. */
-export interface Records {
+export interface InboxRecords {
   readonly inbox: string;
   /** Lower-case hex, distinct and sorted. Transactions that lock records in the same order cannot deadlock on them. */
   readonly digests: readonly string[];
@@ -56,7 +56,7 @@ export interface InboxConnection<Tx> {
    * @returns what existed of `records`
    * @throws `INBOX_ENDED` if one of them was committed by an effect that had not finished
    */
-  record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found>;
+  record(records: InboxRecords, also: InboxRecords | undefined, ctx: HandlerContext): Promise<Found>;
   /** Calls the effect with the open transaction. */
   run(effect: (tx: Tx) => unknown): unknown;
   /**
@@ -70,7 +70,7 @@ export interface InboxConnection<Tx> {
    * Deletes some, but not all, of the rows that `record` has inserted.
    * @throws `INBOX_ROLLED_BACK` unless it finds them all
    */
-  unrecord(records: Records): Promise<void>;
+  unrecord(records: InboxRecords): Promise<void>;
   /**
    * @throws `INBOX_ENDED` or `INBOX_ROLLED_BACK` if the transaction that `record` began has ended; `INBOX_COMMIT` if
    * the outcome of the commit is unknown.
@@ -143,7 +143,7 @@ export interface Database<Tx> {
    * Runs `TableDialect.tryLock` on another connection, and rolls back.
    * @throws the server's error if an open transaction has inserted one of the records
    */
-  tryLock(records: Records): Promise<void>;
+  tryLock(records: InboxRecords): Promise<void>;
   /** The most connections of the pool. Infinity if it is unknown. */
   readonly size: number;
   /** The number of callers that wait for a connection of the pool. Infinity if it is unknown. */

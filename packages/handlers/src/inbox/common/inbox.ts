@@ -17,7 +17,7 @@ import {
   type Database,
   type InboxConnection,
   type OpenTransaction,
-  type Records,
+  type InboxRecords,
 } from './database.js';
 import { DatabaseBackoff } from './database-backoff.js';
 import { digestsOf, sortedDistinct } from './digests.js';
@@ -46,7 +46,7 @@ interface Recorded extends Pick<OpenTransaction, 'unrecordFrom'> {
 interface EventRecords {
   readonly records: ReturnType<typeof recordsOf>;
   readonly digests: readonly EventDigests[];
-  readonly live: Records | undefined;
+  readonly live: InboxRecords | undefined;
   readonly liveDigests: readonly EventDigests[];
 }
 
@@ -371,7 +371,7 @@ export class Inbox<Tx> {
 /** Deletes the records that the transaction has inserted, except those of the kept events. Two events can have one record. */
 async function unrecord(
   connection: InboxConnection<unknown>,
-  { inbox, digests: all }: Records,
+  { inbox, digests: all }: InboxRecords,
   existing: readonly string[],
   kept: readonly EventDigests[],
 ): Promise<void> {
@@ -383,7 +383,7 @@ async function unrecord(
 function recordsOf(
   inbox: string,
   events: readonly EventDigests[],
-): Records & { readonly hasRepeats: boolean } {
+): InboxRecords & { readonly hasRepeats: boolean } {
   const all: string[] = [];
   for (const { id, origin } of events) {
     all.push(id);

@@ -1,4 +1,4 @@
-import type { Records } from '../common/database.js';
+import type { InboxRecords } from '../common/database.js';
 
 interface Question {
   readonly inbox: string;
@@ -15,12 +15,12 @@ interface Question {
  * One query runs at a time, for all commits since the previous one, so its cost falls as the load rises.
  */
 export class Confirmations {
-  readonly #select: (records: Records) => Promise<readonly string[]>;
+  readonly #select: (records: InboxRecords) => Promise<readonly string[]>;
   #waiting: Question[] = [];
   #isAsking = false;
 
   /** @param select returns the digests that exist */
-  constructor(select: (records: Records) => Promise<readonly string[]>) {
+  constructor(select: (records: InboxRecords) => Promise<readonly string[]>) {
     this.#select = select;
   }
 

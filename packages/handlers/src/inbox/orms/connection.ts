@@ -9,7 +9,7 @@ import {
   type Abandonment,
   type Found,
   type InboxConnection,
-  type Records,
+  type InboxRecords,
   type Shared,
 } from '../common/database.js';
 import { InboxEndedError, rolledBackError } from '../common/errors.js';
@@ -59,7 +59,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   #open: Open<Tx> | null = null;
   #recording: Promise<unknown> = Promise.resolve();
   #effect: Promise<unknown> = Promise.resolve();
-  #inserted: Records = { inbox: '', digests: [] };
+  #inserted: InboxRecords = { inbox: '', digests: [] };
   /** Set while the effect may use the transaction. It undoes what `run` has done to that. */
   #reclaim: (() => void) | null = null;
   /** The method of the transaction with which the effect has ended it. */
@@ -70,13 +70,13 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     this.#parts = parts;
   }
 
-  record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
+  record(records: InboxRecords, also: InboxRecords | undefined, ctx: HandlerContext): Promise<Found> {
     const recording = this.#record(records, also, ctx);
     this.#recording = recording;
     return recording;
   }
 
-  async #record(records: Records, also: Records | undefined, ctx: HandlerContext): Promise<Found> {
+  async #record(records: InboxRecords, also: InboxRecords | undefined, ctx: HandlerContext): Promise<Found> {
     const { transactions, dialect, table, address, warn } = this.#parts;
     warn(ctx);
     for (let ended = 0; ; ended += 1) {
@@ -116,7 +116,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     return this.#endedBy === 'commit';
   }
 
-  async unrecord(records: Records): Promise<void> {
+  async unrecord(records: InboxRecords): Promise<void> {
     await this.#current.session.unrecord(records);
     this.#inserted = { ...this.#inserted, digests: without(this.#inserted.digests, records.digests) };
   }

@@ -1,7 +1,7 @@
 import { warning, type Hazard, type Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { Library } from './libraries/orm.js';
-import { ignore, type Database, type InboxConnection, type Records } from '../common/database.js';
+import { ignore, type Database, type InboxConnection, type InboxRecords } from '../common/database.js';
 import { configError } from '../common/errors.js';
 import type { Listen } from '../common/listeners.js';
 import type { ValidOptions } from '../common/options.js';
@@ -78,7 +78,7 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     return new OrmConnection(this.#parts ?? (await this.#explore()));
   }
 
-  async tryLock(records: Records): Promise<void> {
+  async tryLock(records: InboxRecords): Promise<void> {
     const { dialect, name } = await this.table();
     const { sql, end } = await this.#transactions.begin();
     try {

@@ -1,5 +1,5 @@
 import type { Hazard } from '@strandline/core';
-import type { Found, Records, StatementLimit } from '../common/database.js';
+import type { Found, InboxRecords, StatementLimit } from '../common/database.js';
 import { twoTablesError } from '../common/errors.js';
 import { inboxGrants } from '../statements/needs.js';
 import type { TableName } from '../common/options.js';
@@ -33,10 +33,10 @@ export interface Schemas {
 export interface OrmSession {
   /** Known once `record` has returned. */
   readonly server: string | null;
-  record(records: Records, also?: Records): Promise<Found>;
+  record(records: InboxRecords, also?: InboxRecords): Promise<Found>;
   /** These two are as in `InboxConnection`. */
   limit?(longest: number): Promise<StatementLimit>;
-  unrecord(records: Records): Promise<void>;
+  unrecord(records: InboxRecords): Promise<void>;
   /**
    * Whether the connection is known to have been opened after this time.
    * @param time on the monotonic clock

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { withDeadline } from '@strandline/core/timing';
 import { errnoOf } from '@strandline/sql';
-import { ignore, SIDE_TIMEOUT, sideTimedOut, type Found, type Records } from '../common/database.js';
+import { ignore, SIDE_TIMEOUT, sideTimedOut, type Found, type InboxRecords } from '../common/database.js';
 import { InboxEndedError, ormCommitError, rolledBackError, uncommittedError } from '../common/errors.js';
 import { NO_SAVEPOINT } from '../statements/mysql-send.js';
 import type { Ending } from './libraries/site.js';
@@ -84,7 +84,7 @@ export class HeldSession extends MysqlSession {
  */
 export class TwoStepSession extends MysqlSession {
   /** A second delivery waits only for the first commit of the first one, and then sees a mark that is about to go. */
-  protected override async insert(records: Records, also?: Records): Promise<Found> {
+  protected override async insert(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     for (const milliseconds of MARK_DELAYS) {
       try {
         return await super.insert(records, also);

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { errnoOf, isContention, MYSQL_INSTANCE } from '@strandline/sql';
-import { ignore, transactionOver, without, type Found, type Records } from '../common/database.js';
+import { ignore, transactionOver, without, type Found, type InboxRecords } from '../common/database.js';
 import { errorKind, unwrapped } from '../common/driver-errors.js';
 import { ormCommitError, rolledBackError } from '../common/errors.js';
 import { deleteMark } from '../statements/mysql-marks.js';
@@ -64,7 +64,7 @@ export class MysqlSession implements OrmSession {
   protected readonly transaction: OrmTransaction<unknown>;
   protected readonly orm: MysqlOrm;
   #records: RecordSession;
-  #inserted: Records = { inbox: '', digests: [] };
+  #inserted: InboxRecords = { inbox: '', digests: [] };
   /** The records after which the marks are named. */
   #marked: readonly string[] = [];
   #id = 0;
@@ -91,7 +91,7 @@ export class MysqlSession implements OrmSession {
     return this.#own !== null;
   }
 
-  async record(records: Records, also?: Records): Promise<Found> {
+  async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     this.#closesAtEnd = this.orm.mayEndUnasked;
     if (this.#closesAtEnd) await this.sql(CLOSE_AT_END);
     const [server, id, autocommit = '1', began = '', readOnly = '0'] = await identify(this.sql, this.orm);
@@ -107,12 +107,12 @@ export class MysqlSession implements OrmSession {
     return found;
   }
 
-  async unrecord(records: Records): Promise<void> {
+  async unrecord(records: InboxRecords): Promise<void> {
     await deleteRecords(this.#records, records);
     this.#inserted = { ...this.#inserted, digests: without(this.#inserted.digests, records.digests) };
   }
 
-  protected insert(records: Records, also?: Records): Promise<Found> {
+  protected insert(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     return insertRecords(this.#records, records, also);
   }
 

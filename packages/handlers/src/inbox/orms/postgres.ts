@@ -6,7 +6,7 @@ import {
   quoteName,
   quoteTable,
 } from '@strandline/sql';
-import { ignore, without, type Found, type Records, type StatementLimit } from '../common/database.js';
+import { ignore, without, type Found, type InboxRecords, type StatementLimit } from '../common/database.js';
 import { unwrapped } from '../common/driver-errors.js';
 import { ormCommitError } from '../common/errors.js';
 import type { OrmDialect, OrmSession } from './dialect.js';
@@ -86,7 +86,7 @@ const POSTGRES: Omit<OrmDialect, 'session'> = {
 export async function selectCommitted(
   sql: BoundSql,
   table: string,
-  { inbox, digests }: Records,
+  { inbox, digests }: InboxRecords,
 ): Promise<string[]> {
   // OFFSET keeps the subquery apart, so that each record is read by the primary key whatever the statistics say.
   const rows = await sql(
@@ -114,7 +114,7 @@ class PostgresSession implements OrmSession {
     this.#table = table;
   }
 
-  async record(records: Records, also?: Records): Promise<Found> {
+  async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)
       SELECT $1::text, decode(digest, 'hex'), statement_timestamp() FROM unnest(string_to_array($2::text, ',')) AS digest
       ON CONFLICT (inbox, event) DO NOTHING RETURNING encode(event, 'hex') AS digest`;
@@ -154,7 +154,7 @@ class PostgresSession implements OrmSession {
     return limitShared(this.#sql, longest);
   }
 
-  unrecord(records: Records): Promise<void> {
+  unrecord(records: InboxRecords): Promise<void> {
     return deleteRecords(this.#sql, this.#table, records);
   }
 

@@ -10,7 +10,7 @@ import {
   type Found,
   type InboxConnection,
   type PooledConnection,
-  type Records,
+  type InboxRecords,
   type Shared,
 } from '../common/database.js';
 import { commitError, InboxEndedError, rolledBackError } from '../common/errors.js';
@@ -61,7 +61,7 @@ export class MysqlDatabase implements Database<PoolConnection> {
     return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#access, this.#mayMark);
   }
 
-  async tryLock(records: Records): Promise<void> {
+  async tryLock(records: InboxRecords): Promise<void> {
     const tx = await this.#pool.getConnection();
     try {
       await MYSQL_TABLE.tryLock(sqlOn(tx), this.#table.name, records);
@@ -83,7 +83,7 @@ export class MysqlDatabase implements Database<PoolConnection> {
   }
 }
 
-const NO_RECORDS: Records = { inbox: '', digests: [] };
+const NO_RECORDS: InboxRecords = { inbox: '', digests: [] };
 
 class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledConnection {
   readonly pooled = this;
@@ -121,7 +121,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
     };
   }
 
-  async record(records: Records, also?: Records): Promise<Found> {
+  async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     this.server ??= await this.askServer();
     // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
     // further statement would commit by itself, without the record.
@@ -154,7 +154,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
     return Promise.resolve(this.#mayMark ? { around } : null);
   }
 
-  async unrecord(records: Records): Promise<void> {
+  async unrecord(records: InboxRecords): Promise<void> {
     await deleteRecords(this.#session, records);
     this.#inserted = { ...this.#inserted, digests: without(this.#inserted.digests, records.digests) };
   }

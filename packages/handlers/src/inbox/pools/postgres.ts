@@ -8,7 +8,7 @@ import {
   type Found,
   type InboxConnection,
   type PooledConnection,
-  type Records,
+  type InboxRecords,
   type Shared,
 } from '../common/database.js';
 import { oncePerPool, type Listen } from '../common/listeners.js';
@@ -60,7 +60,7 @@ export class PostgresDatabase implements Database<PoolClient> {
     );
   }
 
-  async tryLock(records: Records): Promise<void> {
+  async tryLock(records: InboxRecords): Promise<void> {
     const connection = await this.open();
     try {
       await connection.tx.query('BEGIN');
@@ -114,7 +114,7 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     return this.tx;
   }
 
-  async record(records: Records, also?: Records): Promise<Found> {
+  async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     const { existing, existingAlso, server } = await this.#records.insert(this.tx, records, also);
     this.server = server;
     if (existing.length === 0) return { existing, existingAlso, related: [] };
@@ -146,7 +146,7 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     return this.#outside > 0;
   }
 
-  unrecord(records: Records): Promise<void> {
+  unrecord(records: InboxRecords): Promise<void> {
     return deleteRecords(sqlOn(this.tx), this.#table, records);
   }
 

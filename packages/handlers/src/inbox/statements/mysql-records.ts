@@ -1,5 +1,5 @@
 import { errnoOf } from '@strandline/sql';
-import { NONE_FOUND, without, type Found, type Records } from '../common/database.js';
+import { NONE_FOUND, without, type Found, type InboxRecords } from '../common/database.js';
 import { rolledBackError } from '../common/errors.js';
 import { halfAppliedError, inProgressDigestOf, selectMarks } from './mysql-marks.js';
 import { literal } from './mysql-send.js';
@@ -39,8 +39,8 @@ export interface RecordSession {
  */
 export async function insertRecords(
   session: RecordSession,
-  records: Records,
-  also?: Records,
+  records: InboxRecords,
+  also?: InboxRecords,
 ): Promise<Found> {
   let missing = also === undefined ? [records] : [also, records];
   let found = NONE_FOUND;
@@ -67,7 +67,7 @@ export async function insertRecords(
 }
 
 /** As `InboxConnection.unrecord`. Not every library returns the number of deleted rows, so they are counted first. */
-export async function deleteRecords(session: RecordSession, records: Records): Promise<void> {
+export async function deleteRecords(session: RecordSession, records: InboxRecords): Promise<void> {
   const { inbox, digests } = records;
   const { table, send } = session;
   if ((await selectExisting(session, records)).length < digests.length) throw rolledBackError();
@@ -78,7 +78,7 @@ export async function deleteRecords(session: RecordSession, records: Records): P
 }
 
 /** The first record of each statement that has inserted these. Each has a mark of its own. */
-export function firstsOf({ digests }: Records): string[] {
+export function firstsOf({ digests }: InboxRecords): string[] {
   return [...chunksOf(digests)].flatMap((chunk) => chunk.slice(0, 1));
 }
 
@@ -88,7 +88,7 @@ export function firstsOf({ digests }: Records): string[] {
  */
 export async function selectExisting(
   { sql, table }: RecordSession,
-  { inbox, digests }: Records,
+  { inbox, digests }: InboxRecords,
   condition = '',
 ): Promise<string[]> {
   const existing: string[] = [];
@@ -101,7 +101,11 @@ export async function selectExisting(
 }
 
 /** @throws `INBOX_ENDED` if one of the records was committed with its mark */
-export async function refuseMarked(session: RecordSession, records: Records, cause?: unknown): Promise<void> {
+export async function refuseMarked(
+  session: RecordSession,
+  records: InboxRecords,
+  cause?: unknown,
+): Promise<void> {
   const { sql, table } = session;
   for (const at of await selectMarks(sql, table, records.inbox))
     if ((await selectExisting(session, records, `AND recorded_at = '${at}'`)).length > 0)
@@ -127,7 +131,7 @@ async function selectRelated(
 
 async function insert(
   { send, table, now }: RecordSession,
-  { inbox, digests }: Records,
+  { inbox, digests }: InboxRecords,
   isMarked: boolean,
 ): Promise<void> {
   const before = `(${literal(inbox)},x'`;
@@ -143,8 +147,11 @@ async function insert(
   }
 }
 
-async function withoutExisting(session: RecordSession, all: readonly Records[]): Promise<Records[]> {
-  const missing: Records[] = [];
+async function withoutExisting(
+  session: RecordSession,
+  all: readonly InboxRecords[],
+): Promise<InboxRecords[]> {
+  const missing: InboxRecords[] = [];
   for (const records of all) {
     const existing = await selectExisting(session, records);
     missing.push({ inbox: records.inbox, digests: without(records.digests, existing) });
@@ -156,6 +163,6 @@ function* chunksOf(items: readonly string[], size = ROWS): Generator<readonly st
   for (let from = 0; from < items.length; from += size) yield items.slice(from, from + size);
 }
 
-function countOf(all: readonly Records[]): number {
+function countOf(all: readonly InboxRecords[]): number {
   return all.reduce((sum, { digests }) => sum + digests.length, 0);
 }

@@ -1,6 +1,6 @@
 import { codeOf, isRelayed, POSTGRES_RECOVERY, POSTGRES_INSTANCE, postgresLiteral } from '@strandline/sql';
 import type { PoolClient, QueryResult } from 'pg';
-import { without, type Found, type Records } from '../common/database.js';
+import { without, type Found, type InboxRecords } from '../common/database.js';
 import { rolledBackError } from '../common/errors.js';
 import { rangesOf, type StoredRecord } from '../common/origins.js';
 import { HAS_GUARD, OPEN_GUARD } from '../common/postgres-guard.js';
@@ -50,7 +50,7 @@ export class PostgresRecords {
     this.#table = table;
   }
 
-  insert(tx: PoolClient, records: Records, also?: Records): Promise<Inserted> {
+  insert(tx: PoolClient, records: InboxRecords, also?: InboxRecords): Promise<Inserted> {
     // A batch shares the test among its events, and gains less from knowing the connection than it would pay to ask.
     const mustAsk =
       this.#selectServer !== '' && records.digests.length <= ONE_EVENT && !this.#directServers.has(tx);
@@ -59,7 +59,7 @@ export class PostgresRecords {
       : this.#insertAll(tx, records, also);
   }
 
-  async #insertAll(tx: PoolClient, records: Records, also: Records | undefined): Promise<Inserted> {
+  async #insertAll(tx: PoolClient, records: InboxRecords, also: InboxRecords | undefined): Promise<Inserted> {
     const direct = this.#directServers.get(tx) ?? null;
     const server = direct ?? this.#server;
     try {
@@ -76,7 +76,11 @@ export class PostgresRecords {
     return this.#insertMissing(tx, records, also);
   }
 
-  async #insertMissing(tx: PoolClient, records: Records, also: Records | undefined): Promise<Inserted> {
+  async #insertMissing(
+    tx: PoolClient,
+    records: InboxRecords,
+    also: InboxRecords | undefined,
+  ): Promise<Inserted> {
     const { digests } = records;
     const results = await begin(
       tx,
@@ -90,12 +94,12 @@ export class PostgresRecords {
     return { existing, existingAlso: existingOf(also, results.at(-3)), server };
   }
 
-  #also(also: Records | undefined): string {
+  #also(also: InboxRecords | undefined): string {
     return also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`;
   }
 
   /** @param server if given, any other server inserts nothing */
-  #statement({ inbox, digests }: Records, server: string | null = null): string {
+  #statement({ inbox, digests }: InboxRecords, server: string | null = null): string {
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
     const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, statement_timestamp()`;
     if (server === null && digests.length <= ONE_EVENT)
@@ -107,14 +111,18 @@ export class PostgresRecords {
   }
 }
 
-function existingOf(records: Records | undefined, inserted: Result | undefined): readonly string[] {
+function existingOf(records: InboxRecords | undefined, inserted: Result | undefined): readonly string[] {
   return records === undefined
     ? []
     : without(records.digests, inserted?.rows.map(({ digest }) => digest) ?? []);
 }
 
 /** As `InboxConnection.unrecord`. If an effect has ended the transaction, rows with these digests are another process's. */
-export async function deleteRecords(sql: Sql, table: string, { inbox, digests }: Records): Promise<void> {
+export async function deleteRecords(
+  sql: Sql,
+  table: string,
+  { inbox, digests }: InboxRecords,
+): Promise<void> {
   // OFFSET as in `selectRelated`.
   const [[count] = []] =
     await sql(`WITH deleted AS (DELETE FROM ${table} WHERE ${HAS_GUARD} AND (tableoid, ctid) IN (
@@ -128,7 +136,7 @@ export async function deleteRecords(sql: Sql, table: string, { inbox, digests }:
 export async function selectRelated(
   sql: Sql,
   table: string,
-  { inbox, digests, hasOrigins }: Records,
+  { inbox, digests, hasOrigins }: InboxRecords,
   existing: readonly string[],
 ): Promise<StoredRecord[]> {
   if (hasOrigins !== true || existing.length === 0) return [];

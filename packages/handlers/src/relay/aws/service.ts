@@ -6,7 +6,7 @@ import { requestError } from './failures.js';
 import type { ValidAwsOptions } from './options.js';
 
 /** A queue or a topic. */
-export interface Destination {
+export interface QueueOrTopic {
   readonly service: 'SQS' | 'SNS';
   /** Its name, such as `orders.fifo`. */
   readonly name: string;
@@ -22,7 +22,7 @@ type Sdk = Readonly<Record<string, new (input: object) => unknown>>;
 
 /** Calls the operations of SQS or SNS through the user's client, or through one of its own. */
 export class AwsService {
-  readonly #destination: Destination;
+  readonly #destination: QueueOrTopic;
   readonly #options: ValidAwsOptions;
   readonly #client: Client;
   readonly #renewal = new Renewal();
@@ -30,7 +30,7 @@ export class AwsService {
   #running = 0;
 
   /** @throws BrokerError `BROKER_CONFIG` for a destination that is not FIFO, `BROKER_CLIENT` */
-  constructor(destination: Destination, options: ValidAwsOptions) {
+  constructor(destination: QueueOrTopic, options: ValidAwsOptions) {
     // AWS requires this suffix of FIFO queues and topics, and allows it for no others.
     if (!destination.name.endsWith('.fifo'))
       throw new BrokerError(

@@ -7,7 +7,7 @@ import { parseOptions } from '../shared/options.js';
 import { orderedRelay, type BrokerRelay } from '../shared/relay.js';
 import { AWS_CONCURRENCY, BatchingPublisher } from './batching-publisher.js';
 import { awsSchema, type AwsRelayOptions } from './options.js';
-import { AwsService, type Destination } from './service.js';
+import { AwsService, type QueueOrTopic } from './service.js';
 
 export interface RelaySnsOptions extends AwsRelayOptions {
   /** The ARN of a FIFO topic, such as `arn:aws:sns:eu-west-1:123456789012:orders.fifo`. */
@@ -45,7 +45,7 @@ export function relaySns(options: RelaySnsOptions): BrokerRelay {
   const valid = parseOptions('relaySns', schema, options);
   const { topicArn: TopicArn, escapeQuotes, maxBytes = 256 * 1024 } = valid;
   const [, , , region, , name = ''] = TopicArn.split(':');
-  const topic: Destination = { service: 'SNS', name, label: `The SNS topic ${name}`, defaults: { region } };
+  const topic: QueueOrTopic = { service: 'SNS', name, label: `The SNS topic ${name}`, defaults: { region } };
   return orderedRelay(valid, {
     name: 'relaySns',
     concurrency: AWS_CONCURRENCY,
@@ -70,7 +70,7 @@ export function relaySns(options: RelaySnsOptions): BrokerRelay {
 
 async function diagnose(
   service: AwsService,
-  { name }: Destination,
+  { name }: QueueOrTopic,
   TopicArn: string,
   escapeQuotes: boolean,
 ): Promise<readonly Finding[]> {

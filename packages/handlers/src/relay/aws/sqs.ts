@@ -6,7 +6,7 @@ import { httpUrl, parseOptions } from '../shared/options.js';
 import { orderedRelay, type BrokerRelay } from '../shared/relay.js';
 import { AWS_CONCURRENCY, BatchingPublisher } from './batching-publisher.js';
 import { awsSchema, type AwsRelayOptions } from './options.js';
-import { AwsService, type Destination } from './service.js';
+import { AwsService, type QueueOrTopic } from './service.js';
 
 export interface RelaySqsOptions extends AwsRelayOptions {
   /** The URL of a FIFO queue, such as `https://sqs.eu-west-1.amazonaws.com/123456789012/orders.fifo`. */
@@ -47,7 +47,7 @@ export function relaySqs(options: RelaySqsOptions): BrokerRelay {
   });
 }
 
-function queueAt({ hostname, origin, pathname }: URL): Destination {
+function queueAt({ hostname, origin, pathname }: URL): QueueOrTopic {
   const name = pathname.split('/').findLast((part) => part !== '') ?? '';
   const region = /(?:^|\.)([a-z]{2,4}(?:-[a-z]+)+-\d+)\./.exec(hostname)?.[1];
   // The SDK chooses among the public endpoints itself, and follows AWS_ENDPOINT_URL and AWS_USE_FIPS_ENDPOINT.
@@ -57,7 +57,7 @@ function queueAt({ hostname, origin, pathname }: URL): Destination {
 
 async function diagnose(
   service: AwsService,
-  { name }: Destination,
+  { name }: QueueOrTopic,
   QueueUrl: string,
 ): Promise<readonly Finding[]> {
   try {

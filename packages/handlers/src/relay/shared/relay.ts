@@ -7,7 +7,7 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
-import { RemoteRebuilds, type Destination } from '../../rebuild.js';
+import { RemoteRebuilds, type DestinationWording } from '../../rebuild.js';
 import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
 import { messageOf, type Message } from './message.js';
@@ -42,7 +42,7 @@ export interface Broker {
   diagnose(signal: AbortSignal): Promise<readonly Finding[]>;
 }
 
-const DESTINATION: Destination = {
+const DESTINATION: DestinationWording = {
   name: 'broker',
   reader: 'consumer',
   ids: 'idempotencyKey',

@@ -2,7 +2,7 @@ import { invariant } from '@strandline/core';
 import { BATCH_OVERHEAD, encodeBatch, type Compression } from '../wire/record-batch.js';
 import { RECORD_OVERHEAD, type EncodedRecord } from '../wire/record.js';
 import type { Submission } from './submission.js';
-import type { Verdict } from './verdict.js';
+import type { BatchOutcome } from './verdict.js';
 
 /** The producer id and epoch under which a partition's batches are sent. */
 export interface ProducerIdAndEpoch {
@@ -160,7 +160,7 @@ export class PartitionQueue {
   }
 
   /** Applies the broker's verdict to the batch in flight. */
-  settle(verdict: Verdict, reason: RejectionError): void {
+  settle(verdict: BatchOutcome, reason: RejectionError): void {
     if (verdict.kind === 'retry' || verdict.kind === 'moved') {
       this.settleUnknown();
       return;

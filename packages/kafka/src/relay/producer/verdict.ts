@@ -1,7 +1,7 @@
 import { brokerError } from '../../client/broker-error.js';
 import type { ProduceResponse } from '../wire/produce.js';
 /** The outcome of a batch, as inferred from the broker's response. */
-export type Verdict =
+export type BatchOutcome =
   /** All in-sync replicas have the batch, possibly from an earlier attempt. */
   | { readonly kind: 'written' }
   /**
@@ -27,7 +27,7 @@ export interface PartitionResult {
   readonly recordIndexes: readonly number[];
 }
 
-const WRITTEN: Verdict = { kind: 'written' };
+const WRITTEN: BatchOutcome = { kind: 'written' };
 
 const MOVED = new Set([
   'NOT_LEADER_OR_FOLLOWER',
@@ -71,7 +71,7 @@ const REFUSED = new Set([
  * abandoned, so there is no limit on attempts or time. And after `UNKNOWN_SERVER_ERROR` or an unrecognised code, the
  * batch may have been written.
  */
-export function verdictOf({ code, recordIndexes }: PartitionResult): Verdict {
+export function verdictOf({ code, recordIndexes }: PartitionResult): BatchOutcome {
   // A duplicate sequence number means that the batch was written so long ago that the broker no longer knows its
   // offset.
   if (code === null || code === 'DUPLICATE_SEQUENCE_NUMBER') return WRITTEN;

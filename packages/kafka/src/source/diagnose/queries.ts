@@ -2,7 +2,7 @@ import { describeConfigsV4, listGroupsV5 } from '@platformatic/kafka';
 import { advise, remedyOf, strandline, StrandlineError, type Asked } from '@strandline/core';
 import { KafkaError } from '../../client/errors.js';
 import { brokerError } from '../../client/broker-error.js';
-import type { Cluster, Destination } from '../../client/cluster.js';
+import type { Cluster, BrokerTarget } from '../../client/cluster.js';
 import type { TopicLog } from '../log/topic-log.js';
 import type { GroupCommits } from '../offsets/group-commits.js';
 import type { PartitionOffsets, Settings } from './facts.js';
@@ -29,7 +29,7 @@ const DEFAULT_REMEDY = advise`Check the broker's log, and run ${strandline('doct
 /** Reads settings of a topic, broker or group. Settings that the broker's version lacks are omitted. */
 export async function readSettings(
   cluster: Cluster,
-  to: Destination,
+  to: BrokerTarget,
   kind: keyof typeof RESOURCES,
   name: string,
   names: readonly string[],
