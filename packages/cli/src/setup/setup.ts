@@ -50,7 +50,7 @@ const INBOX_BY = 'a user that may create this table and grant it';
 interface Target {
   readonly admin: ConnectionTarget;
   readonly server: Database;
-  /** `DatabaseIdentity.place` of the administrator's connection. */
+  /** `IdentifiedDatabase.place` of the administrator's connection. */
   readonly place: string;
   readonly survey: Survey;
   /** The role of each pipeline. */

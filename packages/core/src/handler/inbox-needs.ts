@@ -3,7 +3,7 @@ export const INBOX_NEEDS: unique symbol = Symbol.for('strandline.inboxNeeds');
 
 /** What an administrator must do for one inbox. */
 export interface InboxNeeds {
-  /** As `DatabaseIdentity.place`, for the inbox's client. */
+  /** As `IdentifiedDatabase.place`, for the inbox's client. */
   readonly place: string;
   /** The statements that create the table and grant it to the client's user. They can be repeated. */
   readonly statements: readonly string[];

@@ -63,7 +63,7 @@ function isDropped(database: SourceDatabase, request: Request): Promise<boolean>
   );
 }
 
-/** `DatabaseIdentity.server`, through another database. Null if that fails. */
+/** `IdentifiedDatabase.server`, through another database. Null if that fails. */
 async function serverOf(database: SourceDatabase, request: Request): Promise<string | null> {
   try {
     const url = database
