@@ -6,7 +6,7 @@ import { TwoLives } from '../src/readers/two-lives.js';
 const EXPECTED = Uint32Array.of(2, 0, 1);
 
 const reading = (changes: Partial<Reading>): Reading => ({
-  ...{ startedAt: 0, endedAt: 1, cpu: 1, peakMib: 1, arrivals: new Float64Array() },
+  ...{ startedAt: 0, warmAt: 0, endedAt: 1, cpu: 1, peakMib: 1, arrivals: new Float64Array() },
   ...{ seen: 3, lastOrdinals: Uint32Array.of(2, 0, 1), faults: [] },
   ...changes,
 });

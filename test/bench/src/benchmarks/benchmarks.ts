@@ -17,8 +17,8 @@ const PARTS = {
   'orm-inbox': {
     about: 'Prisma and Drizzle with and without shared transactions, beside a SKIP LOCKED worker',
     commits: 'durable',
-    rounds: 2,
-    seconds: 1_500,
+    rounds: 3,
+    seconds: 2_400,
     run: ormInboxPart,
   },
   generated: {
@@ -41,13 +41,15 @@ const PARTS = {
   headline: {
     about: 'the generated config with four handlers, beside pg-boss and graphile-worker',
     commits: 'durable',
-    rounds: 2,
+    rounds: 3,
+    seconds: 1_800,
     run: headlinePart,
   },
   'relay-kafka': {
     about: 'the Kafka relay with the generated config, beside Debezium',
     commits: 'durable',
-    rounds: 2,
+    rounds: 3,
+    seconds: 1_200,
     run: relayKafka,
   },
   'relay-cpu': {

@@ -17,6 +17,7 @@ import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
 import { ratios } from '../report/statistics.js';
 import { readerOf, written, type Stage } from './stage.js';
+import { steadyRate } from './steady.js';
 import { inTurn } from './turns.js';
 
 /** Of `--rows`. A smaller backlog would understate Debezium's rate. */
@@ -29,7 +30,10 @@ interface Lane {
   readonly name: string;
   /** Publishes the backlog. Resolves with the milliseconds of any work after the last record that counts as well. */
   publish(settings: ReaderSettings, topic: string): Promise<number>;
+  /** Events a second, from the first record to the last. */
   readonly rates: number[];
+  /** The same without the warm-up. */
+  readonly steadyRates: number[];
 }
 
 interface OurLane extends Lane {
@@ -56,18 +60,19 @@ export async function relayKafka(stage: Stage): Promise<Figure[]> {
   const peer = worker === null ? null : debezium(`Debezium ${jars?.version ?? ''}`, worker, kafka);
   const lanes = peer === null ? [relay] : [relay, peer];
   await runRounds(stage, backlog, kafka, lanes, peer ?? relay);
-  return lanes.flatMap((lane): Figure[] => [
-    { name: `${lane.name}, ${grouped(backlog.options.rows)} events`, unit: 'events/s', rounds: lane.rates },
-    ...(peer === null || lane === peer
-      ? []
-      : [
-          {
-            name: '  times Debezium',
-            unit: 'ratio',
-            rounds: ratios(lane.rates, peer.rates),
-          } as const,
-        ]),
-  ]);
+  const figures = (title: string, kind: 'rates' | 'steadyRates'): Figure[] => {
+    const own: Figure = { name: `${relay.name}, ${title}`, unit: 'events/s', rounds: relay[kind] };
+    if (peer === null) return [own];
+    return [
+      own,
+      { name: `  ${peer.name}`, unit: 'events/s', rounds: peer[kind] },
+      { name: '  times Debezium', unit: 'ratio', rounds: ratios(relay[kind], peer[kind]) },
+    ];
+  };
+  return [
+    ...figures('steady', 'steadyRates'),
+    ...figures(`all ${grouped(backlog.options.rows)} events`, 'rates'),
+  ];
 }
 
 /** The relay beside earlier releases, by the CPU time of its process, which varies less than a rate. */
@@ -124,13 +129,13 @@ async function runRounds(
   for (let round = 0; round < stage.rounds; round += 1) {
     for (const lane of inTurn(lanes, round)) {
       stage.progress(`relay, round ${String(round + 1)}: ${lane.name}`);
-      lane.rates.push(await measure(stage, backlog, kafka, lane));
+      await measure(stage, backlog, kafka, lane);
     }
   }
 }
 
-/** Events a second, from the first record to the last. A consumer that is not ours reads the topic, and all of it is checked. */
-async function measure(stage: Stage, backlog: Backlog, kafka: TestKafka, lane: Lane): Promise<number> {
+/** Adds a round to the lane's rates. A consumer that is not ours reads the topic, and all of it is checked. */
+async function measure(stage: Stage, backlog: Backlog, kafka: TestKafka, lane: Lane): Promise<void> {
   const topic = await kafka.topic(PARTITIONS, TOPIC_SETTINGS);
   const afterwards = await backlog.withReader((reader) =>
     lane.publish(readerOf(stage, backlog, reader), topic),
@@ -144,7 +149,9 @@ async function measure(stage: Stage, backlog: Backlog, kafka: TestKafka, lane: L
     [first, last] = [Math.min(first, timestamp), Math.max(last, timestamp)];
   }
   check(`the topic of ${lane.name}`, record.reading(), backlog.rowsPerKey);
-  return (records.length * 1_000) / (last - first + afterwards);
+  lane.rates.push((records.length * 1_000) / (last - first + afterwards));
+  const moments = records.map(({ timestamp }) => timestamp);
+  lane.steadyRates.push(steadyRate(moments, afterwards));
 }
 
 /** @param script the measuring process of an earlier release */
@@ -159,6 +166,7 @@ function ours(
     cpu,
     name: '`relayKafka`',
     rates: [],
+    steadyRates: [],
     async publish(settings, topic) {
       await using tables = connectEffects(settings.url);
       await tables.reset();
@@ -174,6 +182,7 @@ function debezium(name: string, worker: ConnectWorker, kafka: TestKafka): Lane {
   return {
     name,
     rates: [],
+    steadyRates: [],
     async publish(settings, topic) {
       await worker.run(settings.reader, await outboxConnector(settings, topic, worker.folder), () =>
         untilPublished(kafka, topic, settings.rows),

@@ -19,7 +19,11 @@ export class Ledger {
   /** These count from the last `mark()`. `runs` includes the effects that were rolled back. */
   counts = { runs: 0, committed: 0, transactions: 0, firstRunAt: NaN, lastCommitAt: NaN };
 
+  /** The moment of each effect's commit, from the last `mark()`. */
+  moments: number[] = [];
+
   mark(): void {
+    this.moments = [];
     this.counts = { runs: 0, committed: 0, transactions: 0, firstRunAt: NaN, lastCommitAt: NaN };
   }
 
@@ -44,6 +48,7 @@ export class Ledger {
       const moments = this.#commits.get(key) ?? [];
       const due = moments.push(moment);
       this.#commits.set(key, moments);
+      this.moments.push(moment);
       if (ordinal !== due)
         this.#fault ??= `Key ${String(key)} committed event ${String(ordinal)} where ${String(due)} was due.`;
     }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { steadyRate } from '../benchmarks/steady.js';
 import { connectAdmin, type AdminSession } from '../databases/admin-session.js';
 import { PAYLOAD_END, PAYLOAD_START } from '../databases/payload.js';
 import { startJob } from '../processes/start-job.js';
@@ -13,8 +14,8 @@ import { connectOrm } from './orm-client.js';
 import { eventsOf, FIRST_SHARING_KEY, HOT_ROWS, rowOf } from './rows.js';
 import type { Drain, Results } from './results.js';
 
-/** Seconds of the process's warm-up, of the trial that finds a further workload's rate, and of a timed backlog. */
-const SECONDS = { warmUp: 4, trial: 0.5, timed: 3 };
+/** Seconds of the process's warm-up, of the trial that finds a further workload's rate, and of a timed backlog: of many keys, and any other. */
+const SECONDS = { warmUp: 4, trial: 0.5, manyKeys: 7.5, timed: 3 };
 /** Events in the first backlog of a trial. No backlog is smaller. */
 const FIRST_BACKLOG = 100;
 const HOT_KEYS = 4;
@@ -62,9 +63,14 @@ class Workloads {
     for (const workload of this.#settings.workloads) {
       if (workload === 'latency') results.latency = await this.#latency();
       else if (workload === 'rebuild') results.rebuild = await this.#rebuild();
-      else if (workload === 'many-keys') results[workload] = await this.#timed(workload, warmUp);
+      else if (workload === 'many-keys')
+        results[workload] = await this.#timed(workload, warmUp, SECONDS.manyKeys);
       else if (workload === 'hot-keys')
-        results[workload] = await this.#timed(workload, await this.#practise(workload, SECONDS.trial));
+        results[workload] = await this.#timed(
+          workload,
+          await this.#practise(workload, SECONDS.trial),
+          SECONDS.timed,
+        );
       // Without a trial, so that the time includes the first deadlocks and the fallback.
       else results[workload] = await this.#drain(workload, this.#sized(warmUp, SECONDS.timed));
       await this.#checkTotals();
@@ -81,10 +87,14 @@ class Workloads {
     return rate;
   }
 
-  /** One stall can make a trial's rate far too low. A backlog that proves too short is therefore only another trial. */
-  async #timed(kind: BacklogKind, rate: number): Promise<Drain> {
-    const drain = await this.#drain(kind, this.#sized(rate, SECONDS.timed));
-    return 2 * drain.events < this.#sized(drain.rate, SECONDS.timed) ? this.#timed(kind, drain.rate) : drain;
+  /**
+   * Measures a steady rate. One stall can make a trial's rate far too low. A backlog that proves too short is therefore only
+   * another trial.
+   */
+  async #timed(kind: BacklogKind, rate: number, seconds: number): Promise<Drain> {
+    const drain = await this.#drain(kind, this.#sized(rate, seconds));
+    if (2 * drain.events < this.#sized(drain.rate, seconds)) return this.#timed(kind, drain.rate, seconds);
+    return { ...drain, rate: steadyRate(this.#ledger.moments) };
   }
 
   #sized(rate: number, seconds: number): number {

@@ -1,3 +1,4 @@
+import { warmUpOf } from '../benchmarks/steady.js';
 import { peakMib } from './peak.js';
 import { now, type Reading, type ReaderSettings } from './reading.js';
 
@@ -17,6 +18,7 @@ export class ReadingRecord {
   readonly #faults: string[] = [];
   #seen = 0;
   #startedAt = NaN;
+  #warmAt = NaN;
   #endedAt = NaN;
   #cpuAtStart = process.cpuUsage();
   #cpu = NaN;
@@ -46,6 +48,7 @@ export class ReadingRecord {
     this.#last[key] = ordinal;
     this.#seen += 1;
     if (this.#settings.arrivals === true) this.#arrivals[(ordinal - 1) * this.#settings.keys + key] = now();
+    if (this.#seen === warmUpOf(this.#settings.rows)) this.#warmAt = now();
     if (this.#seen !== this.#settings.rows) return;
     this.#endedAt = now();
     this.#cpu = milliseconds(process.cpuUsage(this.#cpuAtStart));
@@ -55,6 +58,7 @@ export class ReadingRecord {
   reading(): Reading {
     return {
       startedAt: this.#startedAt,
+      warmAt: this.#warmAt,
       endedAt: this.#endedAt,
       cpu: this.#cpu,
       seen: this.#seen,

@@ -24,9 +24,11 @@ export interface ReaderSettings extends KeyChoice {
 export interface Reading {
   /** The server began to stream. */
   readonly startedAt: number;
+  /** The rows of the warm-up had been seen, and a steady rate begins. */
+  readonly warmAt: number;
   /** The last row was seen. */
   readonly endedAt: number;
-  /** Processor time of this process between the two, in milliseconds: steadier than the clock on a busy machine. */
+  /** Processor time of this process from `startedAt` to `endedAt`, in milliseconds: steadier than the clock on a busy machine. */
   readonly cpu: number;
   readonly seen: number;
   /** The most that its process had resident, in MiB. */

@@ -22,10 +22,11 @@ export interface BrokerLane {
   readonly options: Readonly<Record<string, unknown>>;
 }
 
-export interface QueueLane {
-  readonly kind: 'queue';
-  readonly queue: 'graphile-worker' | 'pg-boss';
-}
+/** A job queue that does the `work` of one of our handlers. */
+export type QueueLane = { readonly kind: 'queue'; readonly queue: 'graphile-worker' | 'pg-boss' } & (
+  | { readonly work: 'batchInbox' }
+  | { readonly work: 'webhook' | 'webhookBatch'; readonly receiver: string }
+);
 
 /** One way to do the work of a backlog. */
 export type Lane = (PipelineLane | QueueLane) & {
@@ -39,6 +40,9 @@ export interface RealWorkSettings extends ReaderSettings {
 }
 
 export const EVENTS_PER_KEY = 4;
+
+/** It signs the webhooks. */
+export const WEBHOOK_KEY = Buffer.alloc(32, 7);
 
 /** Events in one statement: the default size of a batch across keys. */
 export const BATCH = 500;

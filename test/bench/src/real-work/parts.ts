@@ -1,62 +1,67 @@
 import type { Stage } from '../benchmarks/stage.js';
+import { warmUpOf } from '../benchmarks/steady.js';
 import { installPackages, versionOf } from '../peers/queues/packages.js';
 import type { Reading } from '../readers/reading.js';
 import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
 import { ratios } from '../report/statistics.js';
-import type { Lane } from './lane.js';
+import type { Lane, PipelineLane, QueueLane } from './lane.js';
 import { compare } from './measure.js';
 import { Receiver } from './receiver.js';
 
 /** Backlogs as shares of `--rows`, so that the slower lanes take about as long as the others. */
 const GENERATED_SHARE = 0.5;
-const HEADLINE_SHARE = 0.4;
-const HEADLINE_SINGLE_SHARE = 0.05;
+const HEADLINE_SHARE = 0.75;
+const HEADLINE_WEBHOOK_SHARE = 0.2;
+const HEADLINE_INBOX_SHARE = 0.075;
 const MEMORY_SHARE = 2.5;
 /** MB. */
 const HEAP_LIMIT = 128;
 
 const GENERATED_BATCHES = { kind: 'batchInbox', config: 'generated' } as const;
 
+/** The steady rates of four handlers. On Postgres, job queues do the same work. */
 export async function headlinePart(stage: Stage): Promise<Figure[]> {
-  const queues = stage.database.name === 'postgres' ? (['graphile-worker', 'pg-boss'] as const) : [];
-  if (queues.length > 0)
+  const hasQueues = stage.database.name === 'postgres';
+  if (hasQueues)
     await installPackages((text) => {
       stage.progress(text);
     });
   await using receiver = await Receiver.listen();
-  const run = (
-    name: string,
+  const versus = async (
     share: number,
-    lanes: Record<string, Lane>,
-  ): Promise<Partial<Record<string, Reading[]>>> =>
-    compare(stage, { name, rows: Math.round(stage.rows * share), perTransaction: 1, lanes, receiver });
-  const posted = { config: 'generated', receiver: receiver.url } as const;
-  const {
-    batches = [],
-    webhookBatch = [],
-    ...queued
-  } = await run('headline_batches', HEADLINE_SHARE, {
-    batches: GENERATED_BATCHES,
-    ...Object.fromEntries(queues.map((queue) => [queue, { kind: 'queue', queue }])),
-    webhookBatch: { kind: 'webhookBatch', ...posted },
-  });
-  const { inbox = [], webhook = [] } = await run('headline_single', HEADLINE_SINGLE_SHARE, {
-    inbox: { kind: 'inbox', config: 'generated' },
-    webhook: { kind: 'webhook', ...posted },
-  });
-  const figures = rate('`batchInbox`', batches);
-  for (const queue of queues) {
-    figures.push(
-      ...rate(`${queue} ${await versionOf(queue)}`, queued[queue] ?? []),
-      ratio('`batchInbox`, times that', batches, queued[queue] ?? []),
-    );
-  }
+    own: PipelineLane,
+    queues: readonly QueueLane[],
+  ): Promise<Figure[]> => {
+    const lanes: Record<string, Lane> = { [own.kind]: own };
+    const peers = hasQueues ? queues : [];
+    for (const lane of peers) lanes[lane.queue] = lane;
+    const name = `headline_${own.kind.toLowerCase()}`;
+    const rows = Math.round(stage.rows * share);
+    const readings = await compare(stage, { name, rows, perTransaction: 1, lanes, receiver });
+    const ratesOf = (lane: string): number[] => (readings[lane] ?? []).map(steadySpeed);
+    const figures: Figure[] = [
+      { name: `\`${own.kind}\`, ${grouped(rows)} events`, unit: 'events/s', rounds: ratesOf(own.kind) },
+    ];
+    for (const { queue } of peers)
+      figures.push(
+        { name: `  ${queue} ${await versionOf(queue)}`, unit: 'events/s', rounds: ratesOf(queue) },
+        { name: `  times ${queue}`, unit: 'ratio', rounds: ratios(ratesOf(own.kind), ratesOf(queue)) },
+      );
+    return figures;
+  };
+  const posted = (share: number, kind: 'webhook' | 'webhookBatch'): Promise<Figure[]> =>
+    versus(share, { kind, config: 'generated', receiver: receiver.url }, [
+      { kind: 'queue', queue: 'graphile-worker', work: kind, receiver: receiver.url },
+    ]);
   return [
-    ...figures,
-    ...rate('`inbox`', inbox),
-    ...rate('`webhookBatch`', webhookBatch),
-    ...rate('`webhook`', webhook),
+    ...(await versus(HEADLINE_SHARE, GENERATED_BATCHES, [
+      { kind: 'queue', queue: 'graphile-worker', work: 'batchInbox' },
+      { kind: 'queue', queue: 'pg-boss', work: 'batchInbox' },
+    ])),
+    ...(await versus(HEADLINE_INBOX_SHARE, { kind: 'inbox', config: 'generated' }, [])),
+    ...(await posted(HEADLINE_SHARE, 'webhookBatch')),
+    ...(await posted(HEADLINE_WEBHOOK_SHARE, 'webhook')),
   ];
 }
 
@@ -128,4 +133,8 @@ export function ratio(name: string, readings: readonly Reading[], baseline: read
 
 function speed({ seen, startedAt, endedAt }: Reading): number {
   return (seen * 1_000) / (endedAt - startedAt);
+}
+
+function steadySpeed({ seen, warmAt, endedAt }: Reading): number {
+  return ((seen - warmUpOf(seen)) * 1_000) / (endedAt - warmAt);
 }

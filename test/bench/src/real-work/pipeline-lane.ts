@@ -18,9 +18,9 @@ import { offsetsFor, QUIET } from '../readers/pipeline-parts.js';
 import { now, type Reading } from '../readers/reading.js';
 import type { ReadingRecord } from '../readers/reading-record.js';
 import type { EffectsDatabase, Handle } from './effects-database.js';
-import type { Config, PipelineLane, RealWorkSettings } from './lane.js';
+import { WEBHOOK_KEY, type Config, type PipelineLane, type RealWorkSettings } from './lane.js';
 
-const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;
+const SECRET = `whsec_${WEBHOOK_KEY.toString('base64')}`;
 const ACROSS_KEYS = { across: 'keys' } as const;
 
 export interface PipelineReading extends Reading {
