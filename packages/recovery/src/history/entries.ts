@@ -28,12 +28,20 @@ export function wasUndeliverable({ checksum }: Pick<HistoryEntry, 'checksum'>): 
   return checksum === UNDELIVERABLE_CHECKSUM;
 }
 
-/** What is stored for an accepted row. It fits neither another event with that id, nor a later content of the row. */
+/**
+ * The checksum that `verify --accept-reformatted` stores for a row. It combines the recorded checksum with the row's
+ * present one, so the acceptance covers neither another event with that id nor a later change of the row.
+ */
 export function pairOf(recorded: number, row: OutboxEvent): number {
   return crc32(String(recorded), checksumOf(row));
 }
 
-/** The records, with the present checksums of those of their rows that `verify --accept-reformatted` has accepted. */
+/**
+ * Returns the records in the same order. If `verify --accept-reformatted` has accepted a record's row, the record gets
+ * the row's present checksum, so that the two match again.
+ *
+ * @param rows the present row of each record, at the same index
+ */
 export async function withAccepted<Record extends { readonly id: string; readonly checksum: number | null }>(
   store: CompleteHistory | undefined,
   pipeline: string,

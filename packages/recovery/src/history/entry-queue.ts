@@ -9,7 +9,10 @@ export interface EntryList extends Iterable<HistoryEntry> {
   idsAmong?(ids: Pick<ReadonlySet<string>, 'has' | 'size'>): string[];
 }
 
-/** The numbers of one entry. Its seven texts are stored as one, and each of the first six numbers is where one of them ends. */
+/**
+ * The layout of one entry in `#numbers`. The entry's seven strings are concatenated in `#texts`, between the bytes
+ * `from` and `to`. The first six fields are the offsets, in characters, at which the first six strings end.
+ */
 const FIELD = {
   id: 0,
   key: 1,
@@ -29,8 +32,11 @@ const FIELDS = 12;
 const WIDE = /[\u0100-\uffff]/;
 
 /**
- * Entries in two buffers that are reused. An entry waits too long to die in the young generation, and as objects the entries
- * of a backlog would make the old generation grow by tens of megabytes. They are numbered from 0 in the order of `push`.
+ * A queue of history entries, packed into two buffers that are reused. Entries are numbered from 0 in the order of
+ * `push`.
+ *
+ * An array of objects would be simpler. But an entry stays in the queue long enough for V8 to promote it to the old
+ * generation, which a backlog would then grow by tens of megabytes.
  */
 export class EntryQueue {
   /** The number of the oldest entry, and of the next one. */
@@ -38,7 +44,7 @@ export class EntryQueue {
   end = 0;
   #texts = Buffer.allocUnsafe(16 * 1_024);
   #numbers = new Float64Array(128 * FIELDS);
-  /** The entry with which `#numbers` begins, and the byte with which `#texts` does, counted from the first ever stored. */
+  /** The first entry in `#numbers` and the first byte in `#texts`. Both count from the first that was ever stored. */
   #baseEntry = 0;
   #baseByte = 0;
   #endByte = 0;
@@ -133,7 +139,10 @@ export class EntryQueue {
     return this.#numbers[(entry - this.#baseEntry) * FIELDS + field] ?? 0;
   }
 
-  /** Moves what is still needed to the start of the buffer, or of a larger one if that would leave less than a third free. */
+  /**
+   * Moves the entries that are still queued to the start of the buffer, or of a larger one if that would leave less
+   * than a third free.
+   */
   #moveNumbers(): void {
     const [from, to] = [this.first - this.#baseEntry, this.end - this.#baseEntry];
     const kept = this.#numbers.subarray(from * FIELDS, to * FIELDS);

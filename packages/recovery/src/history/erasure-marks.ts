@@ -17,24 +17,28 @@ import {
 } from '@strandline/delivery';
 
 /*
- * An erasure mark lasts for good, because a log can keep the event for longer than the history does. So it must never fit another event.
- * Suppose that event 7 of the key a is erased, the table is truncated, and the application writes an equal row 7. Only its commit time
- * shows that this one is new. A mark therefore has a range of times: that of the transaction if it is known, and else all up to the erasure.
+ * An erasure mark says that an event must never be delivered again. It never expires, because the log can keep the
+ * event for longer than the history does. It must therefore never match a later event.
  *
- * A row that is read from the table has no commit time. It can be the erased one only until that is known to be deleted: see `hasRow`.
+ * Suppose that event 7 of the key a is erased, the table is truncated, and the application writes an equal row 7. Only
+ * the commit time shows that this row is new. So a mark has a range of commit times: the time of the erased event's
+ * transaction if that is known, and otherwise all times up to the erasure.
+ *
+ * A row that is read from the table has no commit time to compare. If it looks like the erased event, it counts as that
+ * event until the erased row is known to be deleted. The mark's field `hasRow` is true until then.
  */
 
-/** An entry, or an expired id. */
+/** The history's record of an event: its entry, or the id that is remembered after the entry has expired. */
 export type EventTrace =
   | RememberedId
   | (Pick<HistoryEntry, 'id' | 'key' | 'position'> & Partial<Pick<HistoryEntry, 'transaction' | 'checksum'>>);
 
-/** A mapping that has changed since a mark was made gives other keys or checksums. */
+/** When the mappings last changed. The key or checksum in an older mark cannot be compared with that of a row. */
 export type MappingChanges = Readonly<Record<'keysChangedAt' | 'contentsChangedAt', string>>;
 
 type Marks = Pick<CompleteHistory, 'erased'>;
 
-/** Those of a pipeline's records that are of erased events. */
+/** Returns the records that belong to erased events. */
 export async function erasedRecords<Trace extends EventTrace>(
   store: Marks,
   pipeline: string,
@@ -71,7 +75,7 @@ export function byId<Item extends { readonly id: string }>(items: readonly Item[
   return found;
 }
 
-/** Keeps the marks that the ids have already. */
+/** Adds marks. The store replaces all marks of an id at once, so the existing ones are written again with them. */
 export async function addMarks(
   store: CompleteHistory,
   name: string,
@@ -86,7 +90,7 @@ export async function addMarks(
   ]);
 }
 
-/** For ids that no row has. A row that takes one later is a new event. */
+/** Clears `hasRow` for ids whose rows are deleted. A row that takes such an id later is a new event. */
 export async function markRowsGone(
   store: CompleteHistory,
   name: string,
@@ -102,7 +106,7 @@ export async function markRowsGone(
     );
 }
 
-/** What a record says of its event. A time that it lacks is the range of all times. */
+/** The fields of a record that are compared with a mark. A record without a time gets the range of all times. */
 export function traitsOfRecord(record: EventTrace): Omit<ErasureMark, 'hasRow'> {
   const { id, checksum = null } = record;
   if (!('key' in record)) {
@@ -126,7 +130,7 @@ export function traitsOfRecord(record: EventTrace): Omit<ErasureMark, 'hasRow'> 
 export function erasureMarkOfRecord(record: EventTrace, committedBy: number): ErasureMark {
   const traits = { ...traitsOfRecord(record), hasRow: false };
   if (hasCommitTime(record)) return traits;
-  // The time of reading is by another clock, which may be ahead.
+  // The record's time may be the time at which its row was read. That comes from another clock, which may be ahead.
   return { ...traits, from: 0, to: Math.max(committedBy, Number.isFinite(traits.to) ? traits.to : 0) };
 }
 
@@ -146,7 +150,12 @@ export function fitsRecord(mark: Omit<ErasureMark, 'hasRow'>, record: EventTrace
   return isSame('keyChecksum') && isSame('checksum') && overlaps(mark, traits);
 }
 
-/** `event`: it has the mark's time. `row`: it was read from the table later, and looks like the row that may still be there. */
+/**
+ * Whether the mark matches an event, and how:
+ *
+ * - `event`: the event's time lies in the mark's range.
+ * - `row`: the event was read from the table at another time, and looks like the erased row, which may still exist.
+ */
 export function fitsEvent(
   mark: ErasureMark,
   event: OutboxEvent,

@@ -35,9 +35,12 @@ import { HistoryNotes, listsOf } from './notes.js';
 import { recordsOfId } from './row-matcher.js';
 
 /*
- * Each pipeline has its own marks for the erased events that it has recorded, with its keys and checksums. That leaves out a pipeline
- * that is created or reset later, and begins at an old position of the binlog. So `erase` also stores shared marks, which belong to no
- * pipeline. They name an event by its table and id, and count for every pipeline that has read the same server.
+ * `erase` gives each pipeline its own marks for the erased events that it has recorded, with that pipeline's keys and
+ * checksums. That is not enough. Suppose that event 7 is erased, and a pipeline that is created or reset afterwards
+ * starts at an old position of the binlog. The binlog still has event 7, and that pipeline has no mark for it.
+ *
+ * So `erase` also stores shared marks, which belong to no pipeline. They name an event by its table and id, and apply
+ * to every pipeline that has read the same server.
  *
  * A directory lists the sets of shared marks. While it is empty, nothing was ever erased, and no event costs a query.
  */
@@ -46,7 +49,7 @@ import { recordsOfId } from './row-matcher.js';
 const DIRECTORY = '/erased';
 /** Milliseconds that are added to a set's `until`. Two erasures can write it at once, and either may win. */
 const OVERLAP = 60_000;
-/** Every mark is older than this, so its key or checksum is not compared. */
+/** Used as the time of a change of mapping. Every mark is older, so its key or checksum is not compared. */
 const ALWAYS = '9999-01-01T00:00:00Z';
 
 type Config = Pick<PipelineConfig, 'name' | 'source' | 'deadLetters' | 'history'>;
@@ -89,7 +92,7 @@ export class Erasures {
     return new Set((await this.#find(events)).keys());
   }
 
-  /** For ids whose rows have just turned out to be gone: those that no erasure was waiting to delete. */
+  /** Takes ids whose rows were just found missing, and returns those whose deletion no pending erasure explains. */
   async unexplained(ids: readonly string[]): Promise<readonly string[]> {
     const known = ids.length === 0 ? null : await this.#load();
     if (known === null) return ids;
@@ -97,7 +100,12 @@ export class Erasures {
     return ids.filter((id) => own.get(id)?.some(({ hasRow }) => hasRow) !== true);
   }
 
-  /** Call it after the offset was claimed. `erase` waits until the offset has passed its events, so a later erasure concerns only later sessions. */
+  /**
+   * The check that an owner applies to the events of one session. Call it after the offset was claimed.
+   *
+   * One read of the directory serves the whole session: `erase` waits until the offset has passed its events, so only a
+   * later session can meet the events of a later erasure.
+   */
   async forOwner(): Promise<Erased | undefined> {
     const known = await this.#load();
     if (known === null) return undefined;
@@ -106,7 +114,8 @@ export class Erasures {
       mayBeAmong: (events) => events.some((event) => mayBeErased(event, known)),
       among: async (events) => {
         const found = await this.#find(events);
-        // The owner records these events again. Nothing must take the rows of those entries for lost.
+        // The owner records these events again. The new entries need marks too, or their missing rows would count as
+        // lost.
         const entries = [...found].map(([event, { mark }]) => ({
           ...entryOf(parkable(event), false),
           hasRow: mark.hasRow,
@@ -138,7 +147,7 @@ export class Erasures {
     );
   }
 
-  /** For ids that no row has. */
+  /** Notes in the own and the shared marks that the rows with these ids are deleted. */
   async rowsAreGone(ids: readonly string[]): Promise<void> {
     const known = await this.#load();
     if (known === null) return;
@@ -173,7 +182,8 @@ export class Erasures {
     );
     for (const event of events) note(event, own.get(event.id), known.changes);
     for (const { name, changes } of known.shared) {
-      // Without its key, a shared mark says less than the pipeline's own.
+      // A shared mark from another key mapping cannot be compared by key. If the pipeline has its own marks for the id,
+      // they are more exact, and decide alone.
       const open = events.filter(
         (event) => !found.has(event) && !(changes.keysChangedAt === ALWAYS && own.has(event.id)),
       );
@@ -186,7 +196,8 @@ export class Erasures {
     }
     const rows = [...found].filter(([, { by }]) => by === 'row');
     if (rows.length === 0) return found;
-    // An event that came after the erased one has taken its id, so the row is that event's.
+    // These rows only look like erased ones. If the history has a later event with the same id, the row belongs to that
+    // event, and is not erased.
     const recorded = await known.store.lookUp(
       this.#config.name,
       rows.map(([{ id }]) => id),

@@ -19,9 +19,12 @@ import { sequenceOf } from './sequence.js';
 import { entriesOfSegment } from './spans.js';
 import { withoutErased } from './erasure-marks.js';
 
-/** Digests that are kept in memory, at about 50 bytes each. A key that was dropped from them is listed once more. */
+/**
+ * The most digests that are cached in memory, at about 50 bytes each. A key that has left the cache is listed a second
+ * time.
+ */
 const MAX_LISTED = 250_000;
-/** Digests in each page of the rows of remembered ids. */
+/** The digests in each page of the seed. */
 const SEED_PAGE = 10_000;
 
 interface WriterOptions extends ListAddress {
@@ -31,10 +34,13 @@ interface WriterOptions extends ListAddress {
   readonly signal: AbortSignal;
 }
 
-/** Keeps the list of `expired-keys.ts`, which explains its pages, for one owner. */
+/** Writes the list of expired keys for one owner. `expired-keys.ts` explains the list and its pages. */
 export class ExpiredKeysWriter {
   readonly #options: WriterOptions;
-  /** Digests that the pages up to `#listedThrough` have. A restore of the store can take pages back. */
+  /**
+   * A cache of the digests in the pages up to `#listedThrough`. It is reloaded if the list ends elsewhere, as after a
+   * restore of the store.
+   */
   readonly #listed = new Set<string>();
   #listedThrough = '';
   #maySeed = true;
@@ -46,7 +52,7 @@ export class ExpiredKeysWriter {
   /**
    * Brings the list up to date, unless that is impossible.
    *
-   * @param segment the one that is deleted next; null when none is left to delete
+   * @param segment the segment that is deleted next; null when none is left to delete
    */
   async update(segment: ExpiredSegment | null): Promise<void> {
     const { lists, store, pipeline, epoch } = this.#options;
@@ -67,7 +73,10 @@ export class ExpiredKeysWriter {
     await this.#save({ ...note, starts: Object.fromEntries(starts) as ExpiredKeysNote['starts'] }, notes);
   }
 
-  /** Begins a list with the keys of the rows of the remembered ids. Null if those are not all of the expired events. */
+  /**
+   * Begins a list for the events that have already expired, by reading the key of each remembered id from its outbox
+   * row. Returns null if those rows may not account for every expired event.
+   */
   async #seed(notes: HistoryNotes, spans: readonly HistorySpan[]): Promise<ExpiredKeysNote | null> {
     const { store, pipeline, epoch, compare, signal } = this.#options;
     if (!this.#maySeed || notes.origin === undefined || notes.hasDeletedRows) return null;
@@ -102,7 +111,7 @@ export class ExpiredKeysWriter {
     const unsure = entries.filter(
       ({ key, transaction }) => key === UNKNOWN_KEY || transaction.commitTime < notes.keysChangedAt,
     );
-    // Unknown counts as discarded.
+    // An event that may have been discarded counts as discarded.
     const discarded = await discardedAmong(store, pipeline, unsure);
     const present = await this.#presentKeys(
       unsure.filter((entry) => !discarded.has(entry)),
@@ -114,7 +123,10 @@ export class ExpiredKeysWriter {
     ];
   }
 
-  /** Null for a row that is gone, or may be another one with the same id. Erased events are left out. */
+  /**
+   * The key that each record's row has now. It is null if the row is gone, or may be another row with the same id.
+   * Erased events are left out.
+   */
   async #presentKeys(all: readonly RememberedId[], notes: HistoryNotes): Promise<readonly (string | null)[]> {
     const records = await withoutErased(this.#options.store, this.#options.pipeline, all);
     const outbox = records.length === 0 ? null : await this.#options.outbox();

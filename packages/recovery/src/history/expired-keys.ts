@@ -44,7 +44,7 @@ export interface ListAddress {
   readonly pipeline: string;
 }
 
-/** The reader can come between the two writes of an expiry. */
+/** A reader tries again, because an expiry between its two reads can make the note and the spans disagree. */
 const ATTEMPTS = 3;
 
 /** 48 bits, which reveal no key. A collision, one in 300 million among a million keys, only makes a whole key look incomplete. */
@@ -52,7 +52,7 @@ export function digestOf(key: string): string {
   return createHash('sha256').update(key).digest('base64url').slice(0, 8);
 }
 
-/** Those of the keys that have had events expire. Null if that is unknown. */
+/** Returns the given keys that have had events expire, or null if that is unknown. */
 export async function expiredAmong(
   address: ListAddress,
   keys: ReadonlySet<string>,
@@ -65,7 +65,10 @@ export async function expiredAmong(
 /** False only for a key that has had no event expire. */
 export type KeyFilter = (key: string) => boolean;
 
-/** The list in 8 MiB, for a caller that asks about the keys of a whole table. Among a million listed keys, 1.5% of the others pass. */
+/**
+ * Reads the list into a Bloom filter of 8 MiB with one hash, for a caller that asks about the keys of a whole table.
+ * With a million listed keys, 1.5% of the other keys are false positives.
+ */
 export async function readKeyFilter(address: ListAddress): Promise<KeyFilter> {
   const bits = new Uint8Array(2 ** 23);
   const bitOf = (digest: string): number => crc32(digest) % (8 * bits.length);
@@ -118,7 +121,7 @@ export function latestNote({ all }: HistoryNotes): ExpiredKeysNote | null {
   return all.get(EXPIRED_KEYS, String(Math.max(...all.ids(EXPIRED_KEYS).map(Number))));
 }
 
-/** Whether the list has the keys of all that has expired. */
+/** Whether the list has the key of every expired event. */
 export function isCurrent(
   note: ExpiredKeysNote,
   notes: HistoryNotes,
@@ -132,7 +135,10 @@ export function isUnexpired(spans: readonly HistorySpan[]): boolean {
   return spans[0]?.since === null && fits({}, spans);
 }
 
-/** Spans are numbered without holes, and only an expiry deletes one. */
+/**
+ * Whether no entry has expired since the note recorded these starts of the spans. A missing span counts too: spans are
+ * numbered without holes, and only expiry deletes one.
+ */
 function fits(starts: NonNullable<ExpiredKeysNote['starts']>, spans: readonly HistorySpan[]): boolean {
   const known = Object.keys(starts).map(Number);
   const begunSince = (spans.at(-1)?.id ?? 0) - Math.max(0, ...known);

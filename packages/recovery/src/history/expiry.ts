@@ -19,15 +19,19 @@ import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
 const INTERVAL = 60_000;
-/** Remembered ids that are checked at once, and at least in each round. */
+/** The remembered ids that one query checks. Each round checks at least one such page. */
 const SWEEP_PAGE = 2_000;
 
 type ExpiryContext = Pick<SessionContext, 'config' | 'stream' | 'log'>;
 
 /**
- * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row
- * is gone, so that pruning and `verify` can distinguish a row that was read long ago from one that was never read. The keys of
- * the deleted entries are listed for good, so that a replay can tell which keys have lost none.
+ * Deletes the entries that are past the retention, and keeps two facts about them.
+ *
+ * Suppose that the entry of event 7, of the key a, expires while row 7 is still in the outbox. Without any record,
+ * pruning and `verify` would take row 7 for a row that was never read. So the id 7 is remembered until its row is gone.
+ * Each round also sweeps the remembered ids, and forgets those without a row.
+ *
+ * The key a is added to a permanent list (`expired-keys.ts`), so that a replay can tell which keys have lost no entry.
  */
 export class Expiry {
   readonly #context: ExpiryContext;
@@ -70,7 +74,8 @@ export class Expiry {
     const interval = Math.min(INTERVAL, (config.history?.retention ?? Infinity) / 4);
     while (!this.#isStopped()) {
       try {
-        // A failover may have lost that pin, and earlier releases did not take it.
+        // Restore the pin for the keys that replays hold. A failover may have lost it, and earlier releases did not
+        // take it.
         await pinHeldKeys(config);
         // Sweeping twice as many ids as were added keeps those of deleted rows from piling up.
         await this.#sweep(2 * (await this.#expire()));
@@ -109,7 +114,10 @@ export class Expiry {
     return remembered;
   }
 
-  /** Whether an event that was not erased leaves no trace, because its row is gone, or another event is remembered under its id. */
+  /**
+   * Whether deleting the segment would leave no trace of one of its events. That happens if the event's row is gone, or
+   * if another event is remembered under the same id. Erased events do not count.
+   */
   async #losesEvents(
     segment: ExpiredSegment,
     ids: ReadonlySet<string>,
@@ -121,20 +129,24 @@ export class Expiry {
     const gone = [...ids].filter((id) => !existing.has(id));
     const erased = await this.#erased(records, gone);
     if (!areErased(gone, records, erased)) return true;
-    // The record that gets remembered counts even if it is erased, because it displaces the others.
+    // Only the latest record of an id is remembered. It displaces the others even if it is erased, so it stays in the
+    // comparison.
     const latest = new Map(all.slice(0, segment.ids.length).map((record) => [record.id, record]));
     const rivals = records.filter((record) => !erased.has(record) || latest.get(record.id) === record);
     // The notes are read only if two records differ.
     return hasReusedId(rivals) && hasReusedId(rivals, (await this.#notes()).keysChangedAt);
   }
 
-  /** A failover between two queries can undo an erasure, so that its rows were missing at the first and its marks at the second. */
+  /**
+   * Whether a row that was just found missing exists again. A failover can undo an erasure between two queries: the
+   * first finds the rows deleted, and the second finds no erasure marks. The rows would then be taken for lost.
+   */
   async #haveReturned(gone: readonly string[]): Promise<boolean> {
     if (gone.length === 0 || this.#owned.store.markErased === undefined) return false;
     return (await this.#existing(gone)).length > 0;
   }
 
-  /** Whether these remembered ids, whose rows are gone, are all those of erased events. */
+  /** Takes remembered ids whose rows are gone, and returns whether all of them belong to erased events. */
   async #wereErased(gone: readonly string[]): Promise<boolean> {
     const { store, fence } = this.#owned;
     const marked = [...new Set((await store.erased(fence.pipeline, gone)).map(({ id }) => id))];
@@ -144,7 +156,10 @@ export class Expiry {
     return areErased(gone, records, await this.#erased(records, gone));
   }
 
-  /** Also notes which erased rows are gone. An administrator may have deleted them, long after the command. */
+  /**
+   * Returns the records of erased events, and notes in their marks which rows are gone. An administrator may have
+   * deleted them, long after the command.
+   */
   async #erased(
     records: readonly RememberedId[],
     gone: readonly string[],
@@ -155,7 +170,10 @@ export class Expiry {
     return erased;
   }
 
-  /** Without the ids of commits that a failover has lost. Nobody has deleted their rows, and new rows may have taken the ids. */
+  /**
+   * The segment's ids, except those of commits that a failover has lost. The rows of such commits are missing although
+   * nobody has deleted them, and new rows may have taken their ids.
+   */
   async #committedIds(segment: ExpiredSegment): Promise<readonly string[]> {
     const [{ store, fence, spans }, { stream }] = [this.#owned, this.#context];
     const span = spans.find(({ id }) => id === segment.span);
@@ -190,7 +208,10 @@ export class Expiry {
     }
   }
 
-  /** Converts what an earlier release stored, until a time. Saving the offset waits for at most one step, and gets half of the time. */
+  /**
+   * Converts the history that an earlier release stored, in steps, until the deadline. A step can delay the saving of
+   * the offset, so each is followed by a pause of the same length.
+   */
   async #compact(until: number): Promise<void> {
     const { store, fence } = this.#owned;
     for (let began = performance.now(); !this.#isStopped(); began = performance.now()) {
@@ -208,7 +229,7 @@ export class Expiry {
 
   /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
   async #noteDeletion(): Promise<void> {
-    // Not remembered in memory: a restore of the store may have taken the note.
+    // The note is read each time, because a restore of the store may have removed it.
     await (await this.#notes()).setDeletedRows();
   }
 
@@ -243,7 +264,10 @@ function areErased(
   return ids.every((id) => whole.has(id));
 }
 
-/** An id is remembered once, so an earlier row that had it would leave no trace. Unknown counts as one row. */
+/**
+ * Whether two different rows have had the same id. Only one record is remembered for an id, so the earlier row would
+ * leave no trace. Records that cannot be told apart count as one row.
+ */
 function hasReusedId(records: readonly RememberedId[], keysChangedAt = ''): boolean {
   const byId = new Map<string, RememberedId[]>();
   for (const record of records) byId.set(record.id, [...(byId.get(record.id) ?? []), record]);

@@ -17,8 +17,15 @@ import {
 } from './spans.js';
 
 /*
- * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
- * of their identity says which belong together.
+ * After a failover or a move, an old position can name another event. The spans are therefore rebased onto the present
+ * log.
+ *
+ * Suppose that a failover has lost the commits after position 50, so that the log has forked there. A span from 10 to
+ * 40 stays as it is. A span from 40 to 60 is cut at 50, and a span from 70 to 80 becomes void.
+ *
+ * If the new log is unrelated to the old one, all spans become an earlier generation. Positions are compared only
+ * within one generation. The spans of earlier generations are `obsolete`, and a field of their identity says which
+ * belong together.
  */
 
 /** The generation field of spans whose events the database has lost. They belong to no generation. */
@@ -31,7 +38,10 @@ export function recordedEnd(spans: readonly HistorySpan[]): OffsetSeed | null {
   return newest === undefined ? null : { identity: newest.identity, watermark: newest.through };
 }
 
-/** Rebases the spans onto a log that has this relation to theirs. Those that do not change are returned as they are. */
+/**
+ * Rebases the spans onto `log`, given its relation to the log that they recorded. An unchanged span is returned as the
+ * same object.
+ */
 export function rebased(
   spans: readonly HistorySpan[],
   relation: LogRelation,
@@ -70,7 +80,12 @@ export function earlierGenerations(spans: readonly HistorySpan[]): readonly (rea
   return [...generations.values()];
 }
 
-/** Version 0.2.0 wrote no field. It made all spans obsolete for another log, and only the later ones after a fork. */
+/**
+ * The generation of an obsolete span, or null if the span is void.
+ *
+ * Version 0.2.0 wrote no generation field. For an unrelated log it made all spans obsolete, and after a fork only the
+ * later ones. So a span without the field is void if an older span is still current.
+ */
 function generationOf({ id, identity }: HistorySpan, spans: readonly HistorySpan[]): string | null {
   const generation = identity[GENERATION_FIELD];
   if (generation !== undefined) return generation === VOID ? null : generation;

@@ -37,11 +37,14 @@ interface Suspect {
 }
 
 /**
- * Notices when a new row has the id of a recorded event, as after `TRUNCATE`. It then has that event's idempotency key too, and a
- * receiver may drop it without anyone knowing. This logs a warning, and leaves a doubt for `verify`.
+ * Notices when a new row has the id of a recorded event, as after `TRUNCATE`. The row then has that event's idempotency
+ * key too, and a receiver may silently drop it. This class logs a warning, and stores a doubt for `verify`.
  *
- * An id above all earlier ones of its table is new, which costs one comparison. A lower one is usually a commit that another has
- * overtaken, so the history decides. The note is written before the offset passes the event, and so survives a crash.
+ * Suppose that the highest id of a table so far is 900. Row 901 is certainly new, which costs one comparison. Row 899
+ * is a suspect: usually its transaction has only committed late, but the ids may have started over. A sample of the
+ * suspects is therefore looked up in the history.
+ *
+ * The doubt is stored before the offset passes the event, and so survives a crash.
  */
 export class IdReuse {
   readonly #context: SessionContext;
@@ -102,7 +105,8 @@ export class IdReuse {
   ): boolean {
     const { config, stream } = this.#context;
     const committedAt = Date.parse(recordedTimeOf(entry.transaction));
-    // An expired entry was written before the retention began, and so cannot be of a commit within it.
+    // The id has an expired entry, which was written before the retention period began. This event committed within
+    // that period, so it is another one.
     if (expiredChecksum !== null && committedAt > Date.now() - (config.history?.retention ?? 0)) return true;
     const origin = originOf(entry, stream.identity);
     return entries.some(({ transaction, checksum, ...other }) => {

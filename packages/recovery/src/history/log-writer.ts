@@ -6,8 +6,13 @@ import type { OwnedHistory } from './owned-history.js';
 import { countThrough, cutAt, isCut, entriesBetween, logSpans, spanEndChecksum, spanAfter } from './spans.js';
 
 /**
- * Follows the log through the history. Where a span exists already, after a crash or after the offset was moved back, the
- * events are compared with its entries instead of being written again. Everywhere else they are appended.
+ * Records the events of the log in the history, without recording any of them twice.
+ *
+ * After a crash, or after the offset was moved back, the history can be ahead of the offset. Suppose that a span
+ * reaches event 20, and the owner resumes after event 10. Events 11 to 20 are then compared with the span's entries,
+ * and only the events from 21 on are appended.
+ *
+ * If the comparison fails, the log was restored or has forked. The span is then cut, and a new one begins.
  */
 export class LogWriter {
   readonly #history: OwnedHistory;
@@ -34,6 +39,7 @@ export class LogWriter {
     return this.#current() !== undefined;
   }
 
+  /** The mark to save with this watermark: see `spanEndChecksum`. Empty if no span reaches the writer's position. */
   mark(watermark: Position): string {
     const span = this.#current();
     return span === undefined ? '' : spanEndChecksum(span, watermark);
@@ -83,7 +89,8 @@ export class LogWriter {
 
   async #append(entries: EntryList, through: Position): Promise<void> {
     const current = this.#current();
-    // A span that ends further on was only compared so far, and has expired under the session.
+    // If the span ends beyond this position, it was only being compared, and its remaining entries have expired during
+    // the session. A new span begins then.
     const isOpen = current !== undefined && this.#compare(current.through, this.#position) <= 0;
     const span = isOpen ? current : this.#history.newSpan(this.#position);
     this.#span = (await this.#history.extend(span, entries, through)).id;
@@ -104,8 +111,10 @@ export class LogWriter {
   }
 
   /**
-   * A new server's log can have a former one's events at other positions, or omit some. Their entries must stay, because those
-   * events that now lie before the offset would not be recorded again.
+   * Whether events that differ from the span are all recorded already, although at other positions.
+   *
+   * A new server's log can have the former server's events at other positions, or omit some. That must not count as a
+   * fork, which would void their entries: an event that now lies before the offset would never be recorded again.
    */
   async #areOnlyShifted(entries: EntryList): Promise<boolean> {
     if (this.#compare(this.#position, this.#serverSince) >= 0) return false;
@@ -114,7 +123,8 @@ export class LogWriter {
     const recorded = await store.lookUp(fence.pipeline, ids, { entries: true });
     const isValid = ({ span, position }: RecordedEntry): boolean =>
       spans.some(({ id, through }) => id === span && this.#compare(position, through) <= 0);
-    // Unknown counts as a fork. The keys are left out, because their mapping may have changed.
+    // An event that cannot be shown to be recorded counts as a fork. The keys are left out, because their mapping may
+    // have changed.
     return read.every((entry) =>
       (recorded.get(entry.id)?.entries ?? [])
         .filter(isValid)
@@ -125,7 +135,10 @@ export class LogWriter {
     );
   }
 
-  /** Unless the entries have just expired, the log was restored or has forked: the entries from here on are void. */
+  /**
+   * Handles events that differ from the span's entries. If those entries have just expired, nothing changes and the
+   * caller tries again. Otherwise the log was restored or has forked, so all entries after this position become void.
+   */
   async #mismatched(span: HistorySpan): Promise<void> {
     await this.#history.reload();
     const spans = this.#spans();

@@ -32,12 +32,18 @@ export type { Doubt, GapNote } from '../ledger/records.js';
 
 const MAX_SERVERS = 100;
 
-/** Names the gap before a span. A repair's span does not exist yet when the repair is planned, so it goes by its plan. */
+/**
+ * Names the gap before a span. A repair's span does not exist yet when the repair is planned, so that gap is named
+ * after the plan.
+ */
 export function gapName(span: HistorySpan): string {
   return planOf(span) ?? String(span.id);
 }
 
-/** Facts about a history beside its entries. `ledger/records.ts` describes each. A source without a table has none. */
+/**
+ * Facts that must outlast the history's entries, such as where the pipeline first started and which gaps it has had.
+ * `ledger/records.ts` describes each note. A source without a table has no notes.
+ */
 export class HistoryNotes {
   /** The notes of all the pipeline's records, as they were read. */
   readonly all: Ledger;
@@ -72,22 +78,28 @@ export class HistoryNotes {
     return since !== null && isSameLog(since.identity, server, 'same') ? since.watermark : undefined;
   }
 
-  /** Version 0.4.0 left this note. It compared only the newest rows with the log of a new server, and may have missed others. */
+  /**
+   * Whether version 0.4.0 has left its table mark. That version compared only the newest rows with the log of a new
+   * server, and may have missed others.
+   */
   get hadTableMark(): boolean {
     return this.all.has(TABLE_MARK);
   }
 
-  /** Up to this position, the table has shown that the log is wrong. */
+  /** The position up to which the log is known to be wrong, because a repair has compared it with the table. */
   get refutedThrough(): OffsetSeed | null {
     return this.all.get(REFUTED);
   }
 
-  /** Earlier entries have the keys of another mapping. ISO 8601, or empty. */
+  /** When the key mapping last changed, in ISO 8601, or empty. Earlier entries have the keys of another mapping. */
   get keysChangedAt(): string {
     return this.all.get(KEYS_CHANGED) ?? '';
   }
 
-  /** Earlier entries have the checksums of another mapping of type and payload than this one. ISO 8601, or empty. */
+  /**
+   * When the mapping of type and payload last changed, in ISO 8601, or empty. Earlier entries have the checksums of
+   * another mapping. If `mapping` differs from the recorded one, the answer is the present time.
+   */
   contentsChangedAt(mapping: KeyMapping | undefined): string {
     const recorded = this.all.get(CONTENTS) ?? {};
     const isChanged = Object.entries(mapping?.contents ?? {}).some(
@@ -116,7 +128,7 @@ export class HistoryNotes {
     return this.all.each(GAP).some(([, { doubts }]) => doubts.length > 0);
   }
 
-  /** Those that no operator has accepted, with and without a gap. */
+  /** The doubts that no operator has accepted, whether or not they belong to a gap. */
   get openDoubts(): readonly Doubt[] {
     return this.all.each(GAP).flatMap(([, { doubts, isAccepted }]) => (isAccepted ? [] : doubts));
   }

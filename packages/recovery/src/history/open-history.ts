@@ -52,7 +52,10 @@ interface FollowedLog extends EarlierLog {
   readonly compare: Compare;
 }
 
-/** Fences earlier owners out of the history, and leaves in the present generation only the positions that the log has. */
+/**
+ * Claims the history, so that earlier owners can no longer write it. Then rebases its spans onto the present log, as
+ * `generations.ts` describes, so that the present generation has only positions of that log.
+ */
 export async function claimHistory(
   { store, ...settings }: HistoryConfig,
   fence: { readonly pipeline: string; readonly epoch: number },
@@ -65,7 +68,8 @@ export async function claimHistory(
   const marked = log.marks.reduce((spans, offset) => withMark(spans, offset, log.compare), owned.spans);
   const end = recordedEnd(marked);
   let spans = end === null ? marked : rebased(marked, await log.relationTo(end), log);
-  // MySQL reports only a fork before the position that it is asked about, and a repair can lie beyond the recorded log.
+  // An unfinished repair can lie beyond the end of the recorded log. MySQL reports a fork only if it precedes the
+  // position in the question, so ask again with the repair's position.
   const repair = spans.at(-1);
   if (
     repair?.obsolete === false &&
@@ -80,7 +84,12 @@ export async function claimHistory(
   return owned;
 }
 
-/** Null when the pipeline has no history. Throws `OwnershipLostError` if it has a newer owner. */
+/**
+ * Claims the history for a new session, and finds the span in which the session's offset lies. If there is none, a new
+ * span begins, and any gap before it is noted.
+ *
+ * Returns null if the pipeline has no history. Throws `OwnershipLostError` if the history has a newer owner.
+ */
 export async function openHistory(
   config: PipelineConfig,
   stream: SourceStream,
@@ -142,13 +151,15 @@ async function keepNotes(
   if (begun === null || spans.length === 0 || notes.gap(gapName(begun), begun.after) !== undefined) return;
   const steps = sequenceOf(all, compare);
   const step = steps.find(({ span }) => span.id === begun.id);
-  // The offset can be moved back into a gap. What is known about that gap then holds for the part that is left of it.
+  // The offset can be moved back into a gap. If the gap was from 10 to 30 and the new span begins at 20, the gap's note
+  // still applies to the part from 10 to 20.
   const follower = steps.find(
     ({ span, generation, start }) =>
       generation === 0 && span.id !== begun.id && isLogSpan(begun) && compare(start, begun.after) > 0,
   );
   const known = follower && notes.gaps.get(gapName(follower.span));
-  // An owner has taken the offset beyond the history only if it ran without one.
+  // If an owner has committed this offset beyond the history, that owner ran without a history, and has delivered the
+  // gap's events.
   const isUnrecorded = decodeProgress(stream.offset).isCommitted;
   const note: Partial<GapNote> = isUnrecorded
     ? { state: 'unrecorded' }
@@ -182,11 +193,13 @@ function tableSpan(
 async function isFirstStart(config: PipelineConfig, { spans, fence }: OwnedHistory): Promise<boolean> {
   if (spans.length > 0) return false;
   if (fence.epoch === 1) return true;
-  // The record of `offsets set` can be lost with the offset store. An earlier owner's checkpoint is not.
+  // The offset store's record of an `offsets set` can be lost with that store. An earlier owner's checkpoint is in the
+  // SQL store, and survives.
   const owner = await checkpointsOf(config)?.load(fence.pipeline);
   return (owner?.checkpoint ?? null) === null && (await config.offsets.replaced(fence.pipeline)) === null;
 }
 
+/** Gives the offset's fields that extend the history to a later watermark: see `spanEndChecksum`. */
 export const historyMarker: HistoryMarker = async ({ name, history }, stream, offset) => {
   if (recordsOf(offset.identity).historyMark === undefined) return () => ({});
   const compare: Compare = (a, b) => stream.compare(a, b);

@@ -12,7 +12,13 @@ import type { EntryList } from './entry-queue.js';
 import { withSource } from './spans.js';
 import { UnsettledIds } from './unsettled-ids.js';
 
-/** The owner's copy of the spans and pending ids. All writes of them go through it. */
+/**
+ * The owner's copy of the spans and the pending ids. All writes of them go through this class.
+ *
+ * An entry can be written before its event has settled. If event 2 is slow and event 3 has settled, both get an entry,
+ * and the id of 2 is marked as pending in the same write. A later write clears the mark once 2 has settled. A mark from
+ * an earlier session stays until this session has read that event again and settled it.
+ */
 export class OwnedHistory {
   readonly store: CompleteHistory;
   readonly fence: HistoryFence;
@@ -21,11 +27,11 @@ export class OwnedHistory {
   readonly unsettled = new UnsettledIds();
   readonly #stream: Pick<SourceStream, 'identity'>;
   #revision: number;
-  /** Marked pending by earlier sessions, and not read again by this one. */
+  /** The ids that earlier sessions have marked as pending, and that this session has not read again. */
   readonly #inherited: Set<string>;
-  /** Marked pending, and read by this session, which therefore knows when they settle. */
+  /** The pending ids that this session has read. It therefore learns when their events settle. */
   readonly #pending = new Set<string>();
-  /** Those of them that may have settled. */
+  /** The ids in `#pending` whose events may have settled. */
   readonly #ended = new Set<string>();
 
   constructor(
@@ -45,7 +51,7 @@ export class OwnedHistory {
     return this.#revision;
   }
 
-  /** A span that is not saved yet. Whatever commits from now on lies after its start. */
+  /** A span that is not saved yet. Every transaction that commits from now on lies after its start. */
   newSpan(after: Position): HistorySpan {
     const id = (this.spans.at(-1)?.id ?? 0) + 1;
     const since = new Date().toISOString().replace('Z', '000Z');
@@ -65,7 +71,7 @@ export class OwnedHistory {
     }
   }
 
-  /** To be called before writing. */
+  /** Takes the executor's changes to the unsettled events. Call it before writing. */
   noteUnsettled(changes: Parameters<UnsettledIds['update']>[0]): void {
     for (const id of this.unsettled.update(changes)) if (this.#pending.has(id)) this.#ended.add(id);
   }
@@ -102,7 +108,7 @@ export class OwnedHistory {
     const state = await this.store.state(this.fence.pipeline);
     // The next write reports a history that was deleted.
     if (state === null) return;
-    // Extending the spans that are left would hide the hole.
+    // The store has gone back in time. Extending its older spans would hide that entries are missing.
     if (state.revision < this.#revision)
       throw new OwnershipLostError('The history has lost recent writes in a failover or restore.');
     this.spans = state.spans;

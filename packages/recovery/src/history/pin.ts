@@ -11,8 +11,11 @@ import {
 } from '@strandline/delivery';
 
 /*
- * While a history has a pin, none of its entries expires and no row of its outbox is pruned. A replay takes the rows that are older
- * than the history from the table, so the entries do not show which rows it needs.
+ * A rebuild clears a key and then reads its events. If event 1 expired or its row was pruned in between, the key could
+ * not be restored. A replay therefore pins the history. While a history has a pin, none of its entries expires and no
+ * row of its outbox is pruned.
+ *
+ * The pin covers all rows, because a replay also reads rows that are older than the history, and no entry names those.
  *
  * | Pin       | Lasts                                                      | Holder                           |
  * | --------- | ---------------------------------------------------------- | -------------------------------- |
@@ -20,8 +23,9 @@ import {
  * | resumable | for a day after an unfinished replay has last begun        | a hash of the replay's name      |
  * | held keys | while a replay holds keys, which may be cleared by then    | `HELD`, one for all replays      |
  *
- * A deletion may be on its way when a pin is taken. So each side writes before it reads: the pruner announces a deletion among the
- * pins and then looks for a pin, and a replay takes its lease and then waits for the announced deletions.
+ * A deletion may be on its way when a pin is taken. So each side writes before it reads: the pruner announces a
+ * deletion among the pins and then looks for a pin, and a replay takes its lease and then waits for the announced
+ * deletions.
  */
 const HELD = 'held keys';
 const DELETING = 'deleting ';
@@ -38,25 +42,35 @@ const POLL_INTERVAL = 100;
 
 type PinConfig = Pick<PipelineConfig, 'name' | 'partition' | 'history' | 'offsets'>;
 
-/** Keeps the history between the attempts at a replay. One from `earliest` begins just where the entries expire next. */
+/**
+ * Keeps the history between the attempts at a replay. A replay from `earliest` begins with the entries that would
+ * expire next.
+ */
 export async function pinWhileUnfinished(config: PinConfig, replay: string): Promise<void> {
   const lapsesAt = Date.now() + RESUMABLE;
   await config.history?.store.hold(storedAs(config), { holder: holderOf(replay), cutoff: 0, lapsesAt });
   await pinHeldKeys(config);
 }
 
-/** For a replay that is finished or abandoned. It also ends the leases of attempts that were killed. Returns whether it had a pin. */
+/**
+ * Removes the pins of a finished or abandoned replay, including the leases of killed attempts. Returns whether it had a
+ * pin.
+ */
 export async function unpin(config: PinConfig, replay: string): Promise<boolean> {
   const [store, name] = [config.history?.store, storedAs(config)];
   const holders = await store?.holders?.(name);
-  // In between, because a new attempt may own one of these leases. It has placed its hold before that.
+  // This must come after the leases are listed and before they are ended. One of them may belong to a new attempt,
+  // which has placed its hold by then, so the pin of the held keys takes over.
   await pinHeldKeys(config);
   const own = (holders ?? [holderOf(replay)]).filter((holder) => holder.startsWith(prefixOf(replay)));
   for (const holder of own) await store?.hold(name, { holder, cutoff: 0, lapsesAt: 0 });
   return holders !== undefined && own.length > 0;
 }
 
-/** Makes the pin of the held keys agree with the holds, which the pruner of another pipeline may be unable to read. */
+/**
+ * Takes the pin of the held keys if a replay holds any key, and releases it otherwise. The pruner of another pipeline
+ * relies on that pin, because it may be unable to read the holds.
+ */
 export async function pinHeldKeys({ name, partition, history, offsets }: PinConfig): Promise<void> {
   if (history === undefined || partition !== undefined) return;
   const isHeld = await hasReplayHolds(offsets.controls, name);
@@ -64,7 +78,12 @@ export async function pinHeldKeys({ name, partition, history, offsets }: PinConf
   await history.store.hold(name, { holder: HELD, cutoff: 0, lapsesAt: isHeld ? Number.MAX_SAFE_INTEGER : 0 });
 }
 
-/** @param controls given for the caller's own pipeline. They count instead of the pin of the held keys, which can lag behind. */
+/**
+ * Whether a replay pins the history.
+ *
+ * @param controls given for the caller's own pipeline. Its holds are then read directly, because the pin of the held
+ * keys can lag behind them.
+ */
 export async function isPinned(
   store: HistoryStore,
   pipeline: string,
@@ -75,7 +94,10 @@ export async function isPinned(
   return pins.some((holder) => holder !== HELD) || hasReplayHolds(controls, pipeline);
 }
 
-/** The replays that pin the history, as far as they can be named: a pin has only a hash, so the name must be the default or hold keys. */
+/**
+ * The names of the replays that pin the history. A pin has only a hash of the name, so a replay is found only if it has
+ * the default name or holds keys.
+ */
 export async function pinningReplays(
   store: HistoryStore,
   pipeline: string,
@@ -97,7 +119,7 @@ export async function whileDeleting<T>(
   pipelines: readonly string[],
   work: () => Promise<T>,
 ): Promise<T> {
-  // With this cutoff it keeps no entry.
+  // The announcement is stored like a pin, but with this cutoff it keeps no entry from expiring.
   const notice = { holder: DELETING + randomUUID().slice(0, 8), cutoff: Number.MAX_SAFE_INTEGER };
   for (const pipeline of pipelines)
     await store.hold(pipeline, { ...notice, lapsesAt: Date.now() + DELETION });
@@ -122,7 +144,7 @@ export class Pin {
     this.#log = log;
   }
 
-  /** Once it has resolved, the rows that the table has will stay. Call `release` also if it rejects. */
+  /** Takes the lease, and waits for announced deletions. From then on no row is pruned. Call `release` even if this rejects. */
   async take(signal: AbortSignal): Promise<void> {
     await this.#save(Date.now() + LEASE);
     this.#timer = setInterval(() => void this.#try(Date.now() + LEASE), LEASE / 5).unref();

@@ -24,8 +24,11 @@ import { checksumOf } from './entries.js';
 type Note = NoteOf<typeof REBUILT>;
 
 /**
- * The mark of a key whose rebuild has ended at a failed event. An inbox may have a live record of that event or a later one, from
- * before the key was cleared. The live pipeline therefore delivers the key as part of the rebuild's run, whose records count instead.
+ * The mark of a key that a rebuild has left to the live pipeline, because one of its events failed.
+ *
+ * An inbox may have recorded that event, or a later one, in live delivery before the key was cleared. It would then
+ * skip the event, although its effect is gone. The live pipeline therefore delivers the key as part of the rebuild's
+ * run, so that the inbox uses the run's records instead.
  */
 export const LEFT = '';
 
@@ -33,8 +36,11 @@ export const LEFT = '';
 export type Marks = ReadonlyMap<string, ReadonlySet<string>>;
 
 /**
- * A position would not do: a dead letter can have another one than its event has in a replay, and a failover reuses them. Nor would
- * the payload's text: dead letters and the log keep a spelling that a migration has rewritten in the table.
+ * The mark of a rebuilt event: a digest of its id, type and payload.
+ *
+ * The position cannot serve, because an event can have one position as a dead letter and another in a replay, and a
+ * failover reuses positions. The payload is put in a canonical form, because a migration can rewrite its JSON in the
+ * table while dead letters and the log keep the old spelling.
  */
 export function rebuiltDigestOf(
   { id, type, payloadText: text }: OutboxEvent,
@@ -43,14 +49,19 @@ export function rebuiltDigestOf(
   return hash('sha256', `${String(checksumOf({ type, payloadText }))} ${id}`, 'base64url').slice(0, 12);
 }
 
-/** The second is the one that version 0.4.0 writes and reads. */
+/** Both digests of an event. The second uses the payload's exact text, and is the one that version 0.4.0 writes and reads. */
 export function rebuiltDigestsOf(event: OutboxEvent): string[] {
   return [rebuiltDigestOf(event), rebuiltDigestOf(event, event.payloadText)];
 }
 
 /**
- * The parked and pending events that rebuilds have delivered in place of the live pipeline, which settles them without a call.
- * A rebuild stores them in an id list before it releases their keys, and the owner removes the list once none of them can come again.
+ * The parked and pending events that rebuilds have delivered in place of the live pipeline.
+ *
+ * Suppose that event 3 waits in the live pipeline while its key is rebuilt. The rebuild delivers 1, 2 and 3. Once the
+ * key is released, the live pipeline would apply 3 a second time. So the rebuild first stores a mark for 3 in an id
+ * list, and the live pipeline settles a marked event without calling the handler.
+ *
+ * The owner removes a list once none of its events can come again.
  */
 export class RebuiltEvents implements Rebuilt {
   readonly #store: IdListStore;
@@ -76,7 +87,7 @@ export class RebuiltEvents implements Rebuilt {
     }
   }
 
-  /** The note comes last, so that a list is whole or absent. */
+  /** Stores a list. Its note is written after its pages, so a reader finds the whole list or none. */
   async add(marks: Marks, end: Omit<Note, 'pages' | 'order'>): Promise<void> {
     const list = new PagedList(this.#store, this.#pipeline, REBUILT, randomUUID());
     const pages = await list.write(pairsOf(marks));
@@ -134,7 +145,7 @@ export class RebuiltEvents implements Rebuilt {
     }
   }
 
-  /** Of the latest rebuild that has left the event's key. */
+  /** The run id of the latest rebuild that has left the event's key to the live pipeline. */
   readonly #runOf = ({ key }: OutboxEvent): string | undefined => {
     let latest: Note | undefined;
     for (const list of this.#lists.values())

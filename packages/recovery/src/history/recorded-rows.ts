@@ -2,7 +2,10 @@ import type { OutboxEvent, OutboxReader } from '@strandline/core';
 import { referenceOf, repairPosition, rowPages, type CompleteHistory } from '@strandline/delivery';
 import { withAccepted } from './entries.js';
 
-/** Each record, as `withAccepted` returns it, with the row that has its id now, or null. Only a page of rows is in memory. */
+/**
+ * Pairs each record with the row that has its id now, or with null. The records have passed through `withAccepted`.
+ * Only one page of rows is in memory at a time.
+ */
 export async function* recordedRows<Record extends { readonly id: string; readonly checksum: number | null }>(
   { outbox, history, pipeline }: { outbox: OutboxReader | null; history: CompleteHistory; pipeline: string },
   records: readonly Record[],
@@ -14,7 +17,7 @@ export async function* recordedRows<Record extends { readonly id: string; readon
   }
 }
 
-/** `rowPages` for rows that are only looked at, so that their positions mean nothing. */
+/** Reads the rows with these ids, in pages. They are only for inspection: their positions are placeholders. */
 export function rowsWithIds(
   outbox: OutboxReader | null,
   ids: readonly string[],

@@ -27,7 +27,11 @@ export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
 
 /**
  * Queues an entry for each event that a session reads, and writes the queue in bulk before each commit. Handlers never
- * wait for it. An entry is written once its event or a later one has settled, so that few need a pending mark.
+ * wait for it.
+ *
+ * An entry is written once its event or a later one has settled. If events 1 to 5 were read and only 3 has settled, a
+ * commit writes 1, 2 and 3, and marks 1 and 2 as pending. Entries 4 and 5 wait for a later commit, unless the queue is
+ * full. Most events have settled by then, so few need a pending mark.
  */
 export class HistoryRecorder implements Recorder {
   readonly #context: SessionContext;
@@ -39,7 +43,11 @@ export class HistoryRecorder implements Recorder {
   /** The numbers of the first entry that is not written, and of the first one after the rows of a snapshot or repair. */
   #written = 0;
   #tableEnd = 0;
-  /** The number after the last entry that needed no call, and the executor's count of events at the latest entry. */
+  /**
+   * `#untrackedEnd` is the number after the last entry whose event the executor never got, because it needed no handler
+   * call. `#tracked` is the executor's count of events at the latest `add`: if the count has not grown, the executor
+   * did not get the new event.
+   */
   #untrackedEnd = 0;
   #tracked = 0;
   /** The queue has every event that was read after this position. */
@@ -89,7 +97,7 @@ export class HistoryRecorder implements Recorder {
     return this.isFull;
   }
 
-  /** The last events that were read and not filtered, stored or not. The list is complete after a position. */
+  /** The latest events that were read and not filtered, whether or not they are written yet. None is missing after `after`. */
   recent(): { readonly after: Position; readonly events: readonly RecentEvent[] } {
     const entries = [...this.#queue.range(this.#queue.first, this.#queue.end)];
     return { after: this.#recentAfter, events: entries.filter(({ filtered }) => filtered !== true) };

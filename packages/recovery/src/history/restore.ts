@@ -48,7 +48,7 @@ export interface Unrestorable {
 export interface Restored {
   readonly events: readonly OutboxEvent[];
   readonly failed: readonly Unrestorable[];
-  /** The number of entries in both. */
+  /** The number of entries that were processed: `events` and `failed` together. */
   readonly count: number;
 }
 
@@ -57,7 +57,14 @@ interface RecordedBy {
   readonly pipeline: string;
 }
 
-/** Turns entries into the events that were recorded, with the content that was kept or else that of their outbox rows. */
+/**
+ * Turns history entries back into events. An entry has a payload only if the history keeps payloads, or the event was
+ * undeliverable. For the other entries, the content comes from the outbox row with the same id.
+ *
+ * That row may have been deleted, updated or replaced since. It is therefore compared with the entry, and an entry
+ * without a matching row is reported as `Unrestorable`. An undeliverable event is read again as a retry of its dead
+ * letter would read it.
+ */
 export class Restorer {
   readonly #open: () => Promise<CompleteOutbox | null>;
   readonly #keysChangedAt: string;
@@ -88,7 +95,10 @@ export class Restorer {
     }
   }
 
-  /** The first events of a batch of the log, with each undeliverable one replaced by its row if that has been corrected. */
+  /**
+   * Replaces each undeliverable event of a batch with its outbox row, if the row has been corrected. If the rows do not
+   * fit in one page, only the first events are returned, and the caller must ask again for the rest.
+   */
   async corrected(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
     if (!events.some(isUndeliverable)) return events;
     const wanted = events.filter(isUndeliverable);
@@ -107,7 +117,10 @@ export class Restorer {
     await outbox?.close();
   }
 
-  /** Takes at most `ROWS_PER_QUERY` entries, and restores the first ones, whose rows fit in a page. */
+  /**
+   * Takes at most `ROWS_PER_QUERY` entries. It restores as many of them as have their rows in one page, and `count`
+   * says how many.
+   */
   async restorePage(entries: readonly HistoryEntry[]): Promise<Restored> {
     const bare = entries.filter((entry) => entry.content === null && !wasUndeliverable(entry));
     const partial = entries.filter(wasUndeliverable).map(partialEventOf);
@@ -126,7 +139,7 @@ export class Restorer {
         continue;
       }
       const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
-      // Unknown counts as the recorded row: only its key is in doubt, and the entry supplies that.
+      // If the comparison is inconclusive, the row is used: only its key is in doubt, and the entry supplies the key.
       const content =
         row !== null && hasContent(row) && matchRow(recorded, row, rules) !== 'other' ? row : entry.content;
       if (content !== null) events.push(eventOf(entry, content));
@@ -136,12 +149,12 @@ export class Restorer {
   }
 }
 
-/** The entry has the key, so the row needs none. */
+/** Whether the row's content could be read. A row that lacks only its key will do, because the entry has the key. */
 function hasContent(row: OutboxEvent): boolean {
   return !isUndeliverable(row) || row.undeliverable('').code.endsWith('_NULL_KEY');
 }
 
-/** Spreading the two took a tenth of a rebuild's time. */
+/** Uses `Object.assign`, because spreading the entry and the content took a tenth of a rebuild's time. */
 function eventOf(
   { id, key, position, table, transaction }: HistoryEntry,
   content: EventContent,

@@ -16,11 +16,14 @@ import { HistoryNotes } from './notes.js';
 type Address = Omit<ListAddress, 'lists'> & { readonly lists: ListAddress['lists'] | undefined };
 
 /**
- * Tells the row of an expired event from a new row that has taken its id.
+ * Tells the row of an expired event from a new row that has taken its id, by the checksums of its content and its key.
  *
- * An id that expired before 0.6.0 has no key stamp, and one from before a change of the key mapping has a useless one. Its row counts
- * as the old one, so that no repair repeats it. The list of expired keys can still show that ids were reused: if the events of the keys
- * a, b and c have expired, and row 1 now has the key v, that row is new. Row 2 may then be new too, even if it has the key a.
+ * The key cannot always be compared. An id that expired before 0.6.0 has no checksum of its key, and after a change of
+ * the key mapping the stored checksum is useless. A row with the same content then counts as the old row, so that no
+ * repair repeats it.
+ *
+ * The list of expired keys can still show that ids were reused. If only events of the keys a, b and c have expired, and
+ * row 1 now has the key v, that row is new. Row 2 may then be new too, even if it has the key a.
  */
 export class RowMatcher {
   /** Whether `lookForReuse` has found a row whose key has had no event expire. */
@@ -33,13 +36,13 @@ export class RowMatcher {
     return new RowMatcher(address, await HistoryNotes.read(address.lists, address.pipeline), mapping);
   }
 
-  /** @param mapping the one by which the rows are read */
+  /** @param mapping the mapping by which the rows are read */
   constructor(address: Address, notes: HistoryNotes, mapping: KeyMapping | undefined) {
     this.#address = address;
     this.#rules = { keysChangedAt: notes.keysChangedAt, contentsChangedAt: notes.contentsChangedAt(mapping) };
   }
 
-  /** False if the row is another one than the recorded one, or was updated. Unknown counts as a match. */
+  /** False if the row is not the recorded one, or was updated. An inconclusive comparison counts as a match. */
   matches({ checksum, stamp }: RememberedId, row: OutboxEvent): boolean {
     return matchRow({ checksum, stamp }, row, this.#rules) !== 'other';
   }

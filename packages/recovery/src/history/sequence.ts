@@ -9,24 +9,34 @@ export interface Step {
   /** 0 for the present generation of the log, -1 for the one before, and so on. */
   readonly generation: number;
   readonly isTable: boolean;
-  /** Its range in that log. Rows of the table lie at one position: directly before the log that follows them. */
+  /**
+   * The step's range in that generation's log. The rows of a snapshot or repair all lie at one position, directly
+   * before the log that follows them.
+   */
   readonly start: Position;
   readonly end: Position;
-  /** The steps before it end earlier, or in another generation. */
+  /** Whether a gap precedes the step: the earlier steps end before its start, or belong to another generation. */
   readonly followsGap: boolean;
-  /** Entries that lay in that gap have expired, so no repair accounts for all of it. */
+  /** Whether entries that lay in the gap before the step have expired. No repair then accounts for the whole gap. */
   readonly followsExpired: boolean;
 }
 
 type Unlinked = Omit<Step, 'followsGap' | 'followsExpired' | 'generation'>;
 
-/** Puts the spans in the order of delivery. A repair divides the span of the log in which it took place. */
+/**
+ * Puts the spans in the order of delivery: the earlier generations first, and each generation in the order of its log.
+ *
+ * Span ids do not give that order, because a repair can take place inside an older span. If span 1 covers the log from
+ * 10 to 40, and span 2 has the rows of a repair at 30, there are three steps: the log from 10 to 30, the repair's rows,
+ * and the log from 30 to 40.
+ */
 export function sequenceOf(spans: readonly HistorySpan[], compare: Compare): readonly Step[] {
   const generations = [...earlierGenerations(spans), spans.filter(({ obsolete }) => !obsolete)];
   const steps: Step[] = [];
   for (const [index, members] of generations.entries()) {
     const generation = index - generations.length + 1;
-    // Not always the end of the previous step: expiry can leave an empty span inside a newer one.
+    // The furthest position so far. It is not always the end of the previous step, because expiry can leave an empty
+    // span inside a newer one.
     let reached: Position | undefined;
     for (const step of stepsOf(members, compare, generation)) {
       const previous = steps.at(-1);
@@ -48,7 +58,7 @@ export function sequenceOf(spans: readonly HistorySpan[], compare: Compare): rea
   return steps;
 }
 
-/** Spans are numbered without holes, and only expiry deletes one. */
+/** Whether a span between these two ids has expired. Spans are numbered without holes, and only expiry deletes one. */
 function lacksBetween(spans: readonly HistorySpan[], first: number, last: number): boolean {
   return spans.filter(({ id }) => first < id && id < last).length < last - first - 1;
 }
@@ -92,7 +102,10 @@ function interleaved(spans: readonly HistorySpan[], compare: Compare): readonly 
   return [...steps, ...tables];
 }
 
-/** A snapshot that was abandoned lies before whatever was recorded next. One that is still being read has no location yet. */
+/**
+ * The log position at which the rows of a snapshot or repair lie. An abandoned snapshot lies before the next span of
+ * the log. A snapshot that is still being read has no position yet.
+ */
 function locationOf(span: HistorySpan, spans: readonly HistorySpan[]): Position | undefined {
   if (reachesLog(span)) return span.through;
   return unfinishedAt(span) ?? spans.find((next) => next.id > span.id && isLogSpan(next))?.after;

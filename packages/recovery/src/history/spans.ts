@@ -137,7 +137,10 @@ export function withSource(span: HistorySpan, identity: SourceIdentity): History
   return { ...span, identity: { ...identity, ...own } };
 }
 
-/** The span without its entries after a position. They stay until they expire, so it must not be extended again. */
+/**
+ * Ends the span at an earlier position. Its later entries stay in the store until they expire, so a cut span must never
+ * be extended.
+ */
 export function cutAt(span: HistorySpan, through: Position): HistorySpan {
   return { ...span, through, identity: { ...span.identity, [CUT_FIELD]: '' } };
 }
@@ -147,7 +150,10 @@ export function unfinishedAt(span: HistorySpan): Position | undefined {
   return reachesLog(span) ? undefined : (span.identity[FORK_FIELD] ?? repairOf(span.after)?.log);
 }
 
-/** The span of an unfinished repair at a fork. `cutAt` would make it look finished. */
+/**
+ * Moves the span of an unfinished repair back to a fork. `cutAt` cannot do that, because it would make the repair look
+ * finished.
+ */
 export function movedTo(span: HistorySpan, fork: Position): HistorySpan {
   return { ...span, identity: { ...span.identity, [FORK_FIELD]: fork } };
 }
@@ -157,10 +163,14 @@ export function isCut({ identity }: HistorySpan): boolean {
 }
 
 /*
- * The watermark also advances while there are no events. Writing that to a history in the source's database would advance
- * the log, and so the watermark, for ever. The offset carries a mark instead, which says that there is no event between
- * the end of a span and the watermark. It is a checksum of both, so it is void once either was changed by anything else.
- * A partition needs no mark, because its log is not the history's database.
+ * The watermark also advances while there are no events. If the history is in the source's database, writing each new
+ * watermark to it would advance the log, and so the watermark, for ever.
+ *
+ * The offset carries a mark instead. If a span ends at 100 and the watermark has moved to 130 without an event, the
+ * span is not written, and the mark says that it extends to 130. The mark is a checksum of the span's id, its end and
+ * the watermark. If anything else moves the end or the watermark, the mark no longer matches and is ignored.
+ *
+ * A partition needs no mark, because its log is not in the history's database.
  */
 
 export function spanEndChecksum({ id, through }: HistorySpan, watermark: Position): string {

@@ -32,7 +32,7 @@ export async function* entriesOf(
   }
 }
 
-/** They may have entries of other keys too. */
+/** The stretch's entries in pages, which may include keys that were not asked for. */
 async function* pagesOf(
   { request, compare }: Timeline,
   { step, ...range }: Stretch,
@@ -45,7 +45,8 @@ async function* pagesOf(
     yield* entriesBetween(store, name, { ...read, span, after, through }, compare);
     return;
   }
-  // Only the span orders table rows, and the row after which the stretch begins may belong to another key.
+  // The positions of table rows cannot be compared, so the span is read from its start until the row `after` appears.
+  // That row may belong to any key, so the search cannot be limited to the wanted keys.
   let hasBegun = after === step.span.after;
   for await (const page of store.read(name, {
     span,

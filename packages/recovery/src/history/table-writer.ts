@@ -7,7 +7,13 @@ import type { OwnedHistory } from './owned-history.js';
 import { expiredRecordOf } from './row-matcher.js';
 import { isLogSpan, planOf, reachesLog } from './spans.js';
 
-/** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
+/**
+ * Records the rows of a start snapshot or a repair, without recording any of them twice.
+ *
+ * A session that resumes after a crash reads some rows again. A repair can also deliver an event that was read from the
+ * log, and recorded, before the log was lost. The positions of table rows cannot be compared, so such repeats are found
+ * by looking up their ids.
+ */
 export class TableWriter {
   readonly #history: OwnedHistory;
   readonly #compare: Compare;
@@ -26,7 +32,7 @@ export class TableWriter {
     this.#mayRepeat = span.through !== span.after;
   }
 
-  /** Takes each row when it is read, because its entry has no type. */
+  /** Remembers the type of a repair's row for the comparison with recorded entries. The row's own entry has no type. */
   noteType({ id, type }: OutboxEvent): void {
     if (this.#isRepair) this.#types.set(id, type);
   }
@@ -64,7 +70,7 @@ interface Recorded extends Pick<OwnedHistory, 'store' | 'spans'> {
 }
 
 interface NewRows {
-  /** The one that they are for, if it may have some of them. */
+  /** The span that the rows go into, if it may have some of them already. */
   readonly span: number | null;
   readonly isRepair: boolean;
   /** By id. */
@@ -88,15 +94,17 @@ export async function withoutRecorded(
   const fresh: HistoryEntry[] = [];
   for (const entry of entries) {
     const { spans = [], entries: stored = [], pending } = recorded.get(entry.id) ?? {};
-    // A row that was read without a key has been corrected since. Only an unsettled one is surely no earlier row with this id.
+    // An entry without a key may belong to this row, which has been corrected since. That is certain only while the
+    // entry is pending. A settled one could belong to an earlier row with the same id.
     const known = stored.map((one) =>
       pending && one.key === UNKNOWN_KEY ? { ...one, key: entry.key } : one,
     );
-    // An earlier session has passed this row, and found its entry. If it has been updated since, a new one would come too late.
+    // The span already reaches past this row, so an earlier session has found or written its entry. If the row was
+    // updated since, it still gets no new entry, because that would be out of order.
     const isPassed = (repairOf(entry.position)?.row ?? NaN) <= lastRow;
     if (isPassed && known.some(({ key }) => key === entry.key)) continue;
-    // A new entry for a row whose first one has expired would follow those of the later events of its key.
-    // So unknown counts as recorded, unless not even a checksum is left.
+    // If the row's first entry has expired, a new one would follow the entries of its key's later events. So the row
+    // counts as recorded unless it differs from the expired record, or that record has no checksum.
     const expired = expiredRecordOf(entry.id, recorded.get(entry.id));
     if (expired.checksum !== null && matchRow(expired, entry) !== 'other') continue;
     if (
@@ -130,7 +138,10 @@ function readingOnce({ store, pipeline }: Recorded, ids: ReadonlyMap<string, unk
   };
 }
 
-/** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
+/**
+ * Whether a repair's row already has an entry, in commit order. That is so if its event had been read, but not yet
+ * handled, when the log was lost.
+ */
 async function isInLog(
   { spans, compare }: Recorded,
   entriesOfKey: EntriesOfKey,
@@ -147,7 +158,7 @@ async function isInLog(
     const indexed = checksum === undefined ? undefined : { id, checksum };
     const needsEntry = indexed === undefined || wasUndeliverable(indexed);
     const stored = needsEntry ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed) : indexed;
-    // Unknown counts as recorded, because an undeliverable row may have been corrected in between.
+    // An inconclusive comparison counts as recorded, because an undeliverable row may have been corrected in between.
     if (stored?.id === id && matchRow(stored, { ...entry, type }) !== 'other') return true;
   }
   return false;

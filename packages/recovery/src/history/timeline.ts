@@ -54,12 +54,18 @@ interface TimeInSpan {
   readonly hasLater: boolean;
 }
 
-/** The sequence that the handler was given, and its gaps, as any process sees them. Replays and `verify` rely on it. */
+/**
+ * The sequence of events that the handler was given, with its gaps. Replays and `verify` rely on it.
+ *
+ * The stored spans are not enough for that. The last span may reach further than it says, by the mark in the offset,
+ * and a failover may have lost commits since an owner last wrote the spans. `read` applies both corrections in memory,
+ * so any process can use it, and puts the spans in the order of delivery (`sequence.ts`).
+ */
 export class Timeline {
   readonly steps: readonly Step[];
   readonly notes: HistoryNotes;
   readonly nextSpan: number;
-  /** All stored spans, rebased onto the present log. One that a failover has cut or voided may be no step any more. */
+  /** All stored spans, rebased onto the present log. A span that a failover has cut or voided may be missing from `steps`. */
   readonly spans: readonly HistorySpan[];
   /** The saved offset; null for a partition. */
   readonly offset: Offset | null;
@@ -67,7 +73,10 @@ export class Timeline {
   readonly request: TimelineRequest;
   readonly compare: Compare;
 
-  /** To be called after `state` was read: whatever the log had released by then is in the history. */
+  /**
+   * Call it after `state` was read. The owner records events before it releases their log, so the history then has
+   * every event that `state` shows as released.
+   */
   static async read(request: TimelineRequest, state: LogState): Promise<Timeline> {
     const name = storedAs(request);
     const compare: Compare = (a, b) => state.compare(a, b);
@@ -143,7 +152,11 @@ export class Timeline {
     return earliest !== null && isLogPosition(position) && this.compare(earliest, position) <= 0;
   }
 
-  /** A position of a step, in a form that no other step has. Only the present generation keeps its own. */
+  /**
+   * Makes a position of a step unique within the timeline. The same position can occur in several generations, or in
+   * several snapshots. Positions of an earlier generation, and of any snapshot but the first, therefore get their
+   * span's id.
+   */
   positionIn(step: Step, position: Position): Position {
     const isSnapshot = ({ isTable, span, generation }: Step): boolean =>
       isTable && generation === 0 && planOf(span) === null;
@@ -187,7 +200,11 @@ export class Timeline {
     return found;
   }
 
-  /** @param isEarlier whether a commit time lies before the time that is sought */
+  /**
+   * Finds the place of a commit time among the recorded events of the log.
+   *
+   * @param isEarlier whether a commit time lies before the time that is sought
+   */
   async find(
     time: string,
     isEarlier = (commitTime: string): boolean => commitTime < time,
@@ -262,7 +279,10 @@ export class Timeline {
   }
 }
 
-/** A binlog that a repair has given up can still be read, but lacks events. */
+/**
+ * Moves the start of the log past the part that a repair has found to be wrong. That part of a binlog can still be
+ * read, but lacks events.
+ */
 export async function withoutRefuted(
   request: Pick<TimelineRequest, 'source' | 'opening'>,
   state: LogState,
@@ -279,7 +299,10 @@ export async function withoutRefuted(
   return Object.assign(Object.create(state) as LogState, { earliest: end, isWhole: false });
 }
 
-/** The offset of the last stop, which the offset store may have lost, if the log still begins there. */
+/**
+ * The offset of the last stop, taken from the checkpoint because the offset store may have lost it. Null unless the log
+ * still begins at that offset.
+ */
 async function releasedOffset(request: TimelineRequest, { earliest }: LogState): Promise<OffsetSeed | null> {
   const checkpoint = (await request.deadLetters?.checkpoints?.load(storedAs(request)))?.checkpoint;
   if (checkpoint?.reserved?.watermark !== earliest) return null;

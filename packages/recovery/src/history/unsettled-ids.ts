@@ -1,8 +1,11 @@
 import type { Progress } from '@strandline/core';
 
-/** The ids of the events that were unsettled at the last `update`. An update costs what has changed, however large the window is. */
+/**
+ * The ids of the events that were unsettled at the last `update`. The cost of an update depends on the number of
+ * changes, and not on the size of the window.
+ */
 export class UnsettledIds {
-  /** An id can be reused while its first event is still unsettled. */
+  /** By id, the number of unsettled events. It can exceed 1, because an id can be reused before its first event has settled. */
   readonly #counts = new Map<string, number>();
 
   get size(): number {
