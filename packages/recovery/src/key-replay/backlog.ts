@@ -13,12 +13,16 @@ import type { LogTarget } from '../replay/request/options.js';
 import { withTakenAt } from '../replay/request/targets.js';
 
 /**
- * The events that had committed at some point, and were handled only later or not yet. A bookmark's position divides the commits,
- * but a release that is deployed there also handles these.
+ * The events that had committed before a point in time, and had not been handled by then.
  *
- * Such an event either follows the saved offset, because it is unread, held or being retried, or is a dead letter. Neither leaves
- * a trace once it is handled, so both are noted when a bookmark is created. The note is in the SQL store: the offset store must not
- * hold keys, and the bookmark stays as earlier releases read it.
+ * Suppose that an operator creates a bookmark and then deploys a faulty release. Event 5 committed before the bookmark,
+ * but was parked, so the faulty release handles it. A replay of the keys that have changed since the bookmark must
+ * include the key of event 5.
+ *
+ * Such an event either follows the saved offset, because it is unread, held or being retried, or is a dead letter.
+ * Neither leaves a trace once the event is handled, so the offset and the keys with dead letters are noted when a
+ * bookmark is created. The note is in the SQL store, because the offset store must not hold keys, and the bookmark must
+ * stay as earlier releases read it.
  */
 export interface Backlog {
   /** The saved offset at that point; null if it is unknown. */
@@ -26,8 +30,9 @@ export interface Backlog {
   /** The keys that had dead letters. */
   readonly keys: readonly string[];
   /**
-   * The time of a point at which nothing was noted, ISO 8601. The entries that the history has written since then stand for its
-   * backlog. They lack an event that a later one had overtaken by then, because its entry is written with the later one's.
+   * Set if no backlog was noted for the point: its time, in ISO 8601. The entries that the history has written since
+   * then stand in for the backlog. They can miss an event: if 6 had settled by then and 5 had not, the entry of 5 was
+   * written earlier, with that of 6.
    */
   readonly since: string | null;
 }
@@ -48,7 +53,8 @@ export async function backlogAt(
 }
 
 /**
- * Notes the backlog of a new bookmark. If that lies in the past, whatever is unsettled now was unsettled then too, or is newer.
+ * Notes the backlog of a new bookmark. The present backlog also serves for a bookmark in the past: an event that is
+ * unsettled now was unsettled then too, or is newer.
  *
  * @param at where the bookmark was placed, as for `backlogAt`
  */
@@ -59,7 +65,8 @@ export async function saveBacklog(
   at: LogTarget | 'earliest' | 'now',
   signal: AbortSignal,
 ): Promise<void> {
-  // The offset comes first: it passes an event only once that is handled, or is among the dead letters that are read next.
+  // Read the offset before the dead letters. The offset passes an event only once it is handled or stored as a dead
+  // letter, so an event that is parked between the two reads is not missed.
   const { offset: saved, owner } = await loadProgress(config);
   // The pipeline has never run, so the tables may not exist.
   if (config.deadLetters === undefined || (saved === null && owner === null)) return;

@@ -75,8 +75,9 @@ async function* keysAfter(
 }
 
 /**
- * The later commits and the backlog, each up to the end of the log. Of the ranges that begin in the present log, the longest
- * includes the others. Other positions cannot be compared, so their ranges may overlap.
+ * The ranges to search for keys: the commits after the point, and its backlog. Each runs to the end of the log, so of
+ * the ranges that begin in the present log only the longest is needed. Other starts cannot be compared, so their ranges
+ * are all kept, and may overlap.
  */
 async function rangesOf(timeline: Timeline, { from, backlog }: ChangePoint): Promise<readonly Range[]> {
   const { head: until } = timeline.state;
@@ -84,23 +85,32 @@ async function rangesOf(timeline: Timeline, { from, backlog }: ChangePoint): Pro
   const ranges: Range[] = [{ after: await commitsAfter(timeline, from), until, since: time }];
   const { offset, since } = backlog;
   if (offset !== null) {
-    // A repair may have been replaced by another one. The log position that it names precedes both.
+    // The offset may be in a repair that another one has replaced since. Start at that repair's log position, which
+    // precedes both.
     const watermark = repairOf(offset.watermark)?.log ?? offset.watermark;
     ranges.push({ after: await timelinePosition(timeline, { ...offset, watermark }), until });
   }
   if (since !== null) ranges.push({ after: (await timeline.oldest(Date.parse(since))).position, until });
   const inPresent = ranges.filter(({ after }) => isLogPosition(after));
-  // Of two that begin together, the backlog's is taken: it has no time that leaves out a repair.
+  // If two ranges begin together, take the backlog's. The other may have a start time, which could leave out a repair's
+  // rows.
   const longest = inPresent.toReversed().sort((a, b) => timeline.compare(a.after, b.after));
   return [...ranges.filter((range) => !inPresent.includes(range)), ...longest.slice(0, 1)];
 }
 
-/** If the history ends before a time, all that follows it is backlog or later, and the log need not be searched for the time. */
+/**
+ * The position after which the later commits begin. If the history ends before the given time, its end is used, which
+ * saves searching the log: every event after that end is either backlog or a later commit.
+ */
 async function commitsAfter(timeline: Timeline, from: LogStart): Promise<Position> {
   const found = typeof from === 'object' && 'time' in from ? await timeline.find(from.time) : null;
   return (found?.beforeEntry === null ? found.after : null) ?? (await startIn(timeline, from)).position;
 }
 
+/**
+ * The keys that had dead letters at the point. If a dead letter had no key, also the present keys of all rows that were
+ * recorded without one.
+ */
 async function* withDeadLetters(timeline: Timeline, { keys }: Backlog): AsyncGenerator<readonly string[]> {
   yield keys.filter((key) => key !== UNKNOWN_KEY);
   if (!keys.includes(UNKNOWN_KEY)) return;
@@ -117,7 +127,7 @@ async function* inHistory(timeline: Timeline, stretch: Stretch): AsyncGenerator<
   yield* corrected(timeline, stretch);
 }
 
-/** A row that was recorded without a key may have got one since. */
+/** The present keys of the rows that were recorded without a key, and have been corrected since. */
 async function* corrected(timeline: Timeline, stretch: Stretch): AsyncGenerator<readonly string[]> {
   const { source, opening } = timeline.request;
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);

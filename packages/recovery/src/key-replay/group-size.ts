@@ -1,17 +1,20 @@
 import type { PipelineConfig } from '@strandline/delivery';
 import { maxReadKeys } from '../history/stretches.js';
 
-/** Milliseconds for which a group's handlers should run, and for which the keys of a large group should be held. */
+/** Targets in milliseconds: how long a group's handlers run, and how long the keys of a large group are held. */
 const HANDLING = 2_000;
 const HOLDING = 4_000;
 const FIRST_GROUP = 32;
 const GROWTH = 8;
-/** Below this, most of the time between hold and handlers is the same for any size, so fewer keys would not shorten it. */
+/**
+ * `HOLDING` never shrinks a group below this size. A smaller group's wait between its hold and its handlers is mostly
+ * fixed overhead, so fewer keys would not shorten it.
+ */
 const LARGE_GROUP = 1_000;
 /** Each held key adds about 300 bytes to the pipeline's controls, which are read and written whole. */
 const MAX_GROUP = 4_000;
 
-/** What the previous group took. All are 0 before the first. */
+/** The size and the durations of the previous group. All are 0 before the first. */
 interface GroupCost {
   readonly size: number;
   /** Milliseconds from its first handler call to its last, and from its hold to its end. */

@@ -45,7 +45,14 @@ export interface KeyGroupOptions extends OpenReplayRequest {
   readonly save: () => Promise<void>;
 }
 
-/** Replays some keys in one session, and releases each key when it is finished. */
+/**
+ * Replays one group of keys in one session, and releases each key as soon as it is finished.
+ *
+ * A key whose events are not all available is reported and left alone, unless the request allows incomplete keys. A
+ * strict replay makes an exception for an inherited key, which an earlier attempt has left held. Suppose that the
+ * attempt cleared the key a and crashed, and a row of a was deleted since. Releasing a would let live events run on a
+ * half-built projection. So a stays held, and the replay fails once the group's other keys are finished.
+ */
 export class KeyGroup implements Unit {
   readonly keys: readonly string[];
   readonly starts: KeyStarts;
@@ -112,7 +119,7 @@ export class KeyGroup implements Unit {
     this.work?.stop();
   }
 
-  /** Reports the keys whose whole sequence would not follow. */
+  /** Reports the keys that cannot get all their events, and leaves them out unless the request allows that. */
   async #leaveOut({ incomplete }: GroupRange): Promise<void> {
     const { config, request, plan, ranges, keys, inherited } = this.#options;
     const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
@@ -120,7 +127,8 @@ export class KeyGroup implements Unit {
     const refused = new Set(held.filter((key) => request.mode === 'strict rebuild' && !inherited.has(key)));
     if (!isStrict(request.mode) && !request.dryRun) announceHolds(this.#options, held);
     for (const key of keys) {
-      // An earlier attempt has reported it as left alone, and has ended before it could release it.
+      // An earlier attempt reported this key as incomplete and left it alone, but ended before it could release the
+      // key.
       if (plan.incomplete.has(key) && !request.allowIncomplete) {
         this.#wanted.delete(key);
         continue;
@@ -147,7 +155,7 @@ export class KeyGroup implements Unit {
       new DryRunWork(reader, { until, before: null }, selection, new Tally()),
     );
     if (!isDone) return;
-    // That option would take a key that is left out for a success.
+    // With `allowIncomplete`, a key that is left out would count as a success, so the whole replay is refused instead.
     if (request.allowIncomplete) refused.refuse();
     for (const [key, reason] of refused.reasons()) this.#report(key, reason, true);
   }
@@ -223,7 +231,10 @@ export class KeyGroup implements Unit {
     return work;
   }
 
-  /** Never rejects. The last key stays held until the next group is, so that a crash always leaves a hold to find. */
+  /**
+   * Periodically saves the progress and releases the finished keys. Never rejects. The last key stays held until the
+   * next group has its hold, so that a crash always leaves a hold to find.
+   */
   async #releaseFinished(work: HandlerWork, ended: AbortSignal): Promise<void> {
     const { plan, hold, save, keys, log } = this.#options;
     const held = new Set(keys);
@@ -254,7 +265,10 @@ export class KeyGroup implements Unit {
         this.#finish(key);
   }
 
-  /** The keys for which no handler was called. If the filter drops all events of a key, its projection must be empty. */
+  /**
+   * Finishes the keys for which no handler was called. If the filter has dropped all events of a key, the start hook
+   * still runs, because the key's projection must end up empty.
+   */
   async #finishRest(): Promise<void> {
     const { request, plan, hold } = this.#options;
     for (const key of plan.pending) {

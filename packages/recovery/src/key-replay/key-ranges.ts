@@ -29,10 +29,18 @@ export interface GroupRange {
   readonly incomplete: ReadonlyMap<string, string>;
 }
 
-/** Opens the range of a replay for one group of keys after another. */
+/**
+ * Opens the range of a replay for one group of keys after another, and finds the keys that lack events.
+ *
+ * That takes two steps. `check` runs once for all keys, and judges the gaps and the events that precede the history.
+ * `open` runs for each group, and finds the events whose rows have been deleted or changed.
+ */
 export class KeyRanges {
   tableOrder: string | null = null;
-  /** Sentences that say what a key may lack, although nothing shows that it does. In a strict mode, such a key has a problem instead. */
+  /**
+   * Sentences about doubts: events may be missing, but nothing proves it. A strict replay reports them through
+   * `problemOf` instead.
+   */
   omissions: readonly string[] = [];
   readonly #replay: OpenReplayRequest;
   readonly #timeline: Timeline;
@@ -47,7 +55,7 @@ export class KeyRanges {
     this.#settings = settings;
   }
 
-  /** Finds what can be known before any range is opened, for the keys that are still to be replayed. */
+  /** Finds the omissions that are known before any range is opened, for the keys that are still to be replayed. */
   async check(keys: ReadonlySet<string>): Promise<void> {
     if (keys.size === 0) return;
     const timeline = this.#timeline;
@@ -92,7 +100,10 @@ export class KeyRanges {
     ].join(' ');
   }
 
-  /** Up to the present end of the log. Without `allowIncomplete`, the caller must leave out the incomplete keys. */
+  /**
+   * Opens the range of these keys, up to the present end of the log. Without `allowIncomplete`, the caller must leave
+   * out the incomplete keys.
+   */
   async open(keys: readonly string[]): Promise<GroupRange> {
     const incomplete = new Map<string, string>();
     for await (const { key, id, row } of this.#olderRows(keys))

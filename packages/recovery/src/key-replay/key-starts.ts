@@ -2,8 +2,11 @@ import { eventsIn } from '@strandline/core';
 import { handleOnly, NOT_CALLED, type AnyHandler } from '@strandline/delivery';
 
 /**
- * Runs the start hook of each key just before its first event, and keeps a failure from spreading. After one, the keys that
- * have begun are finished, and no other begins: a handler that is still broken must not empty them all.
+ * Runs the start hook of each key just before its first event, and keeps a failure from spreading.
+ *
+ * Suppose that the keys a and b have been cleared, and the handler then fails for a. The remaining events of a are
+ * dropped, b is finished, and c is never cleared. Otherwise a handler that is still broken would empty every key of the
+ * group.
  */
 export class KeyStarts {
   /** The first error of a hook or a handler. */

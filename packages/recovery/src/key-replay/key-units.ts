@@ -11,15 +11,18 @@ import { KeyGroup, type KeyGroupOptions } from './key-group.js';
 import type { NameLock } from './name-lock.js';
 
 interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited' | 'plan' | 'ranges'> {
-  /** Null if the replay holds no keys. No owner finishes such a replay, and a new attempt takes it over. */
+  /**
+   * Null if the replay holds no keys. Such a replay needs no lock: no owner finishes it, and a new attempt simply takes
+   * it over.
+   */
   readonly lock: NameLock | null;
   /** Called when the work has ended. */
   readonly release: () => Promise<void>;
 }
 
 /**
- * Divides the keys of a plan into groups, each with its own hold and range. Progress is saved by key: one that was interrupted
- * stays held, and is replayed again from its start.
+ * Divides the keys of a plan into groups, each with its own hold and range. Progress is saved by key: a key that was
+ * interrupted stays held, and is replayed again from its start.
  */
 export class KeyUnits implements Units {
   readonly start: Position;
@@ -36,11 +39,13 @@ export class KeyUnits implements Units {
   }
 
   /**
-   * Takes the replay from any other process, which stops at its next commit, and stores a new plan. Every refusal must come before
-   * that, because the plan that it replaces is the only list of the other attempt's keys.
+   * Takes the replay over from any other process, which stops at its next commit, and stores the plan if it is new.
+   * Make every check that can refuse the replay before this call, because the plan that is replaced is the only list of
+   * the other attempt's keys.
    *
-   * @param epoch that of the offset when the inherited keys were read. An attempt that has claimed it since, as the owner does after
-   * a crash, may hold other keys by now. It keeps the replay, and this throws `REPLAY_TAKEN`.
+   * @param epoch the offset's epoch when the inherited keys were read. If another attempt has claimed the offset since,
+   * as the owner does after a crash, that attempt may hold other keys by now. It then keeps the replay, and this method
+   * throws `REPLAY_TAKEN`.
    */
   async claim(epoch: number | null): Promise<void> {
     const { config, request, plan, lock } = this.#options;
@@ -52,7 +57,8 @@ export class KeyUnits implements Units {
     // Another attempt has finished the plan that this one has loaded, and has removed it.
     if (!plan.isDraft && saved === null && (epoch ?? 0) > 0) throw taken(request.name);
     if (plan.isDraft) {
-      // The offset keeps its range until the plan is stored. After a crash, a new range would resume the progress of the old plan.
+      // Raise the epoch, but keep the offset's old range until the new plan is stored. If the range changed first and
+      // the process crashed, the new range would be resumed with the old plan's progress.
       if (saved !== null)
         this.#epoch = (
           await config.offsets.claim(request.name, { identity: saved.identity, watermark: saved.watermark })
@@ -69,7 +75,8 @@ export class KeyUnits implements Units {
     this.#size = nextGroupSize(config, { size: this.#size, handling, holding: now - (this.#begunAt ?? now) });
     this.#begunAt = now;
     const isOver = plan.isDone || stopping.aborted;
-    // An inherited key has its turn before its place in the plan. Two groups in a row would share its hold, which ends with the first.
+    // An inherited key is replayed first, and comes up again at its place in the plan. If that is in the very next
+    // group, the key is not replayed again: both groups would share one hold on it, which ends with the first group.
     const previous = new Set(this.#group?.keys.filter((key) => !plan.pending.has(key)));
     const taken = isOver ? [] : plan.take(this.#size);
     for (const key of taken) if (previous.has(key)) plan.finish(key);
@@ -81,7 +88,7 @@ export class KeyUnits implements Units {
     return this.#group;
   }
 
-  /** Leaves only those keys held whose projection may be half rebuilt. */
+  /** Saves the progress, and releases the keys whose projection cannot be half rebuilt. */
   async close(): Promise<void> {
     const { plan, inherited, request, isDeployment, release } = this.#options;
     const group = this.#group;
@@ -90,7 +97,7 @@ export class KeyUnits implements Units {
     const mustStay = (key: string): boolean =>
       (plan.pending.has(key) || !this.#isSaved) &&
       (inherited.has(key) || group?.starts.isTouched(key) === true);
-    // The next owner finds the replay by its hold.
+    // At a shutdown the keys stay held, because the next owner finds the replay by its hold.
     const free =
       (isDeployment() && request.isLive) || plan.isDone
         ? []
@@ -126,7 +133,10 @@ export class KeyUnits implements Units {
     return [...this.#options.plan.unsettled];
   }
 
-  /** Reports a key that is known to be incomplete. It is not held, unless an earlier attempt has left it so. */
+  /**
+   * Reports a key that is known to be incomplete. Such a key is never held. An inherited key is held already, so it is
+   * left to its group.
+   */
   #isLeftOut(key: string): boolean {
     const { plan, ranges, request, inherited } = this.#options;
     const problem = ranges.problemOf(key);
@@ -136,14 +146,18 @@ export class KeyUnits implements Units {
     return true;
   }
 
-  /** The progress counts only on the server that has the effects, and only for the process that has the offset. */
+  /**
+   * Saves the plan's progress. Throws if another process has claimed the offset, or if the SQL store has failed over or
+   * restarted: the effects of the finished keys may then be lost.
+   */
   readonly #save = async (): Promise<void> => {
     const { config, request, plan } = this.#options;
     this.#isSaved = request.dryRun;
     if (request.dryRun) return;
     await this.#loadOwnOffset();
     const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
-    // A former primary that stays up has the effects too, so only a new login can tell.
+    // Ask over a new connection. An open one may still reach a former primary, which has the effects and shows no
+    // change.
     if ((await checkpoints?.server?.(null)) !== plan.settings.server)
       throw new PipelineError(
         'REPLAY_EFFECTS_LOST',

@@ -9,11 +9,11 @@ const REPORT_EXPIRY = 6_000;
 const POLL_INTERVAL = 250;
 
 /**
- * Lets one attempt at a time write the plan of a replay. The id lists check no epoch, so a slow attempt could otherwise overwrite the
- * plan of one that has overtaken it, and after a crash the owner would finish the wrong keys.
+ * Lets one attempt at a time write the plan of a replay. The id lists check no epoch, so a slow attempt could otherwise
+ * overwrite the plan of one that has overtaken it, and after a crash the owner would finish the wrong keys.
  *
- * The lock is a heartbeat. Each attempt writes its own before it looks for others, so of two attempts at least one sees the other.
- * If both do, the later one, by its id, gives up, and the other waits for that.
+ * The lock is a heartbeat. Each attempt writes its own before it looks for others, so of two attempts at least one sees
+ * the other. If both do, the attempt with the higher id gives up, and the other waits until that heartbeat is gone.
  */
 export class NameLock {
   readonly #replay: UnitsRequest;
@@ -25,7 +25,10 @@ export class NameLock {
     this.#heartbeat = heartbeatOf(replay.live, { replay: replay.request.name, by: this.#id }, replay.log);
   }
 
-  /** Waits without taking the lock. Throws `REPLAY_TAKEN` while the replay runs elsewhere: its keys change too fast to be taken over. */
+  /**
+   * Waits until no other attempt has the lock, without taking it. Throws `REPLAY_TAKEN` if the replay is still running
+   * elsewhere, because the keys that a running replay holds change too fast to be taken over.
+   */
   free(): Promise<void> {
     return this.#othersEnded(() => false);
   }

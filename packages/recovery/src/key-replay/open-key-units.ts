@@ -27,7 +27,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
       'Add history: {} beside deadLetters, or replay one key at a time with key (--key).',
     );
   const holdsLiveEvents = request.isLive && !request.dryRun;
-  // The holds of a named handler also say which keys are half rebuilt.
+  // A strict replay through a named handler stops no live events, but its holds still show which keys are half rebuilt.
   const inherits =
     holdsLiveEvents ||
     (isStrict(request.mode) && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
@@ -50,7 +50,8 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
       plan.finish(key);
     }
     plan.include(inherited);
-    // Entries may have expired since the plan was made. From its old start, both the table and the log would supply their events.
+    // Find the start again, because entries may have expired since the plan was made. With the old start, their events
+    // would be read twice: from the table and from the log.
     const first = request.fromTable ? await tableStart(timeline) : null;
     const start = first && {
       start: { after: first.position, identity: timeline.state.identity },
@@ -58,7 +59,8 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     };
     const ranges = new KeyRanges(replay, timeline, { ...plan.settings, ...start });
     await ranges.check(plan.remaining());
-    // The owner knows an unfinished replay only by its hold, which does not say how its keys were chosen.
+    // An owner that resumes a replay knows only its hold, which does not say how the keys were chosen. The plan says
+    // whether the operator named them, and `obeysHolds` depends on that.
     const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
     const resumed = isNamed ? { ...request, keys: plan.keys } : request;
     const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, lock, release });

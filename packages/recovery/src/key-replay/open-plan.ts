@@ -32,7 +32,8 @@ export async function openPlan(
   const isStored = request.keys === 'stored';
   const resumes = isStored || (saved !== null && !request.restart);
   const found = resumes ? await KeyPlan.load(name) : null;
-  // A plan that the offset does not name has never begun: its attempt crashed, or was one of 0.5.0 that was refused.
+  // Ignore a plan whose request differs from the offset's. It has never begun: its attempt crashed, or was a refused
+  // attempt of version 0.5.0.
   const stored = range === null || found?.settings.asked === range.asked ? found : null;
   const asked = isStored && stored !== null ? stored.settings.asked : await askedText(replay);
   if (saved !== null && resumes && !isStored) rangeOf(saved, request, asked);
@@ -54,7 +55,7 @@ export async function openPlan(
   return KeyPlan.draft({ ...name, lists: request.dryRun ? null : lists }, keys, settings);
 }
 
-/** Equal for equal requests. It has no key, because the offset store gets it. */
+/** The request in a canonical form. It contains no key, only a digest of the list, because it is saved in the offset store. */
 async function askedText({ config, request }: OpenReplayRequest): Promise<string> {
   const { keys = 'stored' } = request;
   const range = JSON.parse((await resolveRange(request, config)).text) as object;

@@ -22,7 +22,13 @@ export interface PlanName {
   readonly replay: string;
 }
 
-/** The keys of a replay, its progress through them, and the keys that it has found incomplete. */
+/**
+ * The keys of a replay, its progress through them, and the keys that it has found incomplete.
+ *
+ * The progress is an index into the list, and the set of keys before that index that are not finished. If a, b and c
+ * were taken from the list a to e, and only b is finished, the index is 3 and the pending keys are a and c. A resumed
+ * replay takes those two before it goes on to d.
+ */
 export class KeyPlan {
   readonly keys: readonly string[];
   readonly settings: PlanSettings;
@@ -31,6 +37,7 @@ export class KeyPlan {
   readonly unsettled = new Set<string>();
   /** Keys that were taken from the list and are not finished. */
   readonly pending: Set<string>;
+  /** The pending keys whose handler has failed. */
   readonly failed: Set<string>;
   isDraft = false;
   readonly #keys: ListOf<typeof KEY_PLAN>;
@@ -115,7 +122,7 @@ export class KeyPlan {
     this.#unsaved.push({ key, reason });
   }
 
-  /** Call it for each key that has been rebuilt. One can be rebuilt again after an interruption. */
+  /** Call it for each key that has been rebuilt. A key can be rebuilt again after an interruption. */
   setUnsettled(key: string, isUnsettled: boolean): void {
     if (this.unsettled.has(key) === isUnsettled) return;
     this.unsettled[isUnsettled ? 'add' : 'delete'](key);
@@ -153,7 +160,10 @@ export function digestOf(keys: readonly string[]): string {
   return hash.digest('hex').slice(0, 32);
 }
 
-/** Also divides the keys into the groups that are held together, so a page ends before the item that would make it too long. */
+/**
+ * Divides items into pages of at most `size`. A page ends before the item that would take it past `MAX_GROUP_LENGTH`.
+ * `take` also uses this to limit the keys that are held together.
+ */
 function* pagesOf<T>(items: readonly T[], size = PAGE): Generator<T[]> {
   let [page, length] = [[] as T[], 0];
   for (const item of items) {
