@@ -34,7 +34,7 @@ import { Erasures } from '../history/erasures.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
-/** Milliseconds. */
+/** Milliseconds for which a pruner may not have listed a new pipeline yet. */
 const UNLISTED = 1.5 * LISTING_TTL;
 
 interface FirstStart {
@@ -51,11 +51,15 @@ export async function isNew(config: PipelineConfig): Promise<boolean> {
 }
 
 /**
- * Warns if a pipeline that was reset begins its snapshot or its `startFrom` events again. An inbox keeps its records through a reset,
- * because nothing shows whether the handler's tables were emptied: if they were not, every effect would be doubled. Only a rebuild
- * knows that, since it clears them itself. A handler can hide its inbox, so the warning does not depend on finding one.
+ * Warns if a pipeline that was reset begins its snapshot or its `startFrom` events again. An inbox would skip those
+ * events, so a table that the operator has emptied would stay empty.
  *
- * @param offset the one that was just claimed
+ * The inbox must keep its records through a reset, because nothing shows whether the handler's tables were emptied. If
+ * they were not, every effect would be doubled. Only a rebuild can be sure, since it clears the tables itself.
+ *
+ * A handler can hide its inbox, so the warning does not depend on finding one.
+ *
+ * @param offset the offset that was just claimed
  */
 export async function warnOfSecondBuild(config: PipelineConfig, offset: Offset, log: Logger): Promise<void> {
   const { at, isCommitted } = decodeProgress(offset);
@@ -76,8 +80,11 @@ export async function warnOfSecondBuild(config: PipelineConfig, offset: Offset, 
 }
 
 /**
- * Gives a new pipeline its first offset. The end of the log divides the events: those up to it are copied from the other
- * pipeline's history, and the pipeline's own log has the rest. The offset is saved last, so a crash starts this over.
+ * Gives a new pipeline with `startFrom` its first offset.
+ *
+ * The present end of the log divides the events. If the log ends after event 100, the events up to 100 are copied from
+ * the other pipeline's history into a plan, which is delivered like a repair. The new pipeline reads the events from
+ * 101 on from its own log. The offset is saved last, so after a crash the next start begins again.
  */
 export async function planFirstStart(
   config: PipelineConfig,
@@ -110,7 +117,10 @@ export async function planFirstStart(
   }
 }
 
-/** A slot that exists is kept: an administrator may have created it, or it may be another pipeline's by mistake. */
+/**
+ * The start of the pipeline's log if its slot exists already, and otherwise null. An existing slot is never replaced:
+ * an administrator may have created it, or the config may name another pipeline's slot by mistake.
+ */
 async function preparedLog(
   { source }: PipelineConfig,
   recovery: LogRecovery,
@@ -148,8 +158,9 @@ async function storePlan(
     const plan = await StartPlan.write(lists, config.name, { pipeline, omissions }, entries);
     if (plan === null || !(await confirmLock())) throw interrupted();
     const watermark = repairPosition({ plan: plan.note.plan, row: 0, log: seed.watermark });
-    // Before the reader is closed: from now on the offset keeps the rows from being pruned. A round of pruning that is under way
-    // finds a new pipeline only with its next listing, and a pin covers the time until then.
+    // The reader's pin keeps the rows from being pruned, and the new offset takes that over, so it is saved before the
+    // reader is closed. A round of pruning that is under way finds a new pipeline only with its next listing, and this
+    // further pin covers the time until then.
     await config.history?.store.hold(pipeline, {
       holder: plan.note.plan,
       cutoff: 0,
@@ -161,7 +172,7 @@ async function storePlan(
   }
 }
 
-/** An entry has the content of its event unless the outbox row can supply it. */
+/** The entries of the plan. An entry carries its event's content only if the outbox row cannot supply it later. */
 async function* entriesUpTo(
   reader: LogReader,
   { without: narrow }: Erasures,
@@ -175,7 +186,8 @@ async function* entriesUpTo(
       signal.throwIfAborted();
       yield events.slice(from, from + rows.length).map((event, index) => {
         const [entry, row] = [entryOf(event, false), rows[index] ?? null];
-        // Unknown counts as the event's row: the entry of an undeliverable event has its content anyway.
+        // If the comparison is inconclusive, the row counts as the event's: the entry of an undeliverable event has its
+        // content anyway.
         return row !== null && !isUndeliverable(row) && matchRow(entry, row) !== 'other'
           ? entry
           : entryOf(event, true);

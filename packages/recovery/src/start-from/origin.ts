@@ -28,11 +28,11 @@ type Opening = Omit<LogReaderRequest, 'from'>;
 
 const OTHERWISE = 'To deliver the rows of the table instead, remove startFrom and start with a snapshot.';
 
-/** The pipeline in whose history a new one starts. */
+/** The existing pipeline that `startFrom` names. A new pipeline reads its first events from this pipeline's history. */
 export class Origin {
   /** Whether its history has the content of the events, because their rows may be deleted. */
   readonly keepsPayloads: boolean;
-  /** Of the new pipeline. */
+  /** The name of the new pipeline. `#config` is that of the existing one. */
   readonly #name: string;
   readonly #config: PipelineConfig;
   readonly #options: StartFromConfig;
@@ -129,7 +129,10 @@ export class Origin {
     throw this.#incomplete(opened.omissions.join(' '));
   }
 
-  /** Replaces the remedy of a replay, which names its flags. */
+  /**
+   * Rewrites a `REPLAY_INCOMPLETE` error for `startFrom`. The original remedy names flags of `replay`, which do not
+   * apply here.
+   */
   explain(error: unknown): unknown {
     const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
     return isIncomplete ? this.#incomplete(sentenceFrom(error), error) : error;
@@ -154,7 +157,11 @@ export class Origin {
   }
 }
 
-/** The history has the ids and keys of the other pipeline's mapping, and live events must continue them. */
+/**
+ * Throws unless both pipelines map the outbox in the same way. The copied events have the ids and keys of the other
+ * pipeline's mapping. With another key mapping, for example, the old and the new events of one order would have
+ * different keys.
+ */
 async function checkMapping(
   config: PipelineConfig,
   keyMapping: KeyMapping | undefined,

@@ -14,13 +14,18 @@ import { StartPlan } from '../repair/start-plan.js';
 /** Milliseconds. */
 const POLL_INTERVAL = 100;
 const RETRY_DELAY = 1_000;
-/** The pipeline has caught up when it reaches the end of the log as that was at most this many milliseconds before. */
+/** The pipeline has caught up if it reaches a position within this many milliseconds after that was the end of the log. */
 const MAX_LAG = 5_000;
 
 const LEFT_EARLY =
   'The offset was moved or repaired before the history was delivered, so events may be missing or out of order. To rebuild the projection, clear it and start the pipeline under a new name.';
 
-/** Follows a pipeline with `startFrom` until it has caught up, and records that for all processes. */
+/**
+ * Follows a pipeline with `startFrom` until it has caught up, and records that for all processes.
+ *
+ * The end of the log keeps moving, so reaching it once proves little. The check reads the end, and waits until the
+ * watermark gets there. If that takes longer than `MAX_LAG`, or a key is parked, it reads the end again.
+ */
 export class StartProgress {
   readonly #config: PipelineConfig;
   readonly #lists: IdListStore;
@@ -99,7 +104,7 @@ export class StartProgress {
     if (!plan.note.isOver) await this.#leave(plan, session);
     await plan.removeEntries();
     for (;;) {
-      // The events of a key with dead letters are settled, and not delivered.
+      // A parked key's events count as settled although they were not delivered, so the watermark alone is not enough.
       if (!(await until(() => executor.parked.size === 0, signal))) return;
       const since = performance.now();
       const { head } = await source.inspect({ pipeline, signal, log: this.#log });
