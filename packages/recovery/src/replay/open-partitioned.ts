@@ -18,8 +18,8 @@ import type { ReplayWork } from './report/replay.js';
 import { resolveTarget } from './request/targets.js';
 
 /**
- * Opens a replay of each partition that both ends of the range name. Their offsets go to the configured store and not to the
- * source's, because no consumer group reads them.
+ * Opens a replay of each partition that both ends of the range name. The offsets of these replays go to the configured
+ * store and not to the source's, because no consumer group reads them.
  *
  * @param offsets has the pipeline's bookmarks, each with a position in every partition
  */

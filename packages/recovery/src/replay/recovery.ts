@@ -27,6 +27,10 @@ type Resume = (options: ReplayOptions, note: HoldNote) => Promise<void>;
 
 /**
  * Lets the pipeline's owner finish the replays whose process has disappeared, so that their keys do not wait for ever.
+ *
+ * If the process of a rebuild is killed, its hold stays, because the keys may be half rebuilt. The owner looks for
+ * holds that are marked `automatic` and have no heartbeat. After `MISSED` such checks in a row, it resumes the replay
+ * with the options in the hold's note.
  */
 export class ReplayRecovery {
   readonly #live: ReplayHost;
@@ -86,7 +90,10 @@ export class ReplayRecovery {
     }
   }
 
-  /** Clearing `automatic` first picks one of several owners, and keeps a replay that kills its process from killing them all. */
+  /**
+   * Clears `automatic` before it resumes the replay. Only one process can make that change, so only one resumes it. And
+   * if the replay crashes this process too, the next owner does not try it again.
+   */
   async #takeOver({ entry, replay, key }: ReplayHold): Promise<void> {
     const note = noteOf(entry);
     if (note === null || !(await this.#setAutomatic(replay, false))) return;

@@ -4,6 +4,7 @@ import { errorWarning } from '@strandline/delivery';
 import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './report/replay.js';
 import { UnitLoop, type OpenedUnits, type UnitsRequest } from './unit-loop.js';
 
+/** The `Replay` that a caller gets. It runs the units, and derives the status and the summary from their progress. */
 export class RunningReplay implements Replay {
   readonly finished: Promise<ReplaySummary>;
   readonly #replay: UnitsRequest;
@@ -61,7 +62,8 @@ export class RunningReplay implements Replay {
       ...this.#preview,
       ...(warnings.length > 0 && { warnings }),
       ...(keyCounts && { keyCounts, complete: this.#preview.complete && keyCounts.incomplete === 0 }),
-      // No live pipeline delivers the rest to another handler.
+      // Keys that were left stay incomplete, because the live pipeline delivers their remaining events only to its own
+      // handler.
       ...(!request.isLive && units.leftKeys.length > 0 && { complete: false }),
       position: this.#loop.position,
       events: tally.events,

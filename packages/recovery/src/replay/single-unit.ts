@@ -18,7 +18,16 @@ import { Tally } from './report/tally.js';
 import { resolveTarget } from './request/targets.js';
 import type { OpenedUnits, Unit, Units, UnitsRequest } from './unit-loop.js';
 
-/** Opens a replay of all keys or of one. It is a single unit, which resumes at its saved offset. */
+/**
+ * Opens a replay of all keys or of one. It is a single unit, which resumes at its saved offset. The order of the steps
+ * matters:
+ *
+ * - The hold is placed before the end of the range is fixed. Otherwise the range could end at event 5 while the live
+ *   handler goes on to 6, and a rebuild would clear the effect of 6 without restoring it.
+ * - A replay that clears keys waits for running live handlers and earlier replays. If one of those replays has spoiled
+ *   a rebuild's range, the range is opened again from its start.
+ * - `onReplayStart` runs last, after every check that can refuse the replay, and only if no progress was saved.
+ */
 export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits> {
   const { config, request, signal, log, tally, isDeployment } = replay;
   const { mode } = request;
@@ -39,7 +48,8 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
     for (let spoiler: string | undefined; clears && !request.dryRun;) {
       await hold?.quiet();
       spoiler = await hold?.begin(spoiler);
-      // A handler that is given as a function has no hold, which alone shows that the last attempt ended cleanly.
+      // Only a hold shows that the last attempt ended cleanly, and a handler that is given as a function has no hold.
+      // Its resumed replay may therefore repeat events.
       const mayRepeat = opened.repeats || (hold === null && !opened.isNew);
       if (!isRebuild(mode) || (spoiler === undefined && !(isStrict(mode) && mayRepeat))) break;
       if (!opened.isNew) log.warn({}, 'Resuming could repeat events, so the replay starts over.');
@@ -72,7 +82,7 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
   }
 }
 
-/** Its own only unit. */
+/** A replay that has one unit. The same object serves as that unit and as the list of units. */
 class SingleUnit implements Units, Unit {
   isDone = false;
   readonly start: string;
@@ -129,7 +139,7 @@ function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: 
   return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
 }
 
-/** Undefined for all keys. */
+/** The key that the replay holds. Undefined stands for all keys, which are also held if the one key must not be stored. */
 async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<string | undefined> {
   const { from, to, filter } = request;
   // A mistyped bookmark is refused before live events wait.
@@ -149,8 +159,10 @@ async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<
 }
 
 /**
- * False for a key without any event. It is mistyped, and the hook's statement may still match the real one, as with a UUID in
- * capitals. A strict replay throws `REPLAY_INCOMPLETE`.
+ * False if the rebuild is for one key, and that key has no event. A strict replay throws `REPLAY_INCOMPLETE` instead.
+ *
+ * Such a key is probably mistyped, and the hook must not run for it. Given a UUID in capitals, for example, the hook's
+ * SQL would still clear the real key, and the replay would find no event to restore it.
  */
 async function hasEvents(replay: UnitsRequest): Promise<boolean> {
   const { config, request, log } = replay;
@@ -170,8 +182,8 @@ async function hasEvents(replay: UnitsRequest): Promise<boolean> {
 }
 
 /**
- * Reads the range once before the hook. Only under the hold is it certain which events the live pipeline has handled. Throws
- * `REPLAY_INCOMPLETE`.
+ * Checks the range's events against the handler's route, in a dry run before the hook. The keys must be held by then,
+ * because only then is it certain which events the live pipeline has handled. Throws `REPLAY_INCOMPLETE`.
  */
 async function checkRoutes(
   replay: UnitsRequest,
@@ -199,7 +211,7 @@ async function checkRoutes(
     signal.throwIfAborted();
     refused.refuse();
   } catch (error) {
-    // Its offset would pass for an unfinished replay, which stops pruning and takes the name.
+    // Remove the claimed offset. It would pass for an unfinished replay, which stops pruning and takes the name.
     if (claimed !== null && hold?.isNew !== false) await forgetOffset(replay, claimed.epoch);
     throw error;
   }
@@ -207,7 +219,10 @@ async function checkRoutes(
   await hold?.confirm();
 }
 
-/** For a replay that resumes without the hold of its first attempt. Throws `REPLAY_UNFINISHED`. */
+/**
+ * Refuses to resume a replay whose hold was released, because live events may have been handled since. Throws
+ * `REPLAY_UNFINISHED`. A replay that an older release began never had a hold, and gets only a warning.
+ */
 async function checkStillHeld({ live, request: { name }, log }: UnitsRequest): Promise<void> {
   const saved = await loadAnyOffset(live.offsets, name);
   if (saved === null || savedRange(saved, name).run === undefined) {

@@ -13,7 +13,10 @@ export interface Unit {
   readonly hold: LiveHold | null;
   /** Null until it has begun. */
   readonly work: ReplayWork | null;
-  /** Places and owns the hold, if opening has not. The previous one is released only then, so that a crash always leaves a hold to find. */
+  /**
+   * Places the unit's hold and joins the queue, unless that was done when the replay was opened. The previous unit's
+   * hold is released only then, so that a crash always leaves a hold to find.
+   */
   prepare?(previous: LiveHold | null): Promise<void>;
   /** @param lost aborts when the hold is lost. Live events may come between the replayed ones from then on. */
   run(lost: AbortSignal): Promise<void>;
@@ -45,14 +48,17 @@ export interface OpenedUnits extends Pick<ReplayPreview, 'omissions' | 'tableOrd
   readonly progress: () => number | null;
 }
 
-/** What the units of a replay are opened with. */
+/** The arguments for opening the units of a replay. */
 export interface UnitsRequest extends OpenReplayRequest {
   readonly live: ReplayHost;
   readonly openWork: OpenWork;
   readonly tally: Tally;
   /** Null if the replay holds no keys. An undefined key stands for all. */
   readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;
-  /** Whether it was stopped because its pipeline shuts down. The next owner then finishes it, as it does not after Ctrl-C. */
+  /**
+   * Whether the replay was stopped because its pipeline is shutting down. The next owner then finishes it. After
+   * Ctrl-C, no owner does.
+   */
   readonly isDeployment: () => boolean;
 }
 
@@ -107,7 +113,7 @@ export class UnitLoop {
     return this.#unit?.work?.position ?? this.#position;
   }
 
-  /** Of the present unit. */
+  /** The work of the present unit. */
   get work(): ReplayWork | null {
     return this.#unit?.work ?? null;
   }

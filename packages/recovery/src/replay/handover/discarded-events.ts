@@ -22,12 +22,21 @@ import { entryOf, pairOf } from '../../history/entries.js';
 import { isSnapshotRow, SnapshotInserts } from './snapshot-inserts.js';
 import { hasPredecessor } from '../reading/unclear-discards.js';
 
-/** The events that an operator has discarded. The history marks each before its dead letter is deleted. */
+/**
+ * Recognizes the events that an operator has discarded, so that a rebuild does not bring them back.
+ *
+ * A discarded event is first a dead letter in the state `discarded`. The history gets a mark for it before that dead
+ * letter is deleted. This class therefore consults both: the stored marks, and the dead letters that were given to
+ * `add`.
+ *
+ * A mark describes the event as it was recorded. If event 2 was discarded and its row was corrected afterwards, the row
+ * no longer fits the mark. So the event's entry in the history is compared with the mark too.
+ */
 export class DiscardedEvents {
   readonly #config: PipelineConfig;
-  /** The marks that the dead letters will get. */
+  /** The marks that the history will get for the dead letters that were given to `add`. */
   readonly #coming = new Set<string>();
-  /** Those of the dead letters that the start snapshot has read, by `nameOf`. */
+  /** By `nameOf`, the dead letters whose events the start snapshot has read. */
   readonly #ofSnapshot = new Map<string, HistoryEntry>();
   readonly #inserts = new SnapshotInserts();
 
@@ -41,7 +50,11 @@ export class DiscardedEvents {
   }
 
   /**
-   * Unknown counts as discarded. A rebuild, which would lose such an event, makes an exception of one that has a predecessor.
+   * Returns the events that were not discarded. If it is unclear whether a mark belongs to an event, the event counts
+   * as discarded.
+   *
+   * A rebuild could lose an event that way, so it makes one exception: if an earlier event fits the same mark
+   * (`hasPredecessor`), the later event is kept.
    *
    * @param backlog in a rebuild: the events that the live pipeline has yet to deliver
    */
@@ -76,7 +89,10 @@ export class DiscardedEvents {
     return events.filter((event) => !discarded.has(event));
   }
 
-  /** How the start snapshot read the row of an insert that the live pipeline never saw. */
+  /**
+   * For an insert in the log that the live pipeline never read: the entries under which the start snapshot has read the
+   * same row.
+   */
   #snapshotRowsOf(
     event: OutboxEvent,
     key: string,
@@ -98,8 +114,11 @@ export class DiscardedEvents {
 }
 
 /**
- * How an event was recorded, which is how it was discarded. Its row may have been corrected or reformatted since. A row that the
- * replay has read from the table has no recorded position, and is the latest event with its id.
+ * The history's records of an event. A discard mark describes the event as it was recorded, and its row may have been
+ * corrected or reformatted since.
+ *
+ * An event of the log or of a repair is found by its position and time. A row that the replay has read from the table
+ * has no recorded position, so it is compared with the latest record of its id.
  */
 function recordsOf(
   event: OutboxEvent,
@@ -118,11 +137,14 @@ function recordsOf(
     checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
   };
   const { checksum = UNDELIVERABLE_CHECKSUM } = latest;
-  // Unknown counts as the corrected row.
+  // If the comparison is inconclusive, the row counts as the recorded one, corrected since.
   return matchRow({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
 }
 
-/** Positions cannot be matched, because a row that is replayed from the table has a different one. */
+/**
+ * Identifies an event by its key and id. Its position cannot serve, because a row that is replayed from the table has a
+ * different one.
+ */
 export function nameOf({ key, id }: Pick<OutboxEvent, 'key' | 'id'>): string {
   return JSON.stringify([key, id]);
 }

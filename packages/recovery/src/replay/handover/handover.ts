@@ -36,7 +36,7 @@ interface HandoverOptions extends OpenReplayRequest {
   /** Undefined for all keys. */
   readonly keys: readonly string[] | undefined;
   readonly hold: LiveHold | null;
-  /** Is given each event whose failure would stop the rebuild. */
+  /** Receives each event whose failure would stop the rebuild. */
   readonly refused?: RefusedEvents | null;
 }
 
@@ -52,15 +52,20 @@ interface HandoverOptions extends OpenReplayRequest {
 type Standing = 'done' | 'repeatable' | 'owed';
 
 /**
- * Divides the parked and pending events of a unit between its rebuild and the live pipeline. The rebuild delivers them, and stores
- * a mark for each, which makes the live pipeline settle it without a call. If one fails, the rebuild leaves that one and the key's
- * later ones to the live pipeline, which can park them.
+ * Decides whether a rebuild or the live pipeline delivers each parked or pending event. A pending event is one that has
+ * committed, and that the live pipeline has not settled.
  *
- * Invariant: without a crash, each event takes effect once after its key was cleared, and has `ctx.replay` false once. So an event's
- * standing is read only after the owner has saved its progress, and a key's marks are stored before the key is released.
+ * Both read these events, so without an agreement each would be applied twice. The rebuild delivers them, and stores a
+ * mark for each, which makes the live pipeline settle the event without a handler call. If one of them fails, the
+ * rebuild _leaves_ the key: the failed event and the key's later events go to the live pipeline, which can park them.
  *
- * For example, the live handler has had event 1 of a key, 2 is parked, and 3 waits behind it. The rebuild delivers 1 as a replay, and
- * 2 as new, and marks 2. Event 3 fails, so the key is left there. After a retry, the live pipeline passes 2 and delivers 3.
+ * Invariant: without a crash, each event takes effect once after its key was cleared, and has `ctx.replay` false once.
+ * So an event's standing is read only after the owner has saved its progress, and a key's marks are stored before the
+ * key is released.
+ *
+ * For example, the live handler has had event 1 of a key, 2 is parked, and 3 waits behind it. The rebuild delivers 1 as
+ * a replay, and 2 as new, and marks 2. Event 3 fails, so the key is left there. After a retry, the live pipeline
+ * settles 2 by its mark, and delivers 3.
  */
 export class Handover {
   /** Keys that have ended at an event that the live pipeline has not handled either. */
@@ -105,10 +110,11 @@ export class Handover {
     await this.#backlog.open(keys);
   }
 
-  /** Leaves out the events that were discarded, and those that the rebuild has had. */
+  /** Leaves out the events that were discarded, and the copies of events that this rebuild has already read (`Repeats`). */
   readonly narrow = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> => {
     const kept = new Set(await this.#backlog.discarded.without(events, this.#backlog));
-    // A repair can repeat a discarded event, which would then follow the later events of its key.
+    // Mark a discarded event that the live pipeline may still read. A repair could otherwise deliver it after the later
+    // events of its key.
     for (const event of kept.size === events.length || this.#options.request.dryRun ? [] : events)
       if (!kept.has(event) && this.#standingOf(event) !== 'done') this.#mark(event);
     const wanted = [...kept].filter((event) => this.#repeats?.isCopy(event) !== true);
@@ -120,7 +126,10 @@ export class Handover {
     return wanted;
   };
 
-  /** Wraps the handler itself. */
+  /**
+   * Wraps the handler. It sets `ctx.replay` by each event's standing, marks the delivered events, and drops those that
+   * were left to the live pipeline.
+   */
   guard(handle: AnyHandler): AnyHandler {
     return async (input, ctx) => {
       const events = eventsIn(input);
@@ -153,8 +162,10 @@ export class Handover {
   }
 
   /**
-   * Wraps the whole call, so that `leave` and `isParked` can answer for an event that fails in it. Only a strict replay leaves
-   * events, because only its records can be continued by the live pipeline's inbox.
+   * Wraps the whole call, outside all other wrappers. When an event fails, this finds out whether the live pipeline
+   * will deliver it, so that `leave` and `isParked` can answer synchronously.
+   *
+   * Only a strict rebuild leaves events, because the live pipeline's inbox can continue only the records of such a run.
    */
   watch(handle: AnyHandler): AnyHandler {
     if (this.#options.request.mode !== 'strict rebuild') return handle;
@@ -183,28 +194,38 @@ export class Handover {
     });
   }
 
-  /** Such an event has failed before, and gets no retries. */
+  /** Whether a failed event is parked in the live pipeline. It has failed there before, so the rebuild does not retry it. */
   isParked(event: OutboxEvent): boolean {
     return this.#leavable.get(event) === 'parked';
   }
 
   /**
-   * Whether a skipped event ends its key all the same. A mark would not recognize an undeliverable row once it is corrected, so
-   * while the log or a repair has yet to bring it, the later events must stay behind it.
+   * Whether the rebuild must leave the key at a failed event, although the live pipeline has skipped that event.
+   *
+   * This applies to an undeliverable row that the log or a repair has yet to bring. If the row is corrected first, no
+   * mark would match it, and the live pipeline would deliver it after the key's later events. Those must therefore stay
+   * behind it.
    */
   mustLeave(event: OutboxEvent): boolean {
     return isUndeliverable(event) && event.key !== UNKNOWN_KEY && this.#leavable.get(event) === 'pending';
   }
 
-  /** For a skipped event that has failed again. The log can still bring it, and it would then follow the later events of its key. */
+  /**
+   * Marks a skipped event that has failed again. The live pipeline may still read it from the log, and would otherwise
+   * deliver it after the later events of its key.
+   */
   passOver(event: OutboxEvent): void {
     if (!isUndeliverable(event) && this.#standingOf(event) !== 'done') this.#mark(event);
   }
 
-  /** For an event that is out of retries. Returns whether its key ends here. */
+  /**
+   * Takes an event that is out of retries. Returns true if the rebuild of its key ends at this event, and false if the
+   * failure must be treated as an error.
+   */
   leave(event: OutboxEvent, run: string | undefined): boolean {
     const { request, log } = this.#options;
-    // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
+    // With a handler other than the live one, nothing delivers the rest of the key later. An undeliverable event still
+    // ends only its own key, because stopping would leave all keys half rebuilt.
     const endsKey = request.mode === 'strict rebuild' && isUndeliverable(event);
     if (!(request.isLive ? this.#leavable.has(event) : endsKey)) return false;
     const isOvertaken = this.#backlog.isOvertaken(event);
@@ -258,7 +279,11 @@ export class Handover {
     return isOwed ? 'owed' : 'repeatable';
   }
 
-  /** A skipped dead letter that is retried waits behind events that were handled, and those still belong to the rebuild. */
+  /**
+   * Whether the rebuild still delivers the event. After it has left a key, it delivers only the events that the live
+   * pipeline has handled. There can be such events: if 2 was skipped and awaits a retry, 3 may have been handled
+   * already.
+   */
   readonly #isWanted = (event: OutboxEvent): boolean =>
     !this.leftKeys.has(event.key) || (this.#options.request.isLive && this.#standingOf(event) !== 'owed');
 

@@ -2,8 +2,11 @@ import type { PipelineConfig } from '@strandline/delivery';
 import { nameOf } from './discarded-events.js';
 
 /**
- * The names of the waiting dead letters that only other waiting ones follow in their key's history. That is all of them, except a
- * skipped one that is retried after later events were handled, and any that the history lacks.
+ * Finds the waiting dead letters that no handled event of their key follows, and returns their names (`nameOf`).
+ *
+ * Usually that is all of them, because a parked key's later events are parked too. But suppose that event 2 was
+ * skipped, 3 was handled, 4 is parked, and an operator now retries 2. Both 2 and 4 wait, and only 4 is returned. A dead
+ * letter that the history lacks is not returned either.
  *
  * @param waiting by name, the keys of the dead letters that wait
  * @param keys undefined for all

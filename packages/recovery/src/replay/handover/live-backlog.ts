@@ -36,7 +36,14 @@ const LETTERS_PER_QUERY = 20;
 
 type Reader = Pick<LogReader, 'compare' | 'identity' | 'start'>;
 
-/** What the live pipeline has yet to deliver, and what an operator has discarded, according to its stores. */
+/**
+ * Tells a rebuild which events the live pipeline has yet to deliver, and which an operator has discarded. The owner may
+ * be another process, so the answers come from the stores.
+ *
+ * An event is _parked_ if it has a waiting dead letter, and _pending_ if the saved offset does not cover it. With the
+ * watermark 10, the settled range 12–13 and a waiting dead letter for 8, event 8 is parked, and 11 and 14 are pending.
+ * The rows that an unfinished repair has yet to deliver are pending too.
+ */
 export class LiveBacklog {
   readonly discarded: DiscardedEvents;
   readonly #config: PipelineConfig;
@@ -44,7 +51,10 @@ export class LiveBacklog {
   readonly #reader: Reader;
   /** By name, the keys of the dead letters that wait. */
   readonly #waiting = new Map<string, string>();
-  /** The names of those that no handled event of their key follows. Null if no handler is told. */
+  /**
+   * The names of the waiting dead letters that no handled event of their key follows. Null unless this is a strict
+   * rebuild that calls the live handler, because no other handler is told of overtaken events.
+   */
   readonly #last: Set<string> | null;
   /** By key, the first answer of `isOvertaken`. */
   readonly #overtaken = new Map<string, boolean>();
@@ -76,14 +86,20 @@ export class LiveBacklog {
     await this.refresh(keys);
   }
 
-  /** One at a time, or a slow read would replace a newer offset with its own. */
+  /**
+   * Reads the stores again for these keys. Reads run one at a time, or a slow one would replace a newer offset with an
+   * older one.
+   */
   refresh(keys: readonly string[] | undefined): Promise<void> {
     const done = this.#refreshing.then(() => this.#load(keys));
     this.#refreshing = done.catch(() => undefined);
     return done;
   }
 
-  /** Reads the offset first: an event that is parked meanwhile is then in at least one of the two. */
+  /**
+   * Reads the offset before the dead letters. An event that is parked in between then shows as pending, as parked or as
+   * both.
+   */
   async #load(keys: readonly string[] | undefined): Promise<void> {
     const { name } = this.#config;
     const { offset, saved } = await loadProgress(this.#config);
@@ -113,13 +129,17 @@ export class LiveBacklog {
     this.#isUnread = this.#unsettledIn(offset, fork);
     const completed = await this.#recordedPartOf(saved?.completed ?? []);
     this.#isAfterCheckpoint = this.#unsettledIn({ ...offset, completed }, fork);
-    // An owner that has died may have handled events that the history lacks.
+    // `lastLetters` relies on the history, so use it only if the history has all settled events. An owner that has died
+    // may have handled events that it never recorded.
     const settled = this.#hold?.hasCheckpoint === true ? (saved?.completed ?? []) : offset.completed;
     if (this.#last !== null && settled.at(-1)?.last === completed.at(-1)?.last)
       for (const letter of await lastLetters(this.#config, waiting, keys)) this.#last.add(letter);
   }
 
-  /** A new owner saves the ranges of a crashed one before it has read their events again, and so before the history has them. */
+  /**
+   * The part of the settled ranges that the history has recorded. It can be less than all of them: a new owner saves
+   * the ranges of a crashed owner before it has read and recorded their events again.
+   */
   async #recordedPartOf(ranges: Offset['completed']): Promise<Offset['completed']> {
     const { history, name } = this.#config;
     const end = ranges.length === 0 ? null : recordedEnd((await history?.store.state(name))?.spans ?? []);
@@ -143,8 +163,11 @@ export class LiveBacklog {
   }
 
   /**
-   * For a parked or pending event, asked in order: whether later events of its key may have been handled. A key's first answer also
-   * holds for its other parked events. A receiver clears the key at the first yes, which therefore must not follow a no.
+   * Whether later events of the key may have been handled before this one, as when a skipped event awaits a retry. Call
+   * it for parked and pending events, in order. It is never true of a pending event.
+   *
+   * The answer for a key's first such event is reused for its other parked events. A receiver clears the key at the
+   * first overtaken event, so a true after a false would clear an event that the receiver has just applied.
    */
   isOvertaken(event: OutboxEvent): boolean {
     if (this.#last === null) return false;
@@ -159,8 +182,11 @@ export class LiveBacklog {
   }
 
   /**
-   * Asked in order, with `isOvertaken`. A repair counts a dead letter as settled at once, so event 1 can be pending while 2 is
-   * skipped. Then 2 must be delivered as new too: as a replay, it would make a receiver clear the key after it has applied 1.
+   * Whether a skipped event follows a pending one of its key. Call it in the order of the events, together with
+   * `isOvertaken`.
+   *
+   * A repair counts a dead letter as settled at once, so event 1 can be pending while 2 is skipped. Then 2 must be
+   * delivered as new too: as a replay, it would make a receiver clear the key after it has applied 1.
    */
   isSkippedBehindPending(event: OutboxEvent): boolean {
     if (!this.isSkipped(event)) return false;
@@ -169,7 +195,7 @@ export class LiveBacklog {
     return isBehind;
   }
 
-  /** Whether the event comes again. */
+  /** Whether the live pipeline will still deliver the event, as a parked or as a pending one. Null if it will not. */
   async willDeliver(event: OutboxEvent): Promise<'parked' | 'pending' | null> {
     const outcomes = await this.#withClient(async (client) => client.outcomes?.(this.#config.name, [event]));
     const outcome = outcomes?.find((one) => nameOf(one) === nameOf(event))?.outcome;
@@ -177,7 +203,10 @@ export class LiveBacklog {
     return outcome === 'released' || this.#isPending(event) ? 'pending' : null;
   }
 
-  /** Set if a failover has come since the offset was saved. New events then have the positions of the lost ones, which it may cover. */
+  /**
+   * The position at which the log has forked since the offset was saved, or null. After a fork, new events take the
+   * positions of the lost ones, so the offset can seem to cover events that were never read.
+   */
   async #forkOf(offset: Offset): Promise<Position | null> {
     const { identity } = this.#reader;
     if (isSameServer(offset.identity, identity)) return null;
@@ -202,7 +231,11 @@ export class LiveBacklog {
     return this.#planned.has(event.id) || this.#isUnread(event.position) || located.some(this.#isUnread);
   }
 
-  /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
+  /**
+   * Finds the log positions of pending events that precede the history. An event can be pending for longer than the
+   * history keeps its entry. The rebuild then takes it from the table, where it has no position to compare with the
+   * offset, but the log still has it.
+   */
   async #locate(until: Position, keys: readonly string[] | undefined): Promise<void> {
     const config = this.#config;
     const end = { identity: this.#reader.identity, watermark: until };

@@ -25,8 +25,9 @@ interface Refusal {
 }
 
 /**
- * Finds the events at which the handler's route would stop a rebuild, before that has cleared anything. A schema that has gained a
- * required field, for example, refuses all older events. Only counts are kept: for each key of a group, or else for the whole range.
+ * Finds the events at which the handler's route would stop a rebuild, before the rebuild has cleared anything. A schema
+ * that has gained a required field, for example, refuses all older events. Only counts are kept: for each key of a
+ * group, or else for the whole range.
  */
 export class RefusedEvents {
   readonly #replay: OpenReplayRequest;
@@ -71,7 +72,10 @@ export class RefusedEvents {
     throw new PipelineError('REPLAY_INCOMPLETE', problem, REMEDY, { key });
   }
 
-  /** The rebuild would retry a schema that throws, so one throw is no reason to refuse. Its message may quote the payload. */
+  /**
+   * If the schema throws, it is tried once more, because the rebuild would retry it too. Only the error's name is
+   * reported, because its message may quote the payload.
+   */
   #problemOf(event: OutboxEvent): Promise<string | null> {
     return this.#check(event)
       .catch(() => this.#check(event))

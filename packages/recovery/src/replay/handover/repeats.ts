@@ -6,8 +6,13 @@ import { rebuiltDigestOf } from '../../history/rebuilt-events.js';
 import { nameOf } from './discarded-events.js';
 
 /**
- * After a reset, a second snapshot or `startFrom` gives the handler its events again, and the history records them again. This
- * recognizes those copies. It remembers only events that were read from the table after something else was recorded.
+ * Recognizes the events that the history has recorded twice, so that a rebuild applies them once.
+ *
+ * Suppose that a pipeline has handled events 1 and 2, is reset, and starts with a second snapshot or with `startFrom`.
+ * The handler gets both events again, and the history then reads 1, 2, 1, 2.
+ *
+ * Only a span of table rows that is not the history's first span can have such copies, so only the events of those
+ * spans are tracked.
  */
 export class Repeats {
   /** By `nameOf`: the contents that the rebuild has seen. */
@@ -37,7 +42,10 @@ export class Repeats {
     return this.#seen.size > 0;
   }
 
-  /** Ask for each event once, in order. An event of the log is never a copy, but one that reuses an id. */
+  /**
+   * Call it once for each event, in order. An event of the log is never a copy: if it equals an earlier event, it has
+   * reused that id.
+   */
   isCopy(event: OutboxEvent): boolean {
     const marks = this.arePossible ? this.#seen.get(nameOf(event)) : undefined;
     if (marks === undefined) return false;

@@ -24,12 +24,18 @@ const PAGE = 1_000;
 /** The most dead letters that are cached, so that a key with many is not listed once for each. */
 const CACHED = 100_000;
 
-/** Finds out, for events that fail in a replay, whether the live pipeline skipped them. Events that succeed cost no query. */
+/**
+ * Finds out whether the live pipeline has skipped an event that fails in a replay.
+ *
+ * If the handler could never handle event 2 and an operator skipped it, then 2 will fail in every replay too. The
+ * replay must pass over it instead of stopping there. Only failed events are looked up, so events that succeed cost no
+ * query.
+ */
 export class SkippedLive {
   readonly #config: PipelineConfig;
   readonly #log: Logger;
   readonly #found = new WeakSet<OutboxEvent>();
-  /** It is given the skipped dead letters too, because they are recognized by the same rule. */
+  /** Holds the skipped dead letters as well as the discarded ones, because both are matched with events by the same rule. */
   #skipped: DiscardedEvents | undefined;
   #cached = 0;
   /** The keys that have a skipped dead letter. */
@@ -54,7 +60,10 @@ export class SkippedLive {
     return afterFailures(handle, (failed) => this.#lookUp(failed).catch(this.#cannotLookUp));
   }
 
-  /** Looks up events that are not discarded. There may be millions, so only the keys with a skipped one cost a query. It needs no `close`. */
+  /**
+   * Looks up events that are known not to be discarded. There may be millions, so only the keys with a skipped dead
+   * letter cost a query. It closes its connection itself.
+   */
   async find(events: readonly OutboxEvent[]): Promise<void> {
     try {
       const keys = (this.#keys ??= await this.#listKeys());
@@ -129,7 +138,10 @@ export function afterFailures(
   };
 }
 
-/** A batch of several keys that throws is split without blame, so its events are looked up when they fail separately. */
+/**
+ * The events that have failed in a call. If a batch of several keys throws, no event counts as failed yet: the batch is
+ * split, and its events are looked up when they fail separately.
+ */
 function failedIn(
   input: OutboxEvent | readonly OutboxEvent[],
   ctx: HandlerContext,

@@ -5,8 +5,13 @@ import { isStrict } from '../request/mode.js';
 import type { ReplayRequest } from '../request/options.js';
 
 /*
- * The held keys of a pipeline are also a queue and a lock between the processes that replay it. The functions here are their
- * transitions. Each is applied in one compare-and-set of the whole list, and returns null for no change.
+ * Two replays must not write the projection of one key at the same time. If replay A has applied events 1 and 2 of a
+ * key when replay B clears it, A must not go on with event 3. So B waits while A is running. If A was interrupted, B
+ * begins and _spoils_ A, which then has to start over.
+ *
+ * The pipeline's list of held keys serves as the queue and the lock for this. The functions here are the transitions of
+ * a replay's entries in that list. Each is applied in one compare-and-set of the whole list, and returns null for no
+ * change.
  *
  * | state   | stored as              | meaning                                                                        |
  * | ------- | ---------------------- | ------------------------------------------------------------------------------ |
@@ -19,7 +24,7 @@ import type { ReplayRequest } from '../request/options.js';
 
 /** One attempt at a replay, or at a group of its keys. */
 export interface Holder {
-  /** Names its process in its entries. */
+  /** Identifies the attempt's process. Its entries have the same `by`. */
   readonly by: string;
   readonly request: Pick<ReplayRequest, 'name' | 'mode' | 'keys' | 'isLive' | 'handlerName'>;
   /** By key, which is undefined for all keys. */
@@ -27,9 +32,9 @@ export interface Holder {
 }
 
 /**
- * Replaces the entries of earlier attempts with the holder's, at the end of the queue. `lost` if one of its entries was released.
+ * Puts the holder's entries at the end of the queue, in place of those of earlier attempts at the same replay.
  *
- * @returns also the processes that come first
+ * @returns the new list, and the processes that the holder must wait for; or `lost` if one of its entries was released
  */
 export function joinQueue(
   held: readonly HeldKey[],
@@ -40,9 +45,10 @@ export function joinQueue(
   const spoiledBy = spoilerOf(held.filter(isSameReplay));
   const own = withNotes(holder.entries.values(), { queued: true, spoiledBy });
   if (own.some(({ key, at }) => placedAt.get(key) !== at)) return 'lost';
-  // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
+  // Wait only for holds that are queued. If placed holds counted too, two replays that start together would wait for
+  // each other.
   const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
-  // An earlier run of this edit was stored.
+  // The holder is queued already, because an earlier try of this compare-and-set was stored.
   if (queue.some(({ entry }) => entry.by === holder.by)) return null;
   const earlier = queue.filter((hold) => isSameReplay(hold.entry) || overlaps(hold, holder));
   return {
@@ -52,10 +58,12 @@ export function joinQueue(
 }
 
 /**
- * Spoils the other replays of the holder's keys: one that is unfinished would apply its remaining events twice, and one that waits
- * has fixed an end that is too early. If the holder is spoiled itself, it changes nothing and returns who has done that.
+ * Begins the holder's turn, and spoils the other replays of its keys. An unfinished replay would otherwise apply its
+ * remaining events twice, and a waiting replay has fixed an end that is now too early.
  *
- * @param known a spoiler after whom the holder has opened its range again
+ * If the holder is spoiled itself, nothing changes, and the result is the `by` of the process that spoiled it.
+ *
+ * @param known a spoiler that no longer counts, because the holder has opened its range again since
  */
 export function beginTurn(
   held: readonly HeldKey[],
@@ -68,7 +76,8 @@ export function beginTurn(
   const spoiler = resumes ? spoilerOf(held.filter((entry) => entry.by === by)) : undefined;
   if (spoiler !== undefined && spoiler !== known && spoiler !== by) return spoiler;
   const next = held.map((entry) => {
-    // After a crash, the last events would be repeated. A strict replay therefore resumes only after a clean stop.
+    // A replay that resumes after a crash repeats its last events. A strict replay therefore marks itself as spoiled
+    // now, and only a clean stop removes the mark.
     if (entry.by === by)
       return resumes ? withNote(entry, { spoiledBy: isStrict(request.mode) ? by : undefined }) : entry;
     const hold = replayHoldOf(entry);
@@ -84,7 +93,7 @@ export function inheritsKeys(held: readonly HeldKey[], holder: Holder): boolean 
   );
 }
 
-/** Whether both write the projection of a key. Each named handler has its own. */
+/** Whether the hold's replay and the holder write the projection of the same key. Each named handler has its own projection. */
 function overlaps({ key, entry }: ReplayHold, { request, entries }: Holder): boolean {
   if (!request.isLive && noteOf(entry)?.handler !== request.handlerName) return false;
   return key === undefined || entries.has(key) || entries.has(undefined);

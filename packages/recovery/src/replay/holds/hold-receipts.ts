@@ -3,9 +3,18 @@ import { hashedKey, replayHolds, type Session } from '@strandline/delivery';
 import { z } from 'zod';
 import { noteOf } from './hold-store.js';
 
+/*
+ * Storing a hold does not stop live events at once. The owner may be another process, which has yet to read the hold,
+ * or is in the middle of a handler call for a held key.
+ *
+ * The owner therefore confirms each hold with a receipt in its instance report. If a replay holds the keys a and b
+ * while the handler of a is running, the receipt lists a as busy. The replay may then begin with b, and waits with a
+ * until a later report no longer lists it. Reports have only digests of the keys.
+ */
+
 /** Keeps an instance report small. With more handlers still running, the receipt for all keys waits until they are fewer. */
 const MAX_BUSY = 200;
-/** Begins the name of a group, and no digest. */
+/** The prefix of a group's name. No digest begins with it, so the two kinds of receipt can be told apart. */
 const GROUP = 'g';
 
 const receiptSchema = z.object({ hold: z.string(), busy: z.array(z.string()) });
@@ -21,8 +30,9 @@ const reportSchema = z.object({
 type Receipt = z.infer<typeof receiptSchema>;
 
 /**
- * What an owner adds to its instance report while it obeys replay holds. `replayHoldsSaved` says that the offset and the dead
- * letters have all that it has handled of the held keys that are not busy. Version 0.4.0 does not report it.
+ * The fields that an owner adds to its instance report while it obeys replay holds. `replayHoldsSaved` says that every
+ * event that it has handled of the held keys, apart from the busy keys, is saved in the offset and the dead letters.
+ * Version 0.4.0 does not report that field.
  */
 export type HoldReport = z.infer<typeof reportSchema>;
 

@@ -40,13 +40,16 @@ const noteSchema = z.object({
   handler: z.string().optional(),
   allowIncomplete: z.boolean().default(false),
   fromTable: z.boolean().default(false),
-  /** It is a replay of several keys, whose list is in the SQL store. */
+  /** Set for a replay of several keys, whose list is in the SQL store. */
   several: z.literal(true).optional(),
   /** Names the entries that were placed in one write. An owner that has one of them has all, and confirms them with one receipt. */
   group: z.string().optional(),
-  /** Its mode is a strict one, which the config alone does not show for `rebuild`. */
+  /** Set if the replay's mode is strict. The config alone does not show that, because `rebuild` is strict with any config. */
   strict: z.literal(true).optional(),
-  /** The destination clears the keys. An owner that began before the config got `clearsOnRebuild` must finish it as a rebuild too. */
+  /**
+   * Set if the destination clears the keys. An owner that started before the config got `clearsOnRebuild` learns from
+   * this that it must finish the replay as a rebuild.
+   */
   remote: z.literal(true).optional(),
   /**
    * The saved progress no longer matches the projection, so the next attempt starts over. It names the process that has
@@ -62,7 +65,7 @@ const noteSchema = z.object({
 /** The note of a replay hold, as JSON: with the entry's name and key, all that is needed to resume the replay. */
 export type HoldNote = z.infer<typeof noteSchema>;
 
-/** The thousands of entries of a group have the same note. */
+/** Caches the last parsed note, because the thousands of entries of a group have the same one. */
 let lastNote: { readonly text: string; readonly parsed: HoldNote } | undefined;
 
 export function noteOf({ note }: HeldKey): HoldNote | null {
@@ -88,7 +91,10 @@ export function withNotes(entries: Iterable<HeldKey>, change: Partial<HoldNote>)
   });
 }
 
-/** Changes the held keys, at once for this process's sessions. `edit` returns null for no change, and may run again. */
+/**
+ * Changes the stored list of held keys. The sessions of this process see the change at once. `edit` returns null for no
+ * change, and may run again.
+ */
 export async function editHolds(
   live: ReplayHost,
   edit: (held: readonly HeldKey[]) => readonly HeldKey[] | null,
@@ -109,12 +115,15 @@ export function heartbeatName({ name }: ReplayHost): string {
   return name.endsWith(NAMED_HANDLERS) ? name : name + NAMED_HANDLERS;
 }
 
-/** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */
+/**
+ * The host for rebuilds through a named handler, which keep their holds under a separate name. No owner obeys those
+ * holds: they only keep such rebuilds from overlapping each other.
+ */
 export function apartFrom(live: ReplayHost): ReplayHost {
   return { ...live, name: heartbeatName(live), sessions: () => [], isOwned: () => Promise.resolve(false) };
 }
 
-/** It is not started yet. */
+/** Creates the heartbeat of a replay's process. The caller starts it. */
 export function heartbeatOf(
   live: ReplayHost,
   details: Pick<Heartbeat, 'replay' | 'by'>,
@@ -137,8 +146,11 @@ export async function heartbeats(live: ReplayHost): Promise<readonly Heartbeat[]
 }
 
 /**
- * The keys that an unfinished replay of the same name holds. Taking its name releases those that the new one does not cover. They
- * may be half rebuilt, so a strict replay throws `REPLAY_UNFINISHED` instead.
+ * Returns the keys that an unfinished replay of the same name still holds.
+ *
+ * A new replay takes over that name, and so releases the held keys that it does not cover itself. If the old replay
+ * holds a and b, and the new one is only for a, then b would be released half rebuilt. A strict replay throws
+ * `REPLAY_UNFINISHED` instead.
  */
 export async function keysLeftHeld(
   live: ReplayHost,

@@ -22,7 +22,10 @@ const LOCK_INTERVAL = 1_000;
 
 type Process = Partial<Pick<InstanceReport, 'host' | 'pid'>>;
 
-/** An owner of which only the source's lock tells. It is frozen, or cut off from its stores, and may still run handlers. */
+/**
+ * Stands for an owner that holds the source's lock but does not report. It is frozen, or cut off from its stores, and
+ * may still run handlers.
+ */
 const SILENT: Process = {};
 const WAIT_OR_STOP = 'Wait for it to reach its stores again, or stop it.';
 const SILENT_OWNER = "A process holds the pipeline's lock in the source, but does not report as its owner";
@@ -39,10 +42,12 @@ interface Seen {
 }
 
 /**
- * Whether an owner of version 0.4.0 has saved what it had handled at its first report. It does not say so, but counts its settled
- * and unsaved events. It marks the handled dead letters of a held key at once, and only reports whether that has failed.
+ * Whether an owner of version 0.4.0 has saved every event that it had handled at its first report.
  *
- * @param reports how many reports it has made, with these two
+ * That version does not report this directly, so it is derived from the counts of settled and unsaved events. Such an
+ * owner marks the handled dead letters of a held key at once, and reports only whether that has failed.
+ *
+ * @param reports how many reports the owner has made, including these two
  */
 export function hasSavedSince(first: Counters, last: Counters, reports: number): boolean {
   const areLettersMarked =
@@ -51,9 +56,12 @@ export function hasSavedSince(first: Counters, last: Counters, reports: number):
 }
 
 /**
- * Follows, in every process of the pipeline, the live handlers that a replay hold covers. An owner confirms the hold in
- * its report. Any other process reads the hold when it takes over, so it only has to show that it was not taking over
- * just then.
+ * Waits until the live handlers have stopped for the keys of a replay's hold, by polling the reports of all the
+ * pipeline's processes.
+ *
+ * An owner confirms the hold with a receipt in its report (`hold-receipts.ts`). A standby gives no receipt, and will
+ * read the hold when it takes over. But it may have been taking over just as the hold was placed. So a standby counts
+ * as harmless only once `REPORTS` successive reports have shown that it is not the owner.
  */
 export class LiveHandlers {
   /** Whether an owner has made a checkpoint for this hold. */
@@ -69,7 +77,10 @@ export class LiveHandlers {
   readonly #seen = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
   #unconfirmed: Process | undefined;
   #unsaved: Process | undefined;
-  /** Whether an owner may have something left to confirm, end or save. One that takes a free lock later has not. */
+  /**
+   * Whether an owner may still have to confirm the hold, end a handler or save its progress. Once that is false, a
+   * process that takes the source's lock need not be waited for, because it reads the hold first.
+   */
   #awaitsOwner = true;
   #polling: Promise<void> | null = null;
   #nextPoll: Promise<void> | null = null;
@@ -92,14 +103,17 @@ export class LiveHandlers {
     return this.#until(signal, () => this.#unconfirmed);
   }
 
-  /** Resolves when none is running either. */
+  /** Resolves when no further live handler can start, and none is running. */
   ended(signal: AbortSignal): Promise<void> {
     return this.#until(signal, () => this.#unconfirmed ?? [...this.#busy.values()][0]);
   }
 
   /**
-   * A process that has yet to save what it has handled of the keys that are not running. One that has died or lost its ownership
-   * does not count: its unsaved events are delivered again in any case. Its successor has held the keys from its start.
+   * Returns a process that has handled events of the held keys and not saved that yet. Keys whose handler is still
+   * running are left out.
+   *
+   * A process that has died or lost its ownership does not count: its unsaved events are delivered again in any case,
+   * and its successor has held the keys from its start.
    */
   async unsaved(): Promise<Process | undefined> {
     await this.#poll();
@@ -135,7 +149,7 @@ export class LiveHandlers {
     }
   }
 
-  /** One at a time, or a slow answer would replace a newer one. */
+  /** Only one read runs at a time, or a slow answer would replace a newer one. */
   #poll(): Promise<void> {
     return (this.#polling ??= this.#read().finally(() => (this.#polling = null)));
   }

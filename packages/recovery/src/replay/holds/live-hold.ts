@@ -38,7 +38,7 @@ const WARN = { after: 20, every: 300 };
 interface LiveHoldOptions {
   readonly live: ReplayHost;
   readonly request: ReplayRequest;
-  /** Undefined stands for all keys. It also serves a replay of one key that must not be stored. */
+  /** The keys to hold. Undefined stands for all keys. A replay of one key also holds all keys if its key must not be stored. */
   readonly keys: readonly (string | undefined)[];
   /** Whether the owner may finish the replay after a crash. */
   readonly automatic: boolean;
@@ -49,17 +49,19 @@ interface LiveHoldOptions {
 }
 
 /**
- * Keeps live events waiting while their key is replayed through the live handler, and other replays of the key too. `hold-queue.ts`
- * has the stored states. The methods are called in this order:
+ * A replay's hold on its keys. While a key is replayed through the live handler, its live events wait, and so do other
+ * replays of that key. `hold-queue.ts` has the stored states. The methods are called in this order:
  *
  *     place ──► (the replay fixes its end and claims its offset) ──► own ──► begin ──► release   (finished, or never begun)
  *                                                                                 └──► keep      (unfinished)
  *
- * Invariant: from the moment that a key is cleared until all its events are applied again, only this replay handles it. So the hold
- * outlasts an unfinished replay: a live event in between would be a gap, and the rest would overwrite it.
+ * Invariant: from the moment that a key is cleared until all its events are applied again, only this replay handles it.
+ * So the hold outlasts an unfinished replay: if the replay stopped after event 2 of 5, live event 6 would be applied
+ * without 3 to 5, and the resumed replay would then overwrite it.
  *
- * For example, rebuild A of all keys is interrupted, and keeps its hold. Rebuild B of one key queues, finds no heartbeat of A, and
- * begins, which spoils A. When A runs again it starts over, because its remaining events of that key are applied by now.
+ * For example, rebuild A of all keys is interrupted, and keeps its hold. Rebuild B of one key queues, finds no
+ * heartbeat of A, and begins, which spoils A. When A runs again it starts over, because its remaining events of that
+ * key are applied by now.
  */
 export class LiveHold {
   /** False if an earlier attempt at this replay had left the hold. */
@@ -74,7 +76,7 @@ export class LiveHold {
   readonly #entries = new Map<string | undefined, HeldKey>();
   #handlers: LiveHandlers | undefined;
   #isSpoiled = false;
-  /** Its entries have replaced those of an earlier attempt, whose keys may be half rebuilt. */
+  /** Whether this hold has replaced the entries of an earlier attempt, whose keys may be half rebuilt. */
   #hasInherited = false;
   #spoiling: Promise<void> | undefined;
   /** The processes that held some of the same keys before, as `by` names them. */
@@ -124,7 +126,7 @@ export class LiveHold {
         const found = known.get(entry.key);
         this.isNew &&= found === undefined || found.by === this.#by;
         if (found === undefined) added.push(entry);
-        // The owner's receipt for it must stay the same.
+        // Keep the time and the group of the existing entry, because the owner's receipt is derived from them.
         else this.#entries.set(key, withNote({ ...entry, at: found.at }, { group: noteOf(found)?.group }));
       }
       if (held.length < stored.length) return this.#join([...held, ...added]);
@@ -162,8 +164,10 @@ export class LiveHold {
   }
 
   /**
-   * Resolves with true when the stores have all that the live handler has handled of the keys that are not running, and with false
-   * after `stop` or an abort. It has no time limit, because no later answer would be right. Throws `REPLAY_TAKEN`.
+   * Waits until the owner has saved every event that it has handled of the held keys, except keys whose handler is
+   * still running. Resolves with true then, and with false after `stop` or an abort. Throws `REPLAY_TAKEN`.
+   *
+   * There is no time limit, because without that progress the rebuild cannot tell which events are still pending.
    */
   async liveProgressSaved(aborted: AbortSignal = this.#options.signal): Promise<boolean> {
     const { log } = this.#options;
@@ -228,7 +232,8 @@ export class LiveHold {
    * Call it when the replay's turn has come and its end is fixed, before it clears anything.
    *
    * @param known the result of the previous call
-   * @returns who has spoiled this replay. It must then be opened again from its start. Undefined if it may begin.
+   * @returns undefined if the replay may begin. Otherwise the process that has spoiled it, and the replay must be
+   * opened again from its start.
    */
   async begin(known?: string): Promise<string | undefined> {
     let spoiler: string | undefined;
@@ -251,7 +256,7 @@ export class LiveHold {
     }));
   }
 
-  /** Whether an owner has made a checkpoint since the keys were held, so that the history has what it has handled of them. */
+  /** Whether an owner has made a checkpoint since the keys were held, so that the history has their handled events. */
   get hasCheckpoint(): boolean {
     return this.#handlers?.hasCheckpoint === true;
   }
@@ -284,7 +289,7 @@ export class LiveHold {
     for (let revision = -1; ;) {
       await pause(CHECK, signal);
       if (signal.aborted) return null;
-      // The owner keeps the hold while the store is unreachable.
+      // An unreachable store is no loss of the hold, because the owner goes on obeying it.
       const controls = await live.offsets.controls.newer(live.name, revision).catch(() => null);
       if (controls !== null && !this.#isOursIn(controls)) return this.#lost();
       revision = controls?.revision ?? revision;
@@ -329,7 +334,7 @@ export class LiveHold {
       );
   }
 
-  /** For an attempt that has replayed nothing: only a hold from an earlier attempt stays. Never rejects. */
+  /** Ends an attempt that has replayed nothing. Its hold is removed, unless it came from an earlier attempt. Never rejects. */
   async withdraw(automatic: boolean): Promise<void> {
     if (this.isNew && !this.#hasInherited) await this.#end(() => []).catch(this.#notUpdated);
     else await this.keep(automatic);
@@ -365,10 +370,10 @@ export class LiveHold {
         err: errorFields(error),
         ...warning(
           'REPLAY_UNFINISHED',
-          advise`Run the replay again. ${strandline('keys', 'list')} shows whether it still holds keys.`,
+          advise`Correct the store's error, and run the replay again: it releases its keys when it completes. ${strandline('keys', 'list')} shows whether it still holds any.`,
         ),
       },
-      'Cannot update the hold of the replay. Live events of its keys may keep waiting.',
+      'The replay has stopped, and cannot write to the store that lists its held keys. No event is lost, but live events of those keys may not be delivered until the keys are released.',
     );
     return true;
   };

@@ -23,7 +23,10 @@ export async function keysHeldIn({ name, offsets }: PipelineConfig): Promise<str
   return splitHolds((await offsets.controls.load(name)).held).operators.map(({ key }) => key);
 }
 
-/** Names the keys that a replay would wait for. A strict one throws `REPLAY_BUSY`, because it must not wait after its hook. */
+/**
+ * Warns that the replay will wait for keys that an operator holds. A strict rebuild throws `REPLAY_BUSY` instead,
+ * because it must not wait after its hook has cleared the keys.
+ */
 export function announceHolds({ request, log }: OpenReplayRequest, keys: readonly string[]): void {
   if (keys.length === 0) return;
   const shown = keys.slice(0, NAMED);

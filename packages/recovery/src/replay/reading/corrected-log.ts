@@ -3,8 +3,9 @@ import { overlay } from '@strandline/delivery';
 import type { Restorer } from '../../history/restore.js';
 
 /**
- * The log has an undeliverable row as it was inserted, whatever has been corrected since. This reader maps such an event again,
- * as a retry of its dead letter does, so that a replay gets what the live handler got. It closes the restorer when it is closed.
+ * The log has an undeliverable row as it was inserted, whatever has been corrected since. This reader maps such an
+ * event again, as a retry of its dead letter does, so that a replay gets the corrected event, as the live handler did.
+ * It closes the restorer when it is closed.
  */
 export function withCorrections(reader: LogReader, restorer: Restorer): LogReader {
   const close = async (): Promise<void> => {

@@ -13,7 +13,10 @@ import type { ReplayRange } from '../request/range.js';
 /** The key and type filters of a replay or tail, and the pipeline's `filter` where that applies. */
 export interface EventSelection extends EventFilter, ReadOptions {
   readonly pipelineFilter?: PipelineFilter | undefined;
-  /** Replaces the key and type filters. It is asked before the pipeline's `filter`. The other keys are not counted, because another group may replay them. */
+  /**
+   * Selects the keys of a group, in place of the key and type filters and before the pipeline's `filter`. Events of
+   * other keys are not counted as skipped, because another group may replay them.
+   */
   readonly hasKey?: ((key: string) => boolean) | undefined;
   /** Counts the events that do not match. */
   readonly tally?: { skipped: number };
@@ -109,7 +112,10 @@ export class LogSlice {
     return reach === 'end' && this.#reader.compare(position, until) > 0;
   }
 
-  /** An undeliverable event may have any key or type that could not be read, and must not be left out unnoticed. */
+  /**
+   * Applies the key and type filters. If an undeliverable event's key or type could not be read, it matches any filter
+   * for that field, so that the event is not left out unnoticed.
+   */
   #matches(event: OutboxEvent): boolean {
     if (this.#matchesAll) return true;
     const { key, type } = event;

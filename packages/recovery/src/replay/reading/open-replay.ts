@@ -42,7 +42,10 @@ export interface OpenReplayRequest {
   readonly log: Logger;
   /** Set for one partition of a replay. */
   readonly shared?: SharedLimits;
-  /** Likewise. It has the live offset of the partition, of which `config.offsets` has only an older copy. */
+  /**
+   * Set for one partition of a replay. This store has the partition's live offset, of which `config.offsets` has only
+   * an older copy.
+   */
   readonly liveOffsets?: OffsetStore;
 }
 
@@ -52,7 +55,7 @@ export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' |
   readonly offset: Offset | null;
   /** The replay has no saved progress. */
   readonly isNew: boolean;
-  /** It resumes before events that it has handled already. */
+  /** Whether the replay resumes before events that it has handled already, and so repeats them. */
   readonly repeats: boolean;
 }
 
@@ -74,7 +77,8 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       : rangeOf(saved, request, comparableRequest(unfinished.asked, asked.text, config));
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
   const server = request.dryRun ? undefined : await checkpointsOf(config)?.server?.();
-  // An attempt that never began has held no keys since, so its end may lie before events that were handled live.
+  // Resume only an attempt that has saved progress. An attempt that never began has not kept its keys held, so its
+  // saved end may lie before events that were handled live since.
   if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
     const isSameServer = (resumed.server ?? server) === server;
     const opened = isSameServer
@@ -100,7 +104,8 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
     openLog(replay, from, { identity: state.identity, watermark: end.until }, state));
   const { reader, omissions } = opened;
   return closeOnError(reader, async () => {
-    // A start beyond `now` is a position of another log, of which the replay would deliver nothing and report success.
+    // A start beyond the end of the log is a position of another log. The replay would deliver nothing, and report
+    // success.
     const bound = asked.to === 'now' && isLogPosition(reader.start) ? asked.from : asked.to;
     if (typeof bound === 'object' && !('time' in bound) && state.compare(reader.start, end.until) > 0)
       throw invalidRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
@@ -113,7 +118,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       omissions,
       server,
     };
-    // The plan of a rebuild is a dry run, and refuses what the rebuild would.
+    // The plan of a rebuild is a dry run, and must refuse the same ranges as the rebuild itself.
     const mustBeWhole = request.dryRun ? request.mode === 'strict rebuild' : clearsKeys(request.mode);
     if (opened.isPartialRebuild && mustBeWhole && !request.allowIncomplete)
       throw partialRebuildError(omissions, request);
@@ -125,8 +130,11 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
 }
 
 /**
- * The end of a rebuild can lie in a log that was lost since, and only a longer range has the repair. An owner that finishes the rebuild
- * has nobody to advise a restart to.
+ * Makes a strict rebuild start over if its saved range has become incomplete. Other errors are thrown again.
+ *
+ * The saved end can lie in a part of the log that was lost since. The repair of that gap lies after the end, so only a
+ * new, longer range includes it. Advice to restart would not help, because the rebuild may be resumed by an owner, with
+ * no operator to read it.
  */
 function unlessStartsOver(request: ReplayRequest): (error: unknown) => null {
   return (error) => {
@@ -153,8 +161,9 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return closeOnError(opened.reader, async () => {
     const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
-    // The log may have begun another generation since, or a former process may have committed after the load. A reader that
-    // cannot order its positions would never find that watermark, and pass over every event.
+    // The claimed watermark can differ from the reader's start: the log may have begun another generation, or a former
+    // process may have committed after the offset was loaded. A reader that cannot order its positions would never find
+    // that watermark, and would pass over every event. The replay then resumes at the reader's start instead.
     const { watermark } = found.offset;
     const isSame = watermark === opened.reader.start || (watermark !== saved.watermark && opened.isOrdered);
     if (isSame) return found;
@@ -167,8 +176,8 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
 }
 
 /**
- * For a pipeline that has recorded nothing. Without a history in the config, `onReplayStart` still runs, with
- * `complete: false` if events may be missing.
+ * Opens the range from the log alone, for a pipeline that has recorded nothing. Without a history in the config,
+ * `onReplayStart` still runs, with `complete: false` if events may be missing.
  */
 async function openLog(
   { config, signal, log }: OpenReplayRequest,
@@ -188,7 +197,7 @@ async function openLog(
   return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };
 }
 
-/** If the offset is lost, the SQL store still knows. */
+/** Whether the pipeline has ever run. If its offset is lost, the checkpoint in the SQL store still shows that. */
 async function hasRun(config: PipelineConfig): Promise<boolean> {
   return (
     (await config.offsets.load(storedAs(config))) !== null || (await loadProgress(config)).behind !== null
@@ -229,7 +238,10 @@ export async function forgetOffset(
   }
 }
 
-/** The history has no span of the log yet, and the log alone would leave out the rows that were delivered so far. */
+/**
+ * Throws during the start snapshot. The history has no span of the log yet, and a replay from the log alone would leave
+ * out the rows that were delivered so far.
+ */
 async function refuseDuringSnapshot({ history, partition, offsets, name }: PipelineConfig): Promise<void> {
   if (history === undefined || partition !== undefined) return;
   const offset = await offsets.load(name);
@@ -255,10 +267,12 @@ async function claimOffset(
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
   await pinWhileUnfinished(replay.config, replay.request.name);
-  // Another process has begun or finished it since its offset was loaded, so the reader is at the wrong position.
+  // Another process has begun or finished this replay since the offset was loaded, so the reader is at the wrong
+  // position.
   if (isResuming === isNew) throw taken(replay.request.name);
-  // Rows of the table and events of an earlier log have no order, so those that were settled above the watermark are
-  // handled again. So is everything after them: a key must not end with such a row when it has later events.
+  // The positions of table rows and of an earlier log cannot be compared, so a settled range among them is useless, and
+  // its events are handled again. All other settled ranges are dropped too: if event 1 of a key were repeated while its
+  // event 2 stayed settled, the key would see 1, 2, 1.
   const isKept = opened.isOrdered && !offset.completed.some(({ first }) => !isLogPosition(first));
   const repeats = !isKept && offset.completed.length > 0;
   return { ...opened, range, isNew, repeats, offset: isKept ? offset : { ...offset, completed: [] } };

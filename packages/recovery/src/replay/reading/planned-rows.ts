@@ -36,7 +36,7 @@ interface Unfinished {
   readonly size: number;
   /** The last row that is recorded. */
   readonly after: RepairPosition;
-  /** It is known to lack rows, which the replay then reports as an omission. */
+  /** Whether the repair is known to lack rows. The replay then reports that as an omission. */
   readonly isDoubtful: boolean;
 }
 
@@ -46,11 +46,14 @@ interface Progress {
 }
 
 /**
- * The config of a replay through the live handler, in which the history of an unfinished repair is complete.
+ * Returns a config whose history shows an unfinished repair as finished, for a replay through the live handler.
  *
- * The owner records the rows of a repair as it delivers them, and it delivers none of a key that a replay holds. If the replay waited
- * for that record, each would wait for the other. So it takes the remaining rows from the repair's plan, and finds them where the owner
- * will record them. They are pending, as unread events of the log are, so a rebuild delivers them in the owner's place.
+ * Suppose that a repair has delivered row 3 and has yet to deliver row 4, of the key a, when a rebuild holds a. The
+ * owner records a row only as it delivers it, and it delivers no row of a held key. If the rebuild waited for the entry
+ * of row 4, each would wait for the other.
+ *
+ * So the replay reads the remaining rows from the repair's plan, and sees them at the positions where the owner will
+ * record them. They are pending, as unread events of the log are, so a rebuild delivers them in the owner's place.
  */
 export function withPlannedRows(config: PipelineConfig, opening: Opening): PipelineConfig {
   const { history } = config;
@@ -113,7 +116,8 @@ async function progressOf(config: PipelineConfig, store: CompleteHistory): Promi
   let recorded = await store.state(name);
   if (lists === undefined || recorded?.spans.some(isUnfinished) !== true) return { recorded };
   const at = repairOf((await loadProgress(config)).offset?.watermark);
-  // Again, because the offset leaves a repair only after its span is finished.
+  // Read the spans again, after the offset. The offset leaves a repair only after its span is finished, so the first
+  // read may be stale.
   recorded = await store.state(name);
   const span = recorded?.spans.find((one) => isUnfinished(one) && planOf(one) === at?.plan);
   if (at === null || span === undefined) return { recorded };
@@ -160,12 +164,15 @@ async function* unrecorded(
   }
 }
 
-/** The log follows all rows. */
+/** The number of a row in its repair. A log position follows all rows, and gives infinity. */
 function rowOf(position: Position): number {
   return repairOf(position)?.row ?? Infinity;
 }
 
-/** A newer repair removes the plan. The advice for a lost plan would move the offset back from that repair. */
+/**
+ * Replaces the error for a lost plan. A newer repair also removes the plan, and that error's advice would then move the
+ * offset back from the newer repair.
+ */
 function unlessReplaced(error: unknown): never {
   throw error instanceof PipelineError && error.code === 'VERIFY_PLAN_LOST' ? replaced() : error;
 }

@@ -38,7 +38,13 @@ interface StartRequest {
   readonly omissions: Omissions;
 }
 
-/** For a replay of all keys or of one. */
+/**
+ * Opens the part of a range that precedes the history, for a replay of all keys or of one.
+ *
+ * Suppose that the entries of events 1 to 100 have expired, and the history begins with 101. With `fromTable`, the
+ * replay first reads rows 1 to 100 from the outbox. Without it, or if some of those rows were deleted, the result says
+ * which events the range lacks.
+ */
 export async function openStart(timeline: Timeline, request: StartRequest): Promise<RangeStart> {
   const { row, after, isOrigin, key, omissions } = request;
   const { mode } = omissions;
@@ -63,7 +69,8 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
     const verdict = { omissions: lacking.map(sentenceOf), isPartialRebuild, close };
     if (row !== null && found !== null) await checkUnchanged(found.join, row);
     const failed = found?.undeliverable ?? (key === undefined ? found?.deleted : undefined);
-    // Without rows, the range has only positions of the history, in which an interrupted replay resumes exactly.
+    // A strict replay that finds no older rows starts in the history. Its range then has only positions of the history,
+    // at which an interrupted replay resumes exactly.
     if (
       row === null ||
       outbox === null ||
@@ -98,7 +105,8 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
  * The outbox rows that precede the history, after one of them, in pages.
  *
  * @param join has the ids that `findOlderRows` has left unmatched
- * @param only if the replay is of one key: its rows. The others only keep their places in the list.
+ * @param only for a replay of one key, the ids of its rows. Other rows are not returned, but still count in the
+ * numbering.
  */
 async function* rowsAfter(
   after: OlderRowPosition,

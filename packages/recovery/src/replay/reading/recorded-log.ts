@@ -47,12 +47,15 @@ type Config = Pick<
 >;
 
 /**
- * Attempts at planning. A running pipeline may release the part of the log that a plan has chosen; the history has it
- * then.
+ * Attempts at planning a route. A running pipeline may release a part of the log that the route has chosen. The next
+ * attempt finds those events in the history: see `released-log.ts`.
  */
 const ATTEMPTS = 3;
 
-/** The events of a group of keys that are kept from the planning. Its keys are held while the history is read. */
+/**
+ * The memory in which the planning keeps the events of a group of keys. That saves reading the history a second time
+ * while the keys are held.
+ */
 const KEPT_BYTES = 32 * 1_024 * 1_024;
 
 const NOTHING_OLDER = { omissions: [], isPartialRebuild: false, tableOrder: null };
@@ -72,7 +75,7 @@ export interface RangeRequest extends Pick<
   readonly isResumed?: boolean;
 }
 
-/** A range that is limited to several keys. It is opened whatever it lacks, because the caller judges key by key. */
+/** A range that is limited to several keys. It is opened even if it lacks events, because the caller judges key by key. */
 interface KeyGroupRange {
   readonly keys: readonly string[];
   /** Their rows that precede the history, with `fromTable`. */
@@ -93,7 +96,13 @@ export interface OpenedRange {
   readonly tableOrder: string | null;
 }
 
-/** A source's log together with the pipeline's history of it. */
+/**
+ * A source's log together with the pipeline's history of it, read as one sequence.
+ *
+ * Neither is enough alone. The log may have released events 1 to 90, while the history ends at 95 and the log goes on
+ * to 100. Opening a range pins the history, divides the range into stretches, chooses the history or the log for each
+ * (`route.ts`), and returns one reader for all of them.
+ */
 export class RecordedLog {
   /** Null if the pipeline has no history. */
   static async of(config: Config, opening: Opening, state: LogState): Promise<RecordedLog | null> {
@@ -189,7 +198,8 @@ async function openRange(
     // `KeyRanges` reports the doubts of a group once, for all its keys.
     for (const omission of covered.omissions)
       if (group === undefined || isMissing(omission, mode)) omissions.judge(omission);
-    // A group's keys are held, and a busy pipeline would make it plan twice.
+    // Open the end of the log before the history is read. A busy pipeline would otherwise release it meanwhile, and the
+    // group would have to plan twice while its keys are held.
     const tail = covered.stretches.at(-1);
     if (group !== undefined && kept === null && tail?.step === null && timeline.isInLog(tail.after))
       await rangeLog.openAhead(tail.after);
@@ -215,7 +225,8 @@ async function openRange(
     if (firstInLog === undefined) await kept?.close();
     else log = kept === null ? await openLog(firstInLog.after) : skippingTo(firstInLog.after, kept);
     const release = (): Promise<unknown> => Promise.all([close(), pin.release()]);
-    // A repair's rows lie at one position. If nothing was logged since, a range that began there would count as finished at once.
+    // All rows of a repair lie at one log position. If nothing was logged since, a range of only those rows would begin
+    // at its own end, and count as finished at once. It begins at the start of its first leg instead.
     const isOnlyRepair =
       start.rows === null &&
       from !== 'now' &&
@@ -234,7 +245,7 @@ async function openRange(
     return {
       reader,
       omissions: [...start.omissions, ...omissions.sentences],
-      // Also after a mere doubt about the log, because the table can serve in its place.
+      // Even a doubt about the log makes the rebuild partial, because the operator can read the table instead.
       isPartialRebuild: start.isPartialRebuild || omissions.sentences.length > 0,
       isOrdered: reader.isOrdered,
       tableOrder: start.tableOrder,
@@ -265,8 +276,11 @@ export async function startIn(timeline: Timeline, from: LogStart): Promise<First
 }
 
 /**
- * The table serves everything before the last gap of the history, so that its rows need not be sorted in between. Entries count also
- * past the retention: the pin of an unfinished rebuild has kept them, and those with payloads may have no row.
+ * The start of a range that begins with rows of the table (`fromTable`).
+ *
+ * The table supplies all events before the history's last gap, and the history all later ones, so that rows need not be
+ * merged in between entries. Entries that are past the retention are used too: the pin of an unfinished rebuild has
+ * kept them, and an entry with a payload may have no row.
  */
 export async function tableStart(timeline: Timeline): Promise<FirstPosition> {
   const oldest = await timeline.oldest(0);
@@ -276,6 +290,7 @@ export async function tableStart(timeline: Timeline): Promise<FirstPosition> {
   return { position: olderRowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
 }
 
+/** Throws `REPLAY_INCOMPLETE` if the range includes a repair whose rows are not all recorded yet. */
 export function refuseDuringRepair(
   { offset, steps, compare }: Timeline,
   after: Position,

@@ -19,7 +19,10 @@ export function isReleased(error: unknown): boolean {
   return error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE');
 }
 
-/** Call it before the log is inspected and the timeline is read. Null if no log is left, which the timeline shows as a gap. */
+/**
+ * Opens a reader, which keeps the log from being released. Call it before the log is inspected and the timeline is
+ * read. Null if no log is left, which the timeline shows as a gap.
+ */
 export function keepLog(
   { source, opening }: TimelineRequest,
   from: LogStart = 'earliest',
@@ -39,7 +42,10 @@ export class RangeLog {
     this.#open = open;
   }
 
-  /** Keeps the log from a position on. If that is gone, the plan fails before it has read the history, and not afterwards. */
+  /**
+   * Opens a reader now, to keep the log from this position on. If the position is released already, the planning fails
+   * before it has spent time on the history.
+   */
   async openAhead(after: Position): Promise<void> {
     this.#ahead = { after, reader: await this.#open(after) };
   }

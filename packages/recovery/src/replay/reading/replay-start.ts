@@ -61,11 +61,13 @@ export async function timelinePosition(timeline: Timeline, saved: OffsetSeed): P
 }
 
 /**
- * The step of an earlier generation that a position belongs to; undefined if there is none.
+ * The step of an earlier generation that a saved position belongs to; undefined if there is none.
  *
- * The numbers of a position can fit every generation of a binlog, so the time at which it was taken selects one. The source's answer
- * is not enough either. It cannot refute a position whose file is purged, and after a move to another Galera node and back, it rightly
- * confirms one that the history has two generations ago.
+ * A binlog that was reset uses the same positions again, so a bookmark's position can fit every generation. The time at
+ * which the position was taken selects the generation that was current then.
+ *
+ * Asking the source is not enough, for two reasons. It cannot refute a position whose file is purged. And after a move
+ * to another Galera node and back, it rightly confirms a position that the history has recorded two generations ago.
  */
 async function earlierStepOf(
   { request, state, steps, compare }: Timeline,
@@ -86,8 +88,9 @@ async function earlierStepOf(
       compare(one.start, position) <= 0,
   );
   if (step === undefined || isUnrelated) return step;
-  // It may have been taken after the log had changed, and before the pipeline noticed. The source then refutes only the step.
-  // An owner's identity also records how far it has read, which the source would judge instead of the step's start.
+  // The position may have been taken after the log had changed, but before the pipeline noticed. It then belongs to the
+  // present log, and the source confirms the position but refutes the step's start. For that question, drop the fields
+  // in which an owner records how far it has read, or the source would judge those instead.
   const ofLog = Object.entries(step.span.identity).filter(([field]) => field in state.identity);
   const start = { identity: Object.fromEntries(ofLog), watermark: step.start };
   const { kind } = await relationTo(request.source, request.opening, start, state.identity);
@@ -100,7 +103,8 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Firs
   const isEarlier = earlierThan(time);
   const { after, beforeEntry, mayBeLate } = await timeline.find(time, isEarlier);
   const at = (position: Position): FirstPosition => ({ position, isOrigin: true });
-  // A reader of the log gives that warning itself.
+  // A start that is found in the history needs the source's warning about times. A reader of the log would give it
+  // itself.
   const inHistory = (position: Position): FirstPosition => {
     if (state.timeWarning !== undefined) request.opening.log.warn(START_EARLIER, state.timeWarning);
     if (!mayBeLate) return at(position);
@@ -117,7 +121,7 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Firs
     isLogPosition(origin) &&
     compare(state.earliest, origin) < 0;
   if (after === null && beforeEntry !== null && origin !== null && !logPrecedes) return at(origin);
-  // The present log says nothing about the time of an earlier one.
+  // Search the present log for the time, unless the time lies in an earlier generation.
   const log = [after, beforeEntry].some((known) => precedesLog(known ?? ''))
     ? null
     : await keepLog(request, { time });

@@ -20,9 +20,11 @@ interface ReplayStreamOptions {
 }
 
 /**
- * Adapts a slice of the log to the stream that a session reads. Only the replay's offset provides ownership. The stream
- * ends once the whole slice is settled and saved, so the session has nothing left to drain, however long handlers and
- * retries take.
+ * Adapts a slice of the log to the stream that a session reads. A replay takes no lock in the source, so the epoch of
+ * its offset alone decides which process owns it.
+ *
+ * The stream ends only once the whole slice is settled and saved. If it ended with the last event, the session would
+ * begin to drain, and `drainTimeout` could cut slow handlers and retries short.
  */
 export class ReplayStream implements SourceStream {
   readonly offset: Offset;

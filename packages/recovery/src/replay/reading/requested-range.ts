@@ -25,8 +25,9 @@ export async function resolveRange(request: ReplayRequest, config: PipelineConfi
     ...filter,
     ...(request.fromTable && { fromTable: true }),
     ...(handlerName === '' ? {} : { handler: handlerName }),
-    // The same config also makes plain replays of this range. If a rebuild resumed one, the destination would see its first run id in
-    // the middle of a key, clear the key, and get only the remaining events.
+    // Keep a rebuild from resuming a plain replay of the same range, which the same config can also start. The
+    // destination would see the rebuild's run id for the first time in the middle of a key, clear the key, and get only
+    // the remaining events.
     ...(request.isClearedRemotely === true && { rebuild: true }),
   });
   return { from, to, text };

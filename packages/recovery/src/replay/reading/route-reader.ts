@@ -25,7 +25,10 @@ interface RouteReaderOptions extends Pick<
   /** Table rows that are replayed before the legs. */
   readonly rows: (() => AsyncIterable<readonly OutboxEvent[]>) | null;
   readonly legs: readonly Leg[];
-  /** Open at the first leg of the log, which could otherwise be released while the history is read. */
+  /**
+   * A reader that is already open at the first leg of the log. That part could otherwise be released while the history
+   * is read.
+   */
   readonly log: LogReader | null;
   /** Passes over entries whose rows are gone. */
   readonly isLenient: boolean;
@@ -33,6 +36,10 @@ interface RouteReaderOptions extends Pick<
   readonly release: () => Promise<unknown>;
 }
 
+/**
+ * Presents the parts of a replay as one log: first the table rows that precede the history, if there are any, and then
+ * each leg from the history or the log, as `planRoute` has chosen.
+ */
 export class RouteReader implements LogReader {
   readonly identity: SourceIdentity;
   readonly start: Position;
@@ -64,7 +71,10 @@ export class RouteReader implements LogReader {
     }
   }
 
-  /** Outside the present log, a position is only known to lie between the start and the end. A replay needs no more. */
+  /**
+   * Orders two positions of the present log exactly. Any other position, such as that of a table row, is only known to
+   * lie between the range's start and its end, which is all that a replay needs.
+   */
   compare(a: Position, b: Position): number {
     if (a === b) return 0;
     if (isLogPosition(a) && isLogPosition(b)) return this.#options.timeline.compare(a, b);
@@ -91,7 +101,8 @@ export class RouteReader implements LogReader {
     for await (const events of rows?.() ?? []) yield { events, passed: null };
     for (const [index, leg] of legs.entries()) {
       yield* leg.source === 'log' ? this.#fromLog(leg, options) : this.#fromHistory(leg);
-      // A log position does not show whether it is before or after a snapshot or repair at the same position.
+      // Report no progress next to a snapshot or repair. Its rows lie at this same log position, so a saved position
+      // would not show whether they had been replayed.
       const isBesideTable = [leg, legs[index + 1]].some((one) => one?.step?.isTable === true);
       if (index < legs.length - 1 && !isBesideTable) yield { events: [], passed: leg.through };
     }
@@ -105,7 +116,7 @@ export class RouteReader implements LogReader {
     const pages =
       leg.restored?.map((events) => ({ events, failed: [] })) ??
       restorer.restore(entriesOf(timeline, leg, { keys, content: true }));
-    // Kept events were all read before now, so one check covers them.
+    // Events that the planning has kept were all read before now, so one check for expiry covers them.
     let isChecked = false;
     for await (const { events, failed } of pages) {
       if (!isChecked) await this.#checkNotExpired(leg, step);
@@ -142,7 +153,10 @@ export class RouteReader implements LogReader {
     if (!slice.isOver) await this.close();
   }
 
-  /** The pin lapses if the store is unreachable for long, and an owner of an earlier release may overlook a new one. */
+  /**
+   * Throws if entries of the leg have expired in spite of the pin. The pin lapses if the store is unreachable for long,
+   * and an owner of an earlier release may overlook a new pin.
+   */
   async #checkNotExpired(leg: Leg, { span, isTable }: Step): Promise<void> {
     const { request, compare } = this.#options.timeline;
     const spans = (await request.history.store.state(storedAs(request)))?.spans ?? [];

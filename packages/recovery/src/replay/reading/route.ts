@@ -39,14 +39,22 @@ export interface RouteRequest {
   readonly onUnrestorable?: ((first: Unrestorable) => void) | undefined;
   /** The memory that is left for keeping restored events, which saves reading them again. The planning uses it up. */
   readonly room?: { bytes: number } | undefined;
-  /** The log needs no outbox rows, but has no index. */
+  /**
+   * Whether to read the log where both have a stretch. The log needs no outbox rows, but only the history has an index
+   * of the keys.
+   */
   readonly prefersLog: boolean;
   readonly omissions: Omissions;
 }
 
 /**
- * Chooses the history or the log for each stretch, by reading it. An event that cannot be restored is thus detected
- * before the replay starts. A gap has no leg.
+ * Chooses the history or the log for each stretch. A gap has no leg.
+ *
+ * Either may be unusable. The log may be released, or unreadable since a column was renamed, and an entry without a
+ * payload needs its outbox row. If row 7 was deleted and the log still has event 7, the replay takes that event from
+ * the log.
+ *
+ * The choice is made by reading the stretch, so an event that cannot be restored is detected before the replay starts.
  */
 export async function planRoute(
   stretches: readonly Stretch[],
@@ -68,7 +76,7 @@ export async function planRoute(
 /**
  * Whether the log can be read over a stretch. It cannot after a mapped column was renamed, for example.
  *
- * @param recorded ids that it must have, in this order
+ * @param recorded ids that the log must have, in this order
  */
 export async function isReadable(
   { after, through }: Stretch,
@@ -90,10 +98,14 @@ export async function isReadable(
   }
 }
 
-/** Another server's log may omit events that the history has from the former one, or have them elsewhere. */
+/**
+ * The ids that the log must have in this stretch to be usable; none if it needs no check. After a change of server, the
+ * new log may omit events that the history has from the former server, or have them at other positions.
+ */
 async function* recordedIds(stretch: Stretch, { timeline }: RouteRequest): AsyncGenerator<string, void> {
   if (!mayHaveChangedServer(timeline)) return;
-  // The log leaves out a table that was removed from `outboxes`, so it is taken as it is if the server vouches for it.
+  // A reader of the log leaves out a table that was removed from `outboxes`, so its recorded ids would seem to be
+  // missing. With `outboxes`, the ids are therefore checked only if the server does not vouch for this part of the log.
   if (
     parseIdentity(timeline.state.identity).outboxes !== undefined &&
     !(await isUnchecked(timeline, stretch))
@@ -125,7 +137,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   ) {
     const rest: Leg = { ...stretch, after: isInLog ? after : earliest, source: 'log' };
     const isWhole = await isReadable(rest, request, recordedIds(rest, request));
-    // The events that it lacks may be those of a removed table.
+    // The recorded events that the log lacks may be those of a removed table.
     const isDoubted =
       !isWhole &&
       parseIdentity(timeline.state.identity).outboxes !== undefined &&
@@ -155,7 +167,8 @@ async function unrestorableIn(
       isStrict(omissions.mode) && timeline.request.partition === undefined
         ? await handledAmong(events.filter(isUndeliverable), timeline)
         : [];
-    // Nothing shows which key it was given.
+    // The event was recorded without a key, and nothing shows which key its correction gave it. So the whole range is
+    // incomplete.
     const keyless = lost.find(({ entry }) => entry.key === UNKNOWN_KEY);
     if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, omissions));
     const failed = [...gone, ...lost];
@@ -170,8 +183,11 @@ async function unrestorableIn(
 }
 
 /**
- * Those of the undeliverable events that were corrected and handled, and whose row has been lost since. Each is looked for where
- * it would go next: among the pending events, the dead letters and the discarded ones.
+ * Finds the undeliverable events that were corrected and handled, and whose corrected row has been lost since. A replay
+ * cannot restore their effect.
+ *
+ * An event counts as handled if it is neither pending, nor a dead letter, nor discarded. The three are checked in the
+ * order in which an event passes through them, so an event that moves on meanwhile is not missed.
  */
 async function handledAmong(
   events: readonly OutboxEvent[],

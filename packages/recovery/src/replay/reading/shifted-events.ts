@@ -26,7 +26,7 @@ export async function withoutShifted(
       ({ step, after, through }) =>
         step?.span.id === span && compare(after, position) < 0 && compare(position, through) <= 0,
     );
-  // Unknown stays in the replay, because a repeat is better than a loss.
+  // If the comparison is inconclusive, the event stays in the replay, because a repeat is better than a loss.
   const rules = { sameStrand: true, sameCommit: true };
   return events.filter(
     (event) =>

@@ -10,17 +10,31 @@ import { discardedAmong, matchByContent, matchByKey, isLogPosition, UNKNOWN_KEY 
 import { expiredRecordOf } from '../../history/row-matcher.js';
 
 /*
- * A discard mark of 0.4.0 has only an id and a key. If an operator discarded event 2, and then replaced its row with a corrected one,
- * the history has two events that fit the mark. So it has if the ids started over, and the second event 2 was discarded. Nothing
- * tells these stories apart, so a rebuild refuses the key. If it may be incomplete, it takes the first event for the discarded one.
+ * A rebuild leaves out the events that an operator has discarded, and finds them by their marks in the history. A mark
+ * that version 0.4.0 wrote has only the event's id and key, so it can fit two events.
  *
- * An event that the pipeline has yet to read needs no refusal, because nobody can have discarded it.
+ * Suppose that the history has two events with the id 2 and the key a, and one such mark. Either of two things has
+ * happened:
+ *
+ * - The operator discarded the first event, and replaced its row with a corrected one. A rebuild must deliver the
+ *   second event.
+ * - The first event was handled, the ids started over, and the operator discarded the second event. A rebuild must
+ *   deliver the first.
+ *
+ * Nothing that is stored tells these cases apart, so a rebuild refuses the key. With `allowIncomplete` it assumes the
+ * first case.
+ *
+ * Only recorded events can cause a refusal. If the pipeline has yet to read the second event, nobody can have discarded
+ * it.
  */
 
 /** The events in one query for marks. */
 const PAGE = 4_000;
 
-/** A short cut of the SQL store, and no part of the port. Most pipelines have no mark, and need not read their entries twice. */
+/**
+ * An optimization that the SQL store offers outside the `HistoryStore` port. Most pipelines have no discard mark, and
+ * then need not read their entries a second time.
+ */
 interface DiscardCount {
   hasDiscards?(pipeline: string): Promise<boolean>;
 }
@@ -28,7 +42,8 @@ interface DiscardCount {
 type Event = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
 
 /**
- * Whether an earlier event fits the mark too. Unknown counts as an earlier event, which leads to a refusal.
+ * Whether an earlier event fits the mark too. If it is unclear whether two records are of the same event, they count as
+ * two events, which leads to a refusal.
  *
  * @param event one of the recorded entries, or an event that has none
  * @param mayHaveExpired whether the expired record of the id can be that of the event itself
@@ -44,10 +59,11 @@ export function hasPredecessor(
     return !mayHaveExpired && (isInsert || matchByContent(expired, event) !== 'same');
   const [first] = entriesFitting(key, recorded);
   if (first?.transaction === undefined || first === event) return false;
-  // A snapshot or a repair can read a row again, in no transaction of its own.
+  // A snapshot or a repair can read the same row again, without its original transaction, so only the content can be
+  // compared.
   const byContent = matchByContent(first, event);
   if (!isInsert || !isLogPosition(first.position)) return byContent !== 'same';
-  // A binlog gives commit times in whole seconds.
+  // The commit time alone is not enough, because a binlog gives it in whole seconds.
   return (
     byContent === 'other' ||
     first.transaction.id !== event.transaction?.id ||
@@ -55,7 +71,7 @@ export function hasPredecessor(
   );
 }
 
-/** One of the events for each mark that fits several recorded events. */
+/** Finds the marks that fit several recorded events, and returns one of the events for each such mark. */
 export async function unclearDiscards(
   store: HistoryStore & DiscardCount,
   pipeline: string,
@@ -88,7 +104,10 @@ export async function unclearDiscards(
   return [...found.values()];
 }
 
-/** Oldest first. Unknown fits, because an event without a key may have been given this one before it was discarded. */
+/**
+ * The entries of an id that may have this key, oldest first. An entry without a key is included, because its row may
+ * have been given this key before the event was discarded.
+ */
 function entriesFitting(key: string, recorded: RecordedId | undefined): RecordedEntry[] {
   const entries = recorded?.entries?.filter((entry) => matchByKey(entry, key) !== 'other') ?? [];
   return entries.sort((a, b) => a.span - b.span);

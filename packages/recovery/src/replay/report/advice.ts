@@ -3,11 +3,15 @@ import { entryKey, problemOf, type PipelineError } from '@strandline/delivery';
 import { REFORMATTED } from '../../history/restore.js';
 
 /*
- * A summary says in plain sentences what a replay lacks, and the plan of several keys stores them. Some end in advice with a command:
+ * A summary says in plain sentences what a replay lacks, and the plan of several keys stores them. Some end in advice
+ * with a command:
  *
- *   Neither the history nor the log has the events between A and B. If the log was lost …, run `strandline verify --repair`, and …
+ *   Neither the history nor the log has the events between A and B. If the log was lost …, run
+ * `strandline verify --repair`, and …
  *
- * Another process may show such a sentence, so it is kept without flags. All that advice is listed here, and found again by its text.
+ * Before a command is shown, it gets the flags that make it work when pasted. Another process may show a stored
+ * sentence, so the sentence is stored as plain text, without those flags. This file lists all such advice, so that the
+ * commands in a sentence can be found again by searching for the advice's text.
  */
 
 export const REPAIR_FIRST: Remedy = advise`If the log was lost or the offset was moved forward, and no repair has followed, run ${strandline('verify', '--repair')}, and then this command again.`;
@@ -55,7 +59,7 @@ interface Subject {
   readonly key?: string | undefined;
 }
 
-/** The sentences, with the commands that they name. */
+/** Turns plain sentences back into a `Remedy`, by finding the commands that they name. */
 export function withCommands(sentences: string, subject: Subject = {}): Remedy {
   return { ...joined(adviceIn(sentences, subject)), remedy: sentences };
 }

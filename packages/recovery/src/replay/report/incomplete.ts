@@ -22,9 +22,12 @@ export interface Asker {
 }
 
 /**
- * A hook would clear more than a part of the events can restore, so no advice leads there. The guide says what giving up costs.
+ * The last sentence of a remedy, which says how to go on without the missing events.
  *
- * @param asker undefined outside a replay, which alone has these flags
+ * `--allow-incomplete` is advised only for a replay without `onReplayStart`, because the hook would clear more than the
+ * remaining events can restore. A strict replay is pointed to the guide, which says what giving up costs.
+ *
+ * @param asker undefined outside a replay, because other commands do not have these flags
  */
 function lastAdvice(asker: Asker | undefined, lenient = ANYWAY): RemedyLike {
   if (asker === undefined) return '';
@@ -32,7 +35,7 @@ function lastAdvice(asker: Asker | undefined, lenient = ANYWAY): RemedyLike {
   return isStrict(asker.mode) ? lastResort(asker.name) : `If the config has no onReplayStart, ${lenient}`;
 }
 
-/** Whether the omission stands for missing events. A doubt does only in a strict mode, and is otherwise just reported. */
+/** Whether the omission counts as missing events. A doubt counts only in a strict mode, and is otherwise just reported. */
 export function isMissing(omission: Omission, mode: ReplayMode): boolean {
   return isStrict(mode) || !isDoubt(omission);
 }
@@ -162,7 +165,7 @@ const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
   changed: 'its outbox row has changed, or its id was reused',
 };
 
-/** It names no command, because pasting one would also erase the key's other events. */
+/** This advice names no command, because a pasted `erase` would also erase the key's other events. */
 const ERASED_BY_HAND =
   'If its key was erased on purpose, record that: see docs/guides/changing-events.md#if-you-have-deleted-the-rows-by-hand.';
 

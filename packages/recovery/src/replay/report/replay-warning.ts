@@ -1,6 +1,6 @@
 import { pasteable, type Logger, type warning } from '@strandline/core';
 
-/** A warning for both the log and the summary. One that needs no action has only its problem. */
+/** A warning for both the log and the summary. A warning that needs no action has only its problem. */
 export type ReplayWarning = {
   readonly problem: string;
   /** The key that its remedy names, so that the log can mask it. */

@@ -1,7 +1,7 @@
 /**
- * What a replay does to the projection of its keys. Three facts decide it: whether the config has `onReplayStart`, whether the range
- * or the type leaves out events, and whether the request is strict. `rebuild` is always strict, and `replay` is with a hook and
- * `onPartialReplay: 'refuse'`.
+ * What a replay does to the projection of its keys. Three facts decide it: whether the config has `onReplayStart`,
+ * whether the range or the type leaves out events, and whether the request is strict. The command `rebuild` is always
+ * strict. The command `replay` is strict if the config has a hook and `onPartialReplay: 'refuse'`.
  *
  * | mode             | hook | range   | clears the keys | a doubt about a key's events |
  * | ---------------- | ---- | ------- | --------------- | ---------------------------- |
@@ -11,9 +11,11 @@
  * | `strict resend`  | yes  | partial | no              | counts as a missing event    |
  * | `strict rebuild` | yes  | whole   | yes             | counts as a missing event    |
  *
- * In `rebuild`, a handler with `clearsOnRebuild` stands in for the hook: its destination clears each key at the key's first event.
+ * For the command `rebuild`, a handler with `clearsOnRebuild` stands in for the hook: its destination clears each key
+ * at the key's first event.
  *
- * `strict resend` runs only with `allowIncomplete`. That option, `fromTable`, `dryRun` and the choice of the handler go with any mode.
+ * `strict resend` runs only with `allowIncomplete`. That option, `fromTable`, `dryRun` and the choice of the handler go
+ * with any mode.
  */
 export type ReplayMode = 'resend' | 'partial clear' | 'rebuild' | 'strict resend' | 'strict rebuild';
 
@@ -24,17 +26,17 @@ export function modeOf(facts: Readonly<Record<'hasHook' | 'isPartial' | 'isStric
   return facts.isPartial ? 'partial clear' : 'rebuild';
 }
 
-/** Whether it calls `onReplayStart`. */
+/** Whether a replay in this mode calls `onReplayStart`. */
 export function clearsKeys(mode: ReplayMode): boolean {
   return mode !== 'resend' && mode !== 'strict resend';
 }
 
-/** Whether it clears keys and then gives them their whole sequence. */
+/** Whether a replay in this mode clears keys and then gives them their whole sequence. */
 export function isRebuild(mode: ReplayMode): boolean {
   return mode === 'rebuild' || mode === 'strict rebuild';
 }
 
-/** Whether it refuses what it cannot show to be safe, where another replay warns. */
+/** Whether a replay in this mode stops at a risk of which the other modes only warn. */
 export function isStrict(mode: ReplayMode): boolean {
   return mode === 'strict resend' || mode === 'strict rebuild';
 }

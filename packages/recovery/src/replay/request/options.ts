@@ -78,10 +78,10 @@ export interface ReplayRequest {
   readonly from: LogTarget | 'earliest';
   readonly to: LogTarget | 'now';
   readonly filter: EventFilter;
-  /** For a replay of several keys. `stored` are those of an unfinished one. */
+  /** For a replay of several keys. `stored` stands for the keys in the stored plan of an unfinished replay. */
   readonly keys?: readonly string[] | { readonly since: LogTarget } | 'stored' | undefined;
   readonly handle: Handler | BatchHandler;
-  /** The same as the user gave it; undefined for the pipeline's own. */
+  /** The handler as the user gave it, without wrappers; undefined for the pipeline's own. */
   readonly userHandler?: object | undefined;
   /** The handler's name in `handlers`; empty for the pipeline's own, and for a function. */
   readonly handlerName: string;
@@ -92,11 +92,14 @@ export interface ReplayRequest {
   readonly allowIncomplete: boolean;
   readonly fromTable: boolean;
   readonly mode: ReplayMode;
-  /** It is a rebuild without a hook, in which the handler's destination clears the keys. */
+  /** True for a rebuild without a hook, in which the handler's destination clears the keys. */
   readonly isClearedRemotely?: boolean;
 }
 
-/** An operator's hold stops the live handler, unless the operator has named the key in the request. */
+/**
+ * Whether the replay waits for keys that an operator holds. A replay through the live handler does, unless the request
+ * names its keys.
+ */
 export function obeysHolds({ isLive, filter, keys }: ReplayRequest): boolean {
   return isLive && filter.key === undefined && !Array.isArray(keys);
 }
@@ -112,7 +115,10 @@ const targetSchema = z.union(
   'must be { bookmark }, { position } or { time }',
 );
 
-/** Runs after the union has matched, which would otherwise replace the message. */
+/**
+ * Converts a target's time to an instant. It runs after the union has matched, because the union would replace its
+ * error message.
+ */
 function withInstant<End extends string>(target: LogTarget | End, context: z.RefinementCtx): LogTarget | End {
   if (typeof target === 'string' || !('time' in target)) return target;
   const time = requireTime(target.time);

@@ -38,8 +38,9 @@ export function targetOf({
 }
 
 /**
- * A binlog can begin again under the same identity, and the time at which a position was taken then shows which one it belongs to.
- * Other sources get their identity back as they gave it.
+ * Adds to a MySQL identity the time at which a position was taken. A binlog can begin again under the same identity,
+ * and that time then shows which generation the position belongs to. The identity of another source is returned
+ * unchanged.
  */
 export function withTakenAt(identity: SourceIdentity, takenAt: string): SourceIdentity {
   return parseIdentity(identity).kind === 'mysql' ? { ...identity, takenAt } : identity;

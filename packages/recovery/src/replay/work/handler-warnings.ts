@@ -32,11 +32,14 @@ interface LiveState {
 }
 
 /**
- * Warns of what the handler does in one unit of a replay, in the log and in the summary. Nothing here fails a call or the replay.
+ * Warns of two risks in one unit of a replay, in the log and in the summary. Nothing here fails a call or the replay.
  *
- * A destination that was restored without event 2 and has had event 3 since drops the replayed 3 as a duplicate, and so ends with 2. No
- * store says when it was restored. The warning therefore comes whenever an event is sent that the live pipeline has settled, and
- * tells the operator how to decide.
+ * The first is a handler that writes follow-up events while it is replayed, so that they may exist twice.
+ *
+ * The second is the order at the destination of a webhook or relay. Suppose that the destination was restored from a
+ * backup without event 2, and has received event 3 since. The replay sends 2 and 3. The destination drops 3 as a
+ * duplicate, and so ends with 2. No store says when a destination was restored. The warning therefore comes whenever
+ * the replay sends an event that the live pipeline has settled, and tells the operator how to decide.
  */
 export class HandlerWarnings implements ReplayNotes {
   readonly #replay: OpenReplayRequest;
@@ -66,7 +69,10 @@ export class HandlerWarnings implements ReplayNotes {
     });
   }
 
-  /** For a dry run. It takes every event of a route that has a webhook or relay for sent. */
+  /**
+   * The dry run's form of `sent`. If the handler is a webhook or relay, or a route that has one, every event counts as
+   * sent.
+   */
   wouldHandle(events: readonly OutboxEvent[]): void {
     if (events.length > 0 && sendsEvents(this.#replay.config.code.current?.handle)) this.sent(events);
   }
@@ -109,7 +115,10 @@ export class HandlerWarnings implements ReplayNotes {
   }
 }
 
-/** An operator who has taken the guide's steps gets it too, and must not be sent to restore the destination again. */
+/**
+ * An operator who has followed the guide, and paused the pipeline, gets this warning too. The text for a paused
+ * pipeline therefore says first when the order is safe, so that nobody restores the destination again without need.
+ */
 function orderWarning(paused: Order | null): ReplayWarning {
   const found = 'A webhook or relay has had live events after the start of this range.';
   const [pause, resume] = [strandline('pause'), strandline('resume')];

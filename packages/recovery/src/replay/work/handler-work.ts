@@ -76,7 +76,8 @@ export class HandlerWork implements ReplayWork {
         deadLetters: undefined,
         onFailure: 'halt',
         overflow: 'pause',
-        // The stream decides whether it stops at such an event. One that it yields fails like any other.
+        // The stream decides whether to stop at an undeliverable event. If it yields one, that event fails like any
+        // other.
         onUndeliverable: 'park',
       },
       stream,
@@ -154,8 +155,9 @@ export class HandlerWork implements ReplayWork {
   }
 
   /**
-   * Saves the offset before the first event. After a crash `onReplayStart` then does not run again, which would empty
-   * a projection whose events the inbox has recorded for this run.
+   * Saves the offset before the first event, so that `onReplayStart` does not run again after a crash. If it did, it
+   * would clear the effects of the first events, and the inbox, which has recorded them for this run, would not apply
+   * them again.
    */
   async #markStarted(): Promise<void> {
     const { committer, backpressure } = this.#session;
@@ -232,7 +234,10 @@ export class HandlerWork implements ReplayWork {
   }
 }
 
-/** Gives only the name of a handler's error. Its message may contain a payload, unless it is a webhook's or relay's, and is in the log. */
+/**
+ * Describes a handler's error by its name alone, because its message may contain a payload. The log has the message.
+ * The errors of webhooks and relays contain no payload, and are quoted.
+ */
 function describe(error: unknown): string {
   const { isError, name, code, message } = readThrown(error);
   if (!isError) return `the thrown value is not an Error (${typeof error})`;
@@ -242,7 +247,10 @@ function describe(error: unknown): string {
   return code?.startsWith('HANDLER_') === true ? `${name} (${code})` : name;
 }
 
-/** Only a replay meets this mistake, so no dead letter shows its remedy. */
+/**
+ * The start of the remedy. `HANDLER_FOLLOW_UP` occurs only in a replay, so no dead letter shows its remedy, and it is
+ * spelled out here.
+ */
 function remedyFor(cause: unknown): string {
   return readThrown(cause).code === 'HANDLER_FOLLOW_UP'
     ? 'It would have written a follow-up event a second time. Put the call under if (!ctx.replay),'

@@ -54,7 +54,10 @@ export function warningsOf(request: ReplayRequest, { code }: PipelineConfig): Re
   ];
 }
 
-/** What the plan and the summary add to those. It is true of every such rebuild, so it is not logged. */
+/**
+ * Notes that the plan and the summary show beside `warningsOf`. They apply to every rebuild whose destination clears
+ * the keys, so they are not logged.
+ */
 export function notesOf(
   { isClearedRemotely, keys }: ReplayRequest,
   { filter }: PipelineConfig,
