@@ -10,14 +10,27 @@ import { loginAt } from './login-suffix.js';
 import { ROLE_VARIABLE } from './options.js';
 import { BROKERS, shownAddress, type RelayChoice } from './relay.js';
 
+/*
+ * The config that `init` writes reads its URLs and secrets from environment variables. This file works out their
+ * values.
+ *
+ * The difficult one is the database URL. The user usually gives `init` an administrator's URL, but the pipeline logs in
+ * as a role of its own, whose password cannot be read back from the server. For example, a first run creates the role
+ * and writes its URL, with a random password, to the env file. If a second run wrote another password there, the
+ * pipeline could no longer log in.
+ *
+ * So a password that the env file has for the role on this server is reused, and a line that contradicts the command's
+ * options is replaced only with `--force`.
+ */
+
 export interface Variables {
-  /** The real values. They are written only to the env file. */
+  /** The real values, with their secrets. They are written only to the env file. */
   readonly known: readonly Variable[];
   /** The values to print, with placeholders for secrets. */
   readonly shown: readonly Variable[];
   /** The new role's password. Null if no role is created, or if the user has to choose the password. */
   readonly password: string | null;
-  /** The variables whose lines in the env file are to be replaced. */
+  /** The names of the variables whose lines in the env file are to be replaced. */
   readonly replaced: readonly string[];
 }
 
@@ -30,24 +43,24 @@ interface VariablesRequest {
   /** The env file and its current text. Null if no file is to be written. */
   readonly file: { readonly name: string; readonly text: string } | null;
   readonly force?: boolean;
-  /** From which the config takes the role's URL. */
+  /** The name of the variable from which the config takes the role's URL. */
   readonly variable: string;
 }
 
 /**
- * Works out the variables. A password that the env file holds for the role on this server is reused. Throws
- * `CLI_INIT_FILE` if the file contradicts what was given, unless `force` can correct it.
+ * Throws `CLI_INIT_FILE` if the env file contradicts the command's options, unless `force` is set and replacing the
+ * file's lines resolves that.
  */
 export function variablesOf(request: VariablesRequest): Variables {
   const { decision, file, variable, force = false } = request;
-  const { url, password, isChanged } = databaseLogin(request);
+  const { url, password, mustReplace } = databaseLogin(request);
   const services: Variable[] = [
     ...('redis' in decision.offsets ? [{ name: 'REDIS_URL', value: decision.offsets.redis }] : []),
     ...(decision.webhook === null ? [] : [{ name: 'WEBHOOK_URL', value: decision.webhook }]),
     ...relayVariables(decision, ({ address }) => address),
   ];
   const replaced = [
-    ...(isChanged ? [variable] : []),
+    ...(mustReplace ? [variable] : []),
     ...services.filter((one) => contradicts(file?.text ?? '', one)).map(({ name }) => name),
   ];
   if (file !== null && replaced.length > 0 && !force)
@@ -67,12 +80,22 @@ export function variablesOf(request: VariablesRequest): Variables {
 }
 
 interface DatabaseLogin extends Pick<Variables, 'password'> {
-  /** Null if the role's password is unknown, or the saved URL needs no change. */
+  /** The role's URL for the env file. Null if the role's password is unknown, or the file's URL needs no change. */
   readonly url: string | null;
-  /** The env file has a URL for another server, database or TLS mode. */
-  readonly isChanged: boolean;
+  /** The env file's URL is for another server, database or TLS mode, or its login lacks the gateway's suffix. */
+  readonly mustReplace: boolean;
 }
 
+/**
+ * Chooses the URL with which the pipeline logs in. A URL of another user in the env file is always refused. Otherwise
+ * the first of these cases applies:
+ *
+ * 1. `init` is connected as the pipeline's role. The given URL is used as it is.
+ * 2. The role does not exist yet, and there is an env file to write. The role gets the password that the file has for
+ *    this server, or else a new one.
+ * 3. The role exists, and the file's URL is for another server. The password on this server is unknown, so this throws.
+ * 4. The file's URL, if there is one, is for this server. It is kept, or is corrected and keeps its password.
+ */
 function databaseLogin({
   connection,
   decision,
@@ -83,24 +106,25 @@ function databaseLogin({
 }: VariablesRequest): DatabaseLogin {
   const { role } = decision.choice;
   const login = loginAt(connection, role);
-  const isSelf = role === user || login === connection.user;
-  const saved = file === null ? null : valueIn(file.text, variable);
-  const logins = [role, login, ...(isSelf ? [connection.user] : [])];
-  if (saved !== null && !logins.some((one) => isUrlOf(one, saved)))
+  const isConnectedAsRole = role === user || login === connection.user;
+  const savedUrl = file === null ? null : valueIn(file.text, variable);
+  const loginsOfRole = [role, login, ...(isConnectedAsRole ? [connection.user] : [])];
+  if (savedUrl !== null && !loginsOfRole.some((one) => isUrlOf(one, savedUrl)))
     throw new CliError(
       'CLI_INIT_FILE',
       `${file?.name ?? ''} already sets ${variable} for a user other than ${role}.`,
       'Name another file with --variables, because the pipeline connects as its own user.',
     );
-  const relation = saved === null ? 'same' : relationTo(connection, saved);
-  // Without the suffix, the saved URL cannot log in.
-  const isChanged = relation !== 'same' || (saved !== null && login !== role && isUrlOf(role, saved));
-  if (isSelf) return { url: connection.url, password: null, isChanged };
+  const relation = savedUrl === null ? 'same' : relationTo(connection, savedUrl);
+  // Some gateways route by a suffix of the login, as in `role.project`. A URL with the bare role cannot log in there.
+  const lacksSuffix = savedUrl !== null && login !== role && isUrlOf(role, savedUrl);
+  const mustReplace = relation !== 'same' || lacksSuffix;
+  if (isConnectedAsRole) return { url: connection.url, password: null, mustReplace };
   // One server's password is never given to another.
-  const savedPassword = relation === 'other server' ? null : passwordOf(saved);
+  const savedPassword = relation === 'other server' ? null : passwordOf(savedUrl);
   if (!roleExists && file !== null) {
     const password = savedPassword ?? newPassword();
-    return { url: urlOf(connection, login, password), password, isChanged };
+    return { url: urlOf(connection, login, password), password, mustReplace };
   }
   if (relation === 'other server')
     throw new CliError(
@@ -109,7 +133,7 @@ function databaseLogin({
         'and its password is unknown. Nothing was written or run.',
       'Correct that line, or name another file with --variables. If it is the same server, give --url the address that the file has.',
     );
-  return { url: isChanged ? urlOf(connection, login, savedPassword) : null, password: null, isChanged };
+  return { url: mustReplace ? urlOf(connection, login, savedPassword) : null, password: null, mustReplace };
 }
 
 function shownVariables({ connection, decision, variable }: VariablesRequest): Variable[] {
@@ -135,18 +159,22 @@ function relayVariables({ relay }: Decision, valueOf: (relay: RelayChoice) => st
   return relay === null ? [] : [{ name: BROKERS[relay.broker].variable, value: valueOf(relay) }];
 }
 
-/** Whether an env file has the URL of this role in the variable. */
+/** Whether the text of an env file sets `variable` to a URL that logs in as `role`. */
 export function isLoginOf(role: string, text: string, variable: string): boolean {
   const url = valueIn(text, variable);
   return url !== null && isUrlOf(role, url);
 }
 
-/** Earlier releases gave the role DATABASE_URL. Deployments depend on that, so a project that has it keeps it, also under `--force`. */
+/**
+ * The name of the variable for the role's URL. Earlier releases used `DATABASE_URL`, and existing deployments set that
+ * name. A project that uses it therefore keeps it, also under `--force`, unless its files already mention
+ * `ROLE_VARIABLE`.
+ */
 export function roleVariableOf(configText: string, envText: string, role: string): string {
   if ((configText + envText).includes(ROLE_VARIABLE)) return ROLE_VARIABLE;
-  const isOlder =
+  const usesDatabaseUrl =
     /(env\(['"]|\$\{)DATABASE_URL\b/.test(configText) || isLoginOf(role, envText, 'DATABASE_URL');
-  return isOlder ? 'DATABASE_URL' : ROLE_VARIABLE;
+  return usesDatabaseUrl ? 'DATABASE_URL' : ROLE_VARIABLE;
 }
 
 export function isUrlOf(role: string, url: string): boolean {
