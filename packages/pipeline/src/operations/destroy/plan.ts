@@ -18,17 +18,31 @@ import {
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
-/** The pipeline begins anew in a database that was recreated or copied, and so keeps its publication. */
+/**
+ * The options of `setup --reset`, which removes a pipeline's state so that it begins anew in a database that was
+ * recreated or copied. Unlike `destroy`, a reset keeps the publication, because the pipeline will run again.
+ */
 export interface Reset {
-  /** The handler's client leads to another database, which may be another environment's. */
+  /**
+   * Leave the inbox's records alone. The handler may connect to another database than the one that is reset, and that
+   * database may belong to another environment.
+   */
   readonly keepsInbox: boolean;
   /** The other pipelines that the same command resets. */
   readonly together: readonly string[];
 }
 
 /**
- * Everything that the pipeline has left on its servers, in the order of removal. The slot comes first: the server refuses
- * to drop it while it is read. The offset comes last, so that a repeated run can still check the source's identity.
+ * Lists everything that the pipeline has left on its servers, in the order in which it must be removed:
+ *
+ * 1. The source's resources. The replication slot comes first because the server refuses to drop a slot that is being
+ *    read, so a pipeline that still runs stops the removal before anything is lost.
+ * 2. The records in the handlers' inboxes.
+ * 3. The rows in the SQL store.
+ * 4. The offsets of the pipeline's replays, and last its own. If the removal is interrupted, a second run still has
+ *    that offset, with which it checks the source's identity.
+ *
+ * A resource that another pipeline may use is listed too, with the reason to keep it in `shared`.
  */
 export async function planRemoval(
   context: OperationsContext,
@@ -37,7 +51,8 @@ export async function planRemoval(
 ): Promise<PipelineResource[]> {
   const { name, signal, log } = context;
   const { offsets, partitioned, source, environment } = config;
-  // Stores that follow from the URL are this environment's own, even if their contents were copied from another.
+  // A SQL store that is derived from the source's URL belongs to this environment, even if its contents were copied
+  // from another one. A reset then need not check the identities in the saved offsets.
   const isCertain = reset !== undefined && environment?.hasOwnStore === true;
   if (environment?.hasOwnStore === false) await context.identity.check();
   else await context.identity.checkEnvironment(isCertain ? 'take over' : 'start');
@@ -55,7 +70,8 @@ export async function planRemoval(
   });
   const replays = replaysOf(name, registered.filter(isReplay), others, found);
   const removedReplays = replays.filter(({ shared }) => shared === undefined);
-  // A deleted topic has no partitions to ask for; those that were ever read are among the offsets.
+  // The source cannot list the partitions of a deleted topic. Each partition that was ever read has an offset, so `own`
+  // has its name anyway.
   const partitionNames = await context.runner.storedNames().catch(() => []);
   const names = [
     ...new Set([name, ...own.map(({ pipeline }) => pipeline), ...partitionNames, `${name}#replay`]),
@@ -67,12 +83,15 @@ export async function planRemoval(
     ...others.map(nameOf),
     ...replays.flatMap((one) => (one.shared ? [one.name] : [])),
   ]);
-  // An inbox with a name may also have the records of a pipeline that continues, which would then repeat effects after a crash.
+  // Several pipelines can share an inbox that has an explicit name. If `orders` is reset while `billing` continues,
+  // clearing their inbox would make `billing` repeat effects after a crash. So a reset clears such an inbox only if it
+  // resets every pipeline that the SQL store lists.
   const owners = reset && (await checkpointsOf(config)?.list());
   const clearsShared =
     reset !== undefined &&
     (owners ?? []).every(({ pipeline }) => pipeline === name || reset.together.includes(pipeline));
-  // An inbox's records must go too, or a new pipeline of this name would skip their events.
+  // An inbox's records must be removed too, or a new pipeline of this name would skip the events that have their ids.
+  // The handlers are loaded to find their inboxes.
   await config.code.load({ pipeline: name, signal, log });
   signal.throwIfAborted();
   for (const handler of reset?.keepsInbox === true ? [] : config.code.parts) {
@@ -80,7 +99,8 @@ export async function planRemoval(
     resources.push(...records.map((one) => (clearsShared ? { ...one, shared: undefined } : one)));
   }
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
-  // The SQL store has the scope of these names, and its rows are removed before them.
+  // With `defaults`, an offset's full name includes a scope that is kept in the SQL store. That store's rows are
+  // removed before the offsets, so the full names are resolved now.
   const pinned = (some: readonly string[]): Promise<string[]> =>
     Promise.all(some.map(async (one) => (await environment?.pinnedName(one)) ?? one));
   const kept = await whyKept(config, log);
@@ -94,7 +114,7 @@ export async function planRemoval(
   return [...new Map(resources.map((resource) => [resource.name, resource])).values()];
 }
 
-/** Undefined if the offset may be erased. */
+/** The reason why the pipeline's offsets must be kept, with its remedy. Undefined if they may be erased. */
 async function whyKept(config: PipelineConfig, log: Logger): Promise<string | undefined> {
   const objections = await judge('erase', {
     config: () => configFacts(config),
@@ -112,7 +132,13 @@ interface SavedReplay {
   readonly shared: string | undefined;
 }
 
-/** A replay's offset names its log but not its pipeline. Where several pipelines read that log, its name decides. */
+/**
+ * Finds the saved replays that may belong to a pipeline. A replay's offset names the log that it reads, but not its
+ * pipeline, so the replay's name decides where several pipelines read that log.
+ *
+ * Suppose that `orders` is destroyed, and `billing` reads the same log. The replay `orders-replay` is removed, and
+ * `billing-replay` is not listed. A replay named `backfill` may belong to either, so it is listed as shared.
+ */
 function replaysOf(
   pipeline: string,
   replays: readonly RegisteredPipeline[],
@@ -136,6 +162,7 @@ function replaysOf(
     }));
 }
 
+/** The name of the pipeline, also for the offset of one of its partitions. */
 function nameOf({ pipeline }: RegisteredPipeline): string {
   return readPart(pipeline)?.pipeline ?? pipeline;
 }
