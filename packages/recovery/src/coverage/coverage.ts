@@ -12,32 +12,41 @@ export function verdictOf(isMissing: boolean, doubts: readonly unknown[]): Cover
   return doubts.length > 0 ? 'unknown' : 'complete';
 }
 
-/** Events that a range lacks, or may lack. All but the first four concern those that are older than the history. */
+/**
+ * A reason why a range lacks events, or may lack them. The first four causes concern the range itself. The others
+ * concern _older events_: those that precede the history, and that only the outbox table can still supply.
+ */
 export type Omission =
   /** Neither the history nor the log has this stretch, and no repair in the range has made up for it. */
   | { readonly cause: 'gap'; readonly stretch: Stretch }
   /** A repair in the range could not show that the table still had all of its rows. */
   | { readonly cause: 'doubtful repair'; readonly problem: string }
-  /** Only the log has this stretch. It was delivered from another server, and this one's log may omit some of it. */
+  /**
+   * Only the log has this stretch. Its events were delivered from a former server, and the present server's log may
+   * omit some of them.
+   */
   | { readonly cause: 'unchecked log' }
   /** A repair just before the range may have rows that committed within it. */
   | { readonly cause: 'earlier repair' }
-  /** They have expired, or the history was turned on later, and the table was not asked. */
+  /** Older events have expired or were never recorded, and the table was not searched for them. */
   | { readonly cause: 'left out' }
-  /** The same for a key that is known to have such events, which the table may still have. */
+  /** A key is known to have older events, which the range leaves out although the table may still have their rows. */
   | { readonly cause: 'rows left out' }
-  /** The table no longer has all of their rows. */
+  /** The rows of some older events have been deleted from the table. */
   | { readonly cause: 'rows deleted' }
-  /** Nothing shows which rows the table had: the history was turned on later, or some rows may have reused their ids. */
+  /**
+   * It is unknown whether the table has all older events: the history was turned on later, or some rows may have reused
+   * ids.
+   */
   | { readonly cause: 'rows unknown' }
   /** Version 0.2.0 has expired events, and did not note whether their rows were deleted. */
   | { readonly cause: 'rows untracked' }
   /** A row was never delivered, and nothing shows that it is older than the history. */
   | { readonly cause: 'row missed'; readonly id: string }
-  /** The table has them, but not their order. */
+  /** The table has the older events, but does not show their order. */
   | { readonly cause: 'order unknown'; readonly problem: string };
 
-/** Whether nothing shows that the range is wrong. Only a strict replay is refused for a doubt. */
+/** Whether the omission is only a possibility, and not a known loss. Only a strict replay is refused for such a doubt. */
 export function isDoubt({ cause }: Omission): boolean {
   return ['rows unknown', 'rows untracked', 'order unknown', 'unchecked log', 'earlier repair'].includes(
     cause,
@@ -47,16 +56,23 @@ export function isDoubt({ cause }: Omission): boolean {
 export interface Coverage {
   /** The parts of the range, in order. */
   readonly stretches: readonly Stretch[];
-  /** They concern every key. */
+  /** These omissions apply to every key. */
   readonly omissions: readonly Omission[];
 }
 
 /**
- * Answers whether the history and the log together have every event of a range. Replays of a range, of keys and of changed keys,
- * `startFrom` and bookmarks all ask here. It judges which events there are, and reads no payload: whether each one can still be
- * restored is found out by `planRoute`. The events before the range are judged by `judgeOlderEvents`.
+ * Finds out whether the history and the log together have every event of a range. Replays of a range, of keys and of
+ * changed keys, `startFrom` and bookmarks all use it.
  *
- * @param followsTable the table serves those, and so also the rows of an earlier repair
+ * For example, the history has the events 1, 2, 5 and 6, and an operator has moved the offset past 3 and 4. A replay of
+ * 1 to 6 is complete if the log still has 3 and 4, or if a repair within the range has delivered them. Otherwise the
+ * result has a `gap`.
+ *
+ * No payload is read here: `planRoute` finds out whether each event can still be restored. The events before the range
+ * are judged by `judgeOlderEvents`.
+ *
+ * @param followsTable the events before the range are replayed from the table, which also supplies the rows of an
+ *   earlier repair
  */
 export async function coverage(timeline: Timeline, range: Range, followsTable = false): Promise<Coverage> {
   const repeats: Stretch[] = [];
@@ -89,7 +105,11 @@ function omissionsIn(timeline: Timeline, stretch: Stretch): readonly Omission[] 
   return doubt === undefined ? [] : [{ cause: 'doubtful repair', problem: doubt.problem }];
 }
 
-/** The log still has the events whose rows were deleted before a repair, and delivers them if the offset is moved back. */
+/**
+ * Checks the stretches that a range leaves out because a repair has the same events. Suppose that row 4 of a gap was
+ * deleted before the repair, and the offset was later moved back into the gap. The log then delivered event 4, but the
+ * repair lacks it, and so would the range.
+ */
 async function unrepaired(timeline: Timeline, repeats: readonly Stretch[]): Promise<readonly Omission[]> {
   const { history, name } = timeline.request;
   const ofTable = new Set(timeline.steps.flatMap(({ isTable, span }) => (isTable ? span.id : [])));

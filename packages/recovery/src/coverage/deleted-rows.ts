@@ -14,6 +14,12 @@ import type { Timeline } from '../history/timeline.js';
 import { stretchesOf } from './divide.js';
 import { mayHaveHadRows } from './first-rows.js';
 
+/*
+ * A replay can take events that are older than the history from the outbox table, but only if their rows are still
+ * there. A scan cannot show that a row is absent. So these functions start from the ids that the history remembers: if
+ * event 7 has expired and the table has no row 7, the table is incomplete.
+ */
+
 /** Whether the row of an expired event, or of one in a gap, is known to have been deleted. */
 export function hasLostRows(notes: HistoryNotes): boolean {
   return notes.hasDeletedRows || notes.hasDoubts;
@@ -25,8 +31,12 @@ export function beganLate({ notes, steps }: Timeline): boolean {
 }
 
 /**
- * What has become of the rows of the events that have expired from the history, or precede a position in it. A row that has `changed`
- * was updated, or is a new one with the id of a deleted one. `unseen`: there are no such events.
+ * Looks up the rows of the events that have expired from the history, or precede `position` in it.
+ *
+ * - `unseen`: there are no such events.
+ * - `kept`: the table has all of their rows, unchanged.
+ * - `changed`: a row was updated, or a new row has taken the id of a deleted one.
+ * - `deleted`: a row is gone.
  */
 export async function stateOfOlderRows(
   timeline: Timeline,
@@ -51,15 +61,21 @@ export async function stateOfOlderRows(
       state = isSame ? 'kept' : 'changed';
     }
   }
-  // The owner may have forgotten the id of a deleted row meanwhile. It notes the deletion first.
+  // The notes are read again, because the owner may meanwhile have found a row deleted and forgotten its id. It notes
+  // the deletion before it forgets the id.
   return hasLostRows(await HistoryNotes.read(listsOf(request), request.name)) ? 'deleted' : state;
 }
 
 /**
- * Version 0.2.0 noted neither that a history began with the pipeline nor that rows were deleted, so both must be inferred once it
- * has expired entries. Clean-ups delete the oldest rows first, so a table that still has the row 1 and all recorded rows has
- * had none. Other kinds of ids show no first row. A table that was empty when the history began, and has all recorded rows, is
- * then only presumed to be whole: a clean-up may keep rows for longer than the history does.
+ * Infers whether the table still has every event, for a history in which version 0.2.0 has expired entries. That
+ * version noted neither that a history began with the pipeline nor that rows were deleted.
+ *
+ * - `kept`: the table has all recorded rows, and also row 1. Clean-up jobs delete the oldest rows first, so none has
+ *   run.
+ * - `presumed`: the ids are not integers, so there is no known first row, but the table was empty when the history
+ *   began and has all recorded rows. That is no proof, because a clean-up job may keep rows for longer than the history
+ *   keeps entries.
+ * - `unknown`: neither is the case.
  *
  * @returns null if that version has expired nothing
  */

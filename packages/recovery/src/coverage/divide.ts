@@ -22,9 +22,14 @@ interface Point {
 }
 
 /**
- * Divides a range into the parts that the history has and those that it lacks. A repaired gap is neither.
+ * Divides a range into stretches, in the order of delivery. A stretch that the history has names its step, and one that
+ * the history lacks has `step: null`.
  *
- * @param repeats receives the stretches that are left out because a repair in the range stands for them
+ * Suppose that the history has the log from position 10 to 20 and from 30 to 40. The range from 15 to 35 then has three
+ * stretches: 15 to 20, 20 to 30 without a step, and 30 to 35. If a repair within the range has made up for the gap, the
+ * repair's rows take the place of the second stretch.
+ *
+ * @param repeats receives the stretches that are left out because a repair in the range has the same events
  */
 export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[] = []): readonly Stretch[] {
   const order = (a: Point, b: Point): number =>
@@ -38,7 +43,8 @@ export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[]
     if (!step.isTable) return order({ generation, position: step.end }, from) >= 0 && order(start, to) <= 0;
     const began = span.since ?? '';
     if ((began !== '' && began < (range.since ?? '')) || began > (range.before ?? began)) return false;
-    // A position that follows a snapshot also precedes a repair there, because a repair begins at the saved offset.
+    // A snapshot at the very start of the range has been delivered by that position, so it is left out. A repair there
+    // is included, because a repair begins at the saved offset and its rows follow that position.
     return order(start, from) >= (planOf(span) === null ? 1 : 0) && order(start, to) <= 0;
   });
   const stretches: Stretch[] = [];
@@ -67,7 +73,11 @@ export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[]
   return order(reached, to) < 0 ? [...stretches, { step: null, after, through: range.until }] : stretches;
 }
 
-/** The step that follows a gap may itself be outside the range, as a repair that began before its first time is. */
+/**
+ * Whether a repair `among` the range's steps has made up for the gap before `step`. The step that directly follows the
+ * gap is looked up in the whole timeline, because it can be outside the range: it may be a repair that began before the
+ * range's first time.
+ */
 function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): boolean {
   const isAt = ({ generation, start }: Step): boolean =>
     generation === step.generation && start === step.start;
@@ -78,8 +88,8 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
     follower !== undefined &&
     isAt(follower) &&
     !follower.followsExpired &&
-    // Two steps begin where the gap ends if a span was begun there and a repair was planned later. The repair's rows come first, but
-    // its doubts are in the note of the gap before that span, so the notes of both count.
+    // Two steps begin at the end of the gap if a span was begun there and a repair was planned later. The repair comes
+    // first in the timeline, but its doubts are in the gap note of that span, so both steps are checked.
     !timeline.steps.some(
       (other) => isAt(other) && ['doubtful', 'unrecorded'].includes(stateOf(timeline, other)),
     ) &&
@@ -88,8 +98,9 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
 }
 
 /**
- * The steps that were recorded inside a repaired gap, after the offset was moved back into it. The repair has their events too, behind
- * older ones of the same keys.
+ * The steps that were recorded inside a repaired gap, after the offset was moved back into it. If a repair has
+ * delivered a key's events 3 and 4, and the log then repeats only 4, a replay of both steps would give the key 4, 3, 4.
+ * So the range uses only the repair.
  */
 function repeatsOfRepair({ notes }: Timeline, step: Step, among: readonly Step[]): readonly Step[] {
   const plan = notes.gaps.get(gapName(step.span))?.plan ?? null;

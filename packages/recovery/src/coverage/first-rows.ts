@@ -3,9 +3,13 @@ import { listsOf } from '../history/notes.js';
 import type { Timeline } from '../history/timeline.js';
 import { baselineLists, idsOf, type BaselineList } from '../repair/baseline.js';
 
-/* The baseline shows which rows the table had when the history began. */
+/*
+ * Reads the baseline, the stored list of the rows that the table had when the history began. A replay from the
+ * pipeline's first event needs it: if the table already had the rows 1 to 100, the history alone does not have every
+ * event.
+ */
 
-/** False if the table had no rows then, or a start snapshot has recorded them. */
+/** False if the table was empty when the history began, or a start snapshot has recorded its rows. */
 export async function mayHaveHadRows(timeline: Timeline): Promise<boolean> {
   const baseline = await baselineOf(timeline);
   if (baseline.length === 0) return true;
@@ -34,7 +38,10 @@ async function baselineOf({ request }: Timeline): Promise<readonly BaselineList[
   return lists === undefined ? [] : baselineLists(lists, request.name);
 }
 
-/** The list was taken after the start, so it can also have rows that the log or the snapshot has delivered. */
+/**
+ * The ids of a baseline list that the history lacks. The list was taken after the pipeline had started, so it can also
+ * have rows that the log or the snapshot has delivered.
+ */
 async function* unrecordedIds(timeline: Timeline, { list }: BaselineList): AsyncGenerator<readonly string[]> {
   const { request } = timeline;
   const lists = listsOf(request);

@@ -50,7 +50,8 @@ export function stateOf(timeline: Timeline, step: Step, among: readonly Step[] =
     (other) => other.span.id >= span.id && other.generation === step.generation && other.start === step.start,
   );
   if (noted === 'open') {
-    // A restore has taken the note of a repair that was just beginning. Another one has replaced it since.
+    // A repair's span has no note if the SQL store was restored just as that repair began. Its gap is repaired if a
+    // later repair at the same position has finished.
     const replaces = (other: Step): boolean =>
       other.span.id > span.id && stateOf(timeline, other, among) === 'repaired';
     return isRepair && atEnd.some(replaces) ? 'repaired' : 'open';
@@ -65,9 +66,12 @@ export function stateOf(timeline: Timeline, step: Step, among: readonly Step[] =
 /** A gap behind the saved offset, whose rows no repair has looked for. */
 export interface OpenGap {
   readonly name: string;
-  /** The oldest span after it, which need not be the next one if the offset has gone back. 0 if entries that followed it have expired. */
+  /**
+   * The id of the oldest span after the gap. If the offset has gone back, that need not be the span which directly
+   * follows the gap. 0 if entries that followed the gap have expired.
+   */
   readonly span: number;
-  /** Set if it ends at the saved offset, where no span has begun yet. */
+  /** Set if the gap ends at the saved offset, where no span has begun yet. */
   readonly endsAt?: Position;
   readonly isAccepted: boolean;
   /**
@@ -75,14 +79,16 @@ export interface OpenGap {
    * table since, or the pipeline has got no further than the gap's own repair, which a newer gap has interrupted.
    */
   readonly isCovered: boolean;
-  /** The existing rows were recorded again afterwards, which hides those of the gap. */
+  /** A baseline was taken after the gap, so the gap's rows look like rows that predate the history. */
   readonly isHidden: boolean;
 }
 
 /**
- * The gaps that `verify` must look into: those of the timeline, and those whose spans have expired.
+ * The gaps whose rows `verify` must check: those of the timeline, and those whose spans have expired.
  *
- * @param watermark where a start would resume. Unless the log has a gap there, a repair that it is in will still deliver its rows.
+ * @param watermark where a start would resume. If it lies in a repair, that repair will still deliver its rows, unless
+ *   `hasGap` is set.
+ * @param hasGap whether the log fails to continue at the watermark
  */
 export function openGaps(
   timeline: Timeline,
@@ -116,10 +122,11 @@ export function openGaps(
     recorded.add(name);
     const note = gaps.get(name);
     const state = stateOf(timeline, step);
-    // The start that noted an unrecorded gap can fail before it records the existing rows. If the log is lost next, no baseline ever
-    // hides the rows of the gap, and the repair delivers them. A store that is restored during a start leads here.
+    // A start that notes an unrecorded gap can fail before it takes the baseline, as when the store is restored during
+    // that start. If the log is lost next, no baseline ever hides the gap's rows, and the repair delivers them.
     const isUnscanned = hasGap && state === 'unrecorded' && (note?.at ?? '') > scannedAt;
-    // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
+    // A gap ahead of the watermark needs no repair: the offset was moved back, and the log will fill the gap. If that
+    // log is lost, a gap with an unfinished repair counts again, because the next repair replaces that one.
     const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
     if (isAhead && !isUnscanned && !(hasGap && note?.state === 'compared')) continue;
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
@@ -133,7 +140,7 @@ export function openGaps(
   if (endsAt !== null) {
     const name = String(timeline.nextSpan);
     const note = notes.gap(name, endsAt);
-    // A repair with rows moves the offset, so one that is noted here was abandoned before that.
+    // A repair that has a plan moves the offset. The offset is still here, so a plan in this note was abandoned.
     if (note?.state !== 'compared' || note.plan !== null)
       found.push({ ...open(name, Infinity, note), endsAt });
     recorded.add(name);

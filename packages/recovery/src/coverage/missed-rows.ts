@@ -9,12 +9,15 @@ import type { FoundRows, RowSearch } from './older-rows.js';
 import { Erasures } from '../history/erasures.js';
 
 /**
- * Finds the rows that a search has taken for older ones, although nothing shows that they are. Returns the id of one for each key
- * that has any. Without keys, the answer for all is under `undefined`.
+ * Finds rows that `findOlderRows` has returned although they may not be older than the range.
  *
- * A row is older than a range if its event was recorded before it, if the baseline lists it, or if it can belong to an open gap,
- * which precedes the range. Any other row was never delivered, and its place is unknown. If a key has had the events 1, 2 and 4,
- * and a repair has passed over 3, then putting that row first would rebuild the key as 3, 1, 2, 4.
+ * That search returns every row that the range lacks, and a replay delivers those rows first. Suppose that a key was
+ * given the events 1, 2 and 4, and a repair has passed over 3. Putting row 3 first would rebuild the key as 3, 1, 2, 4.
+ *
+ * So a row counts as older only if its event was recorded before the range, if the baseline lists it, or if it can
+ * belong to an open gap, which precedes the range. Any other row was never delivered, and its place is unknown.
+ *
+ * @returns the id of one such row for each key that has any. If the search has no keys, one id under `undefined`.
  */
 export async function findMissedRows(
   timeline: Timeline,

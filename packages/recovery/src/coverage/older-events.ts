@@ -18,34 +18,39 @@ import { findOlderRows, orderProblems, type FoundRows } from './older-rows.js';
 import { mayHaveChangedServer } from './unchecked-log.js';
 
 export interface OlderRange {
-  /** Where the history takes over. */
+  /** The start of the range. The history supplies the events after this position. */
   readonly after: Position;
   /** False if the range is meant to begin with the pipeline's first event, and the history begins later. */
   readonly isOrigin: boolean;
   /** Null if the table may not be looked at. */
   readonly outbox: CompleteOutbox | null;
-  /** Its older rows are part of the range. Otherwise a key that has one is incomplete. */
+  /** Whether older events are replayed from the table. If not, a key that has an older event is incomplete. */
   readonly fromTable: boolean;
   readonly isStrict: boolean;
   /** Judges each of these keys separately. Without them, the range is judged as a whole. */
   readonly keys: ReadonlySet<string> | undefined;
-  /** Where the rows of the recorded events must exist up to, if the history began late. Default: `after`. */
+  /**
+   * If the history was turned on late, the table must still have the rows of the events that were recorded up to this
+   * position. Default: `after`.
+   */
   readonly keptUntil?: Position;
 }
 
 export interface OlderEvents {
   /** Null if the table did not have to be searched. The caller closes its join. */
   readonly rows: FoundRows | null;
-  /** For one of the given keys or, if none were given, for the range. */
+  /** The omissions of one of the given keys or, if no keys were given, of the whole range. */
   omissionsOf(key?: string): readonly Omission[];
 }
 
 /**
- * Judges the events that precede a range in the history: whether there are any, whether the table has them all, and whether
- * their order is known.
+ * Judges the events that precede a range in the history: whether there are any, whether the table has them all, and
+ * whether their order is known.
  *
- * The list of expired keys is asked first. A key that is not in it has lost nothing, whatever became of the table. For any other key
- * only the table can answer, and one deleted row is enough to make it fail, because nothing shows whose row that was.
+ * A rebuild needs each key's whole sequence, but history entries expire. Suppose that event 1 of key A has expired, and
+ * all events of key B are still in the history. The list of expired keys has only A, so B is complete whatever became
+ * of the table. For A, the table must supply event 1. If the row of any expired event has been deleted, A counts as
+ * incomplete, because nothing shows which key that row had.
  */
 export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): Promise<OlderEvents> {
   const { isOrigin, outbox, fromTable, isStrict, keys } = range;
@@ -62,7 +67,8 @@ export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): P
   const search = outbox && isSearched ? { ...range, outbox } : null;
   const rows = search && (await findOlderRows(timeline, search));
   try {
-    // After the search, so that a row that is deleted in between is missed by neither.
+    // Deleted rows are looked for after the search. In the other order, a row that is deleted in between would go
+    // unnoticed.
     const lost = isTableAsked ? await lostEvents(timeline, range, rows) : null;
     const unordered = search && rows && fromTable ? await orderProblems(search, rows) : null;
     const missed = search && rows && fromTable ? await findMissedRows(timeline, search, rows) : null;
@@ -86,15 +92,18 @@ export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): P
   }
 }
 
-/** Those of the keys that have a recorded event before the range. Null if that is unknown, or if events were never recorded. */
+/**
+ * The given keys that have a recorded event before the range. Null if that is unknown, or if some events were never
+ * recorded.
+ */
 async function expiredKeys(timeline: Timeline, { after, keys }: OlderRange): Promise<Set<string> | null> {
   const { request, notes, steps } = timeline;
   const lists = listsOf(request);
   if (keys === undefined || lists === undefined || beganLate(timeline)) return null;
   if (notes.hasUncomparedGap || notes.hasDoubts) return null;
   if (steps.some((step) => step.followsGap && stateOf(timeline, step) !== 'repaired')) return null;
-  // Entries that are past the retention are no part of the range, although they may not be deleted yet. They are read first, because
-  // expiry moves their keys to the list.
+  // Entries that are past the retention precede the range, although they may not be deleted yet. They are read before
+  // the list of expired keys, because expiry moves keys from the entries to that list.
   const early = new Set<string>();
   const isRemapped = notes.keysChangedAt !== '';
   for await (const entries of entriesUpTo(
@@ -118,10 +127,12 @@ async function lostEvents(
 ): Promise<'left out' | 'rows deleted' | 'rows unknown' | 'rows untracked' | null> {
   if (outbox === null) return 'left out';
   if (rows?.deleted !== undefined || hasLostRows(timeline.notes)) return 'rows deleted';
-  // The list has named the keys whose events are left out, so their rows need no check.
+  // The list of expired keys has already shown which keys lack events. Their rows are not replayed, so they need no
+  // check.
   if (rows === null && !fromTable) return null;
   const isLate = beganLate(timeline);
-  // The rows of a gap that no repair has listed were never recorded, so only other rows show whether the table keeps them.
+  // The ids of a gap that no repair has compared are unknown, so its rows cannot be looked up. All recorded rows are
+  // checked instead, as evidence of whether the table keeps its rows.
   const hasGap = timeline.notes.hasUncomparedGap;
   const state = await stateOfOlderRows(
     timeline,

@@ -24,27 +24,39 @@ import { stretchesOf } from './divide.js';
 import { excludedIds } from './first-rows.js';
 import { Erasures } from '../history/erasures.js';
 
-/** The ids of the given keys' older rows are kept in memory. */
+/*
+ * Finds the outbox rows that precede a range, for a replay that reaches back further than the history. No column shows
+ * which rows those are, because ids and times need not follow commit order. They are found by elimination: if the table
+ * has the rows 1 to 9, the history has 5 to 8 in the range, and 9 waits in the log, then 1 to 4 are the older rows.
+ */
+
+/** The limit on the older rows of the given keys, whose ids are kept in memory. */
 const MAX_OLDER_ROWS = 2_000_000;
 
 export interface RowSearch {
   readonly outbox: CompleteOutbox;
   readonly after: Position;
-  /** Without them, the rows of all keys count. */
+  /** Undefined to find the rows of all keys. */
   readonly keys: ReadonlySet<string> | undefined;
   /** The rows are to be replayed. Otherwise it only matters which keys have one. */
   readonly fromTable: boolean;
-  /** Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot, and doubts their order sooner. */
+  /**
+   * Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot, and checks the rows' order more
+   * strictly.
+   */
   readonly isStrict: boolean;
 }
 
 /** The outbox rows that neither the history nor the unread log has after a position. */
 export interface FoundRows {
-  /** Their ids are unmatched in it, in the order of a repair. Those of other keys are too. The caller closes it. */
+  /**
+   * Its unmatched ids are the older rows of all keys, not only of the given ones, in the order of a repair. The caller
+   * closes it.
+   */
   readonly join: IdJoin;
-  /** For each of the given keys that has such rows: their ids, with `fromTable`. */
+  /** Has each of the given keys that has older rows. The lists of ids are filled only with `fromTable`. */
   readonly ofKeys: ReadonlyMap<string, readonly string[]>;
-  /** The rows that count. */
+  /** The number of older rows of the given keys, or of all keys if none were given. */
   readonly count: number;
   /** The id of a row that was deleted during the search, so that its key is unknown. */
   readonly deleted: string | undefined;
@@ -52,7 +64,10 @@ export interface FoundRows {
   readonly order: RowOrder;
 }
 
-/** Searches again by another column if the history shows that the present one does not follow commit order, as a repair does. */
+/**
+ * Like a repair, the search starts over with another sort column if the history shows that the present one does not
+ * follow commit order.
+ */
 export async function findOlderRows(timeline: Timeline, search: RowSearch): Promise<FoundRows> {
   const { outbox, fromTable } = search;
   const { name: pipeline, history } = timeline.request;
@@ -75,7 +90,10 @@ export async function findOlderRows(timeline: Timeline, search: RowSearch): Prom
   }
 }
 
-/** Why the order of the rows is unknown, for each key with several rows. Without keys, the answer for all is under `undefined`. */
+/**
+ * By key, the reason why the order of its older rows is unknown. A key with a single row has no such problem. If the
+ * search has no keys, the one reason for all is under `undefined`.
+ */
 export async function orderProblems(
   { outbox, keys, isStrict }: RowSearch,
   { order, ofKeys }: FoundRows,
@@ -84,7 +102,7 @@ export async function orderProblems(
   const { problem, columnProblem, hasPair } = order;
   if (problem === null || !hasPair) return problems;
   if (keys === undefined) return problems.set(undefined, problem);
-  // A column that misleads concerns every key. A tie concerns only the key of its rows.
+  // A sort column that does not follow commit order affects every key. A tie affects only the key of the tied rows.
   for (const [key, ids] of ofKeys) {
     const pairs = ids.slice(1).map((id, index) => ({ id, previous: ids[index] ?? null }));
     let found = pairs.length === 0 ? null : columnProblem;
@@ -95,14 +113,18 @@ export async function orderProblems(
   return problems;
 }
 
-/** Returns the newest entries of the log, in commit order. */
+/**
+ * Joins the table's ids with those of the range and of the unread log. Returns the history's newest entries from the
+ * log, in commit order.
+ */
 async function joinRows(
   { request, state, compare }: Timeline,
   { outbox, after, isStrict }: RowSearch,
   join: IdJoin,
 ): Promise<readonly HistoryEntry[]> {
   const { opening } = request;
-  // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
+  // A held or slow key can keep the offset before the start of the range. The events between the two are in the unread
+  // log but not in the range, so they must count as older rows.
   const precedesRange = (position: Position): boolean =>
     isLogPosition(after) && compare(position, after) <= 0;
   const { found } = await searchRows({ outbox, signal: opening.signal }, join, {

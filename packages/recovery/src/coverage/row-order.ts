@@ -4,7 +4,10 @@ import { UNKNOWN_KEY, type CompleteOutbox } from '@strandline/delivery';
 /** Keys whose last row is remembered, at about 200 bytes each. */
 const MAX_KEYS = 1_000_000;
 
-/** The newest entries of the log that serve as evidence. Their rows are always read, so tests of the horizon lower the number. */
+/**
+ * How many of the history's newest entries are used to check a sort column. Their rows are read even if a horizon
+ * covers them, so tests of the horizon lower the number.
+ */
 export const ORDER_EVIDENCE = { entries: 5_000 };
 
 /** The newest entries of the log, in commit order and without their content. */
@@ -18,7 +21,7 @@ export class RecentEntries {
     if (this.#entries.length > 2 * this.#size) this.#entries = this.#entries.slice(-this.#size - 1);
   }
 
-  /** The entry that precedes them. */
+  /** The entry just before those in `entries`. */
   get before(): HistoryEntry | undefined {
     return this.#entries.at(-this.#size - 1);
   }
@@ -49,11 +52,13 @@ interface Evidence {
   readonly columns: OrderedRows['columns'];
   /** By key, the last row that was recorded from the log. */
   readonly recorded: Map<string, Row>;
-  /** Whether the commit order of two rows of one key is known, and whether a key has two missing rows. */
+  /** Whether the commit order of any two rows of one key is known. */
   hasKnownPair: boolean;
+  /** Whether any key has two missing rows. */
   hasMissingPair: boolean;
-  /** By column, two rows of one key that it sorts against their commit order, and two missing ones that it sorts against the scan. */
+  /** By column, the ids of two rows of one key that the column sorts against their commit order. */
   readonly contradicted: Map<string, string>;
+  /** By column, the ids of two missing rows of one key that the column sorts differently than the scan does. */
   readonly disagrees: Map<string, string>;
 }
 
@@ -71,10 +76,10 @@ export class RowOrder {
   readonly #followsHistory: boolean;
   readonly #tables = new Map<string, Evidence>();
   readonly #lastIds = new Map<string, string>();
-  /** A tie, or another reason that the source has found. */
+  /** A tie between two rows, or another problem with their order that the source has found. */
   #problem: string | null = null;
 
-  /** @param followsHistory whether a row that was never recorded has committed after all that were */
+  /** @param followsHistory whether every row that was never recorded is known to have committed after all recorded rows */
   constructor(context: OrderContext, followsHistory: boolean) {
     this.#context = context;
     this.#followsHistory = followsHistory;
@@ -98,9 +103,9 @@ export class RowOrder {
     const { outbox, history, pipeline, isStrict } = this.#context;
     const successions: (RowSuccession & { readonly key: string })[] = [];
     for (const { id, key } of rows) {
-      // Beyond the limit, nothing shows that there is no pair.
+      // Keys beyond the limit are not tracked, so a pair must be assumed.
       this.hasPair ||= this.#lastIds.size > MAX_KEYS || (key !== null && this.#lastIds.has(key));
-      // Such a row is unordered, or is not delivered.
+      // A row without a key is unordered, or is not delivered.
       if (key === null || this.#lastIds.size > MAX_KEYS) continue;
       successions.push({ id, key, previous: this.#lastIds.get(key) ?? null });
       this.#lastIds.set(key, id);
@@ -123,7 +128,7 @@ export class RowOrder {
     }
   }
 
-  /** The columns that are known to be wrong, where a later one of the table is not. */
+  /** The sort columns that are known not to follow commit order, in the tables that have another column to use instead. */
   get replaceable(): readonly { readonly table: string; readonly column: string }[] {
     return [...this.#tables].flatMap(([table, { columns, contradicted, hasMissingPair }]) => {
       const usable = hasMissingPair ? columns.findIndex(({ name }) => !contradicted.has(name)) : 0;
@@ -144,8 +149,9 @@ export class RowOrder {
   }
 
   /**
-   * Two rows that a presumed column and the creation time sort differently. That is no problem, because the time is usually that of
-   * the transaction's start, which precedes the key's lock.
+   * Describes two rows that the sort column and the creation time put in different orders. If the server assigns the
+   * sort column, this is only worth a warning: the creation time is usually that of the transaction's start, before it
+   * has locked the key.
    */
   get dispute(): string | null {
     return [...this.#tables].map(([table, evidence]) => disputeOf(table, evidence)).find(Boolean) ?? null;
@@ -165,7 +171,7 @@ export class RowOrder {
   }
 }
 
-/** The row has committed after the last recorded one of its key. */
+/** Compares a row with the last recorded row of its key, which is known to have committed before it. */
 function follow(evidence: Evidence, key: string, row: Row): void {
   const earlier = evidence.recorded.get(key);
   if (earlier === undefined) return;

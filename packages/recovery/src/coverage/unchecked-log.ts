@@ -8,9 +8,13 @@ import { readIds } from '../repair/unread-ids.js';
 import { beganLate, hasLostRows } from './deleted-rows.js';
 
 /*
- * After a change of server, only the log that follows the offset is checked against the table. The part before it was read on the
- * former server, and this one can lack some of it: a MariaDB replica logs nothing that it applies while `log_slave_updates` is off.
- * The history shows which events that part must have. Once it has expired, only its remembered ids do.
+ * After a change of server, only the log that follows the offset is checked against the table. The part before the
+ * offset was read on the former server, and the new server's log can lack some of it. For example, a MariaDB replica
+ * logs nothing that it applies while `log_slave_updates` is off. If it has applied event 3 in that state, a replay from
+ * its log after a promotion gets only 1, 2 and 4.
+ *
+ * The history shows which events that part of the log must have. Once its entries have expired, only the remembered ids
+ * do.
  */
 
 /** Whether the pipeline may have read the log on another server. Postgres shows a promotion only by its timeline. */
@@ -24,7 +28,7 @@ export function mayHaveChangedServer(timeline: Timeline): boolean {
 export async function isUnchecked(timeline: Timeline, { after }: Stretch): Promise<boolean> {
   const { request, notes, state, steps } = timeline;
   const former = formerServers(timeline);
-  // No owner has run on this server yet, or only one of version 0.4.0 or older.
+  // The note is absent if no owner has run on this server yet, or only one of version 0.4.0 or older.
   const since = notes.serverSince(state.identity) ?? steps.at(-1)?.end ?? state.head;
   if (former.length === 0 || !timeline.isInLog(after)) return false;
   if (isLogPosition(since) && timeline.compare(after, since) >= 0) return false;
@@ -39,9 +43,10 @@ export async function isUnchecked(timeline: Timeline, { after }: Stretch): Promi
 export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promise<boolean> {
   if (stretch.step !== null || !(await isUnchecked(timeline, stretch))) return false;
   const { request, notes, state } = timeline;
-  // Each of these leaves events of which no id is remembered.
+  // In each of these cases some events have no remembered id, so the log cannot be checked for them.
   if (notes.hasUncomparedGap || beganLate(timeline) || hasLostRows(notes)) return true;
-  // The ids do not show whether a position in the midst of that part still means the same place.
+  // Only a stretch that begins at the start of the log can be checked. Remembered ids have no positions, so they cannot
+  // show that a later position means the same place as on the former server.
   if (timeline.compare(stretch.after, state.earliest ?? stretch.after) > 0) return true;
   const { opening, history, name } = request;
   const join = new IdJoin();
@@ -50,7 +55,8 @@ export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promi
       await join.addRows(page.map(({ id }) => id));
     if (join.rows === 0) return false;
     const reader = await timeline.openLog(state.earliest ?? stretch.after);
-    // An event that has expired at 20 may lie at 25 in this log. If the history serves from 20 on, neither part has it.
+    // Events after the stretch do not count. An expired event that was at position 20 may lie at 25 in this log. If the
+    // replay uses the log up to 20 and the history from there, it gets that event from neither.
     await readIds(reader, stretch.through, (ids) => join.addKnown('delivered', ids), opening.signal, {
       skips: (position) => timeline.compare(position, stretch.through) > 0,
     });
