@@ -24,7 +24,7 @@ export interface EraseContext extends EraseRequest, AsyncDisposable {
   readonly registry: PipelineRegistry;
 }
 
-/** Throws `PIPELINE_CONFIG` if the config has no history or no outbox table. It connects to nothing. */
+/** Throws `PIPELINE_CONFIG` if the config has no history or no outbox table. This check needs no connection. */
 export function requireErasable({ source, partitioned, history }: PipelineConfig): void {
   if (partitioned !== undefined || source.given.outbox === undefined || source.pruner === undefined)
     throw noTable(source.name);

@@ -12,17 +12,24 @@ import { beingRetried, refuseDuringReplay, whenRecorded, whenSettled } from './o
 import { findTraces, sharedErasureMarksOf, type Traces } from './traces.js';
 
 /*
- * The steps of an erasure, and what a crash after each leaves:
+ * Erases the events of one key from the outbox table, and from the history and the dead letters of every pipeline that
+ * reads it. The database's log cannot be edited, and may keep those events for a long time. So each event also gets an
+ * _erasure mark_, which keeps it from being delivered again and explains why its row is gone.
  *
- * 1. Wait until the key's events are recorded, list them, and check that every pipeline has settled them. Nothing has changed.
- * 2. Mark them. No session that begins from now on delivers them, nor does a replay.
- * 3. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before step 2.
- * 4. Delete the stored payloads and the dead letters, in the erasing pipeline last, because its records make the list.
- * 5. Delete the rows. Their marks came first, so nothing takes them for lost.
- * 6. Remove each pipeline's horizon, whose tally has those rows, so that its owner checks the table anew. A horizon that is left fails
- *    its next proof, with the same result.
+ * The steps, and what a crash after each leaves:
  *
- * Whatever a crash leaves is listed again by the next attempt.
+ * 1. Wait until the key's events are recorded, list them, and check that every pipeline has settled them. Nothing has
+ *    changed.
+ * 2. Store the marks. From now on, neither a new session nor a replay delivers the events.
+ * 3. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before
+ *    step 2.
+ * 4. Delete the stored payloads and the dead letters. The erasing pipeline comes last, because a second attempt lists
+ *    the events from its records.
+ * 5. Delete the rows. They are already marked, so no check reports them as lost.
+ * 6. Remove each pipeline's horizon, whose tally includes those rows, so that its owner checks the table anew. A
+ *    horizon that a crash leaves behind fails its next check, with the same result.
+ *
+ * The next attempt lists and removes everything that a crash has left.
  */
 
 export interface EraseOptions {
@@ -30,11 +37,14 @@ export interface EraseOptions {
   readonly key: string;
   /** Lists the events and makes the checks, and changes nothing. */
   readonly dryRun?: boolean;
-  /** Is given what a dry run would return, before anything changes. Throw to cancel. It is not called if the key has no event. */
+  /**
+   * Called with the report of a dry run, before anything changes. Throw to cancel. It is not called if the key has no
+   * event.
+   */
   readonly review?: (plan: EraseReport) => void | Promise<void>;
 }
 
-/** What one pipeline of the outbox had of the erased events. */
+/** The records that one pipeline of the outbox had of the erased events. */
 export interface ErasedPipeline {
   readonly name: string;
   /** Entries of its history. They keep their ids and keys, and lose any payload. */
@@ -46,7 +56,10 @@ export interface EraseReport {
   /** The ids of the key's events. Empty if it has none, as when it is mistyped. */
   readonly ids: readonly string[];
   readonly pipelines: readonly ErasedPipeline[];
-  /** How many of the events had an outbox row, and how many still have one. The erasure is complete only if the second is 0. */
+  /**
+   * How many of the events had an outbox row, and how many still have one. The erasure is complete only if
+   * `remainingRows` is 0.
+   */
   readonly rows: number;
   readonly remainingRows: number;
   /** SQL with which a privileged user deletes the remaining rows. Empty in a dry run, because the events must be marked first. */
@@ -83,7 +96,8 @@ export async function erase(
   if (dryRun) return plan;
   await review?.(plan);
   const readers = traces.map(({ reader }) => reader);
-  // A replay that begins from now on waits. After a refusal nothing is being deleted, so the announcement must end.
+  // `whileDeleting` makes new replays wait, and keeps them waiting for a while if its callback throws. After a refusal
+  // no deletion is running, so the refusal is returned instead, and thrown below.
   const outcome = await whileDeleting(
     context.store,
     readers.map(({ pipeline }) => pipeline),

@@ -17,20 +17,23 @@ import type { Reader } from './readers.js';
 /** Dead letters in each page. */
 const PAGE = 1_000;
 
-/** The events of a key at one moment, without their content. They have the ids of the erasing pipeline. */
+/** The events of a key at one moment, without their content. All ids are in the form that the erasing pipeline uses. */
 export interface Listing {
   readonly key: string;
   readonly ids: ReadonlySet<string>;
-  /** Its outbox rows, by id. */
+  /** The key's outbox rows, by id. */
   readonly rows: ReadonlyMap<string, HistoryEntry>;
-  /** Its entries and dead letters, whose rows may be gone. */
+  /** The key's history entries and dead letters, whose rows may be gone. */
   readonly records: readonly HistoryEntry[];
-  /** The ids of those records that a row of another key has now. */
+  /** The ids in `records` that now belong to a row of another key. */
   readonly taken: ReadonlySet<string>;
   readonly erasure: RowErasure;
 }
 
-/** Reads the whole table, because the key can be a path, several columns or a function of the row. */
+/**
+ * Lists a key's events from the histories, the dead letters and the outbox table. It reads the whole table instead of
+ * filtering in SQL, because the key can be a JSON path, several columns or a function of the row.
+ */
 export async function listEvents(
   context: EraseContext,
   readers: readonly Reader[],
@@ -45,12 +48,12 @@ export async function listEvents(
       'The outbox has rows without an id, which cannot be listed.',
       'Give them ids, or delete them.',
     );
-  // Before the table. Otherwise an event that commits in between would be listed without its row.
+  // The records are read before the table. Otherwise an event that commits in between would be listed without its row.
   const records: HistoryEntry[] = [];
   for (const reader of readers.filter(({ hasSameKeys }) => hasSameKeys))
     for await (const record of recordsOfKey(context, reader, key))
       records.push({ ...record, id: reader.ownIdOf(record.id) });
-  // The scan occupies its connection.
+  // The scan needs a reader of its own, because it occupies its connection while the rows are fetched.
   const second = await context.config.source.outbox({
     pipeline: context.config.name,
     signal,
@@ -69,7 +72,8 @@ export async function listEvents(
       `Several outbox rows have the id ${erasure.sharedId}, so it does not name one event.`,
       'Give them different ids, or delete them.',
     );
-  // Again, because only now is it fixed which version of each row can be deleted.
+  // `pruner.erasure` has fixed which version of each row it will delete. The rows are read again, because one may have
+  // changed before that.
   const rows = new Map<string, HistoryEntry>();
   for await (const row of rowsOf(context, found))
     if (row.key === key) rows.set(row.id, { ...entryOf(row, false), content: null });
@@ -85,7 +89,11 @@ export async function listEvents(
   return { key, ids, rows, records, taken, erasure };
 }
 
-/** A row of another key that has a listed id is either a later event, or the listed one with its key overwritten and its payload intact. */
+/**
+ * Checks a row that has a listed id but another key. If Ann's event had the id 7, and row 7 is now Bob's, the row may
+ * be a later event that has reused the id. It may also be Ann's row with its key overwritten, which still has her
+ * payload. The erasure is refused if the history has that id, but never with Bob's key.
+ */
 async function requireOtherEvent(
   { config, store }: EraseContext,
   own: Reader | undefined,
@@ -113,7 +121,10 @@ export function entryOfLetter({ event, reason }: DeadLetter): HistoryEntry {
   return reason === 'undeliverable' ? { ...entry, checksum: UNDELIVERABLE_CHECKSUM } : entry;
 }
 
-/** Under an earlier mapping the same text was somebody else's key, such as order 42 instead of customer 42. */
+/**
+ * The key's history entries and dead letters in one pipeline. Those from before a change of the key mapping are left
+ * out, because the same text then meant another key, such as order 42 instead of customer 42.
+ */
 async function* recordsOfKey(
   context: EraseContext,
   { pipeline, keysChangedAt }: Reader,

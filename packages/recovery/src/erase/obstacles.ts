@@ -17,14 +17,19 @@ import { refusal, type EraseContext } from './context.js';
 import { findReaders, unchecked, type Reader } from './readers.js';
 
 /*
- * An owner looks for erasures only when its session begins. So the saved offset of each pipeline must have passed the listed events:
- * a running owner then never meets them again, and any later one finds their marks.
+ * An owner looks for erasure marks only when its session begins. If event 7 were erased while it still waited in the
+ * log, a running owner would deliver it and record its payload. So each pipeline must have settled the listed events
+ * before they are erased. A running owner then never meets them again, and any later owner finds their marks.
  *
- * Pruning waits until an offset reaches the end of the log. A stopped pipeline never does, nor does one with a held key. For those, the
- * log after the offset is read, and must have none of the ids unsettled.
+ * The simple test, which pruning uses, is that the pipeline's offset has reached the end of the log. A stopped pipeline
+ * never passes it, nor does one with a held key. For such a pipeline, the log after its offset is read, and must
+ * contain no listed event that is unsettled.
  */
 
-/** Milliseconds for which a running pipeline may take to settle an event that has just committed, and between the looks. */
+/**
+ * Milliseconds: how long to wait for a running pipeline to settle an event that has just committed, and how often to
+ * check.
+ */
 const PATIENCE = 3_000;
 const POLL_INTERVAL = 250;
 
@@ -34,8 +39,8 @@ export function whenSettled(context: EraseContext, ids: ReadonlySet<string>): Re
 }
 
 /**
- * The same for the events that the key has had so far. An event whose row was deleted before a pipeline read it is only in the log, and
- * can be listed only once it is recorded.
+ * Like `whenSettled`, for all events that the key has had so far. An event whose row was deleted before a pipeline read
+ * it exists only in the log, and can be listed only once a history has recorded it.
  */
 export function whenRecorded(context: EraseContext, key: string): ReturnType<typeof findReaders> {
   return whenPassed(context, ({ hasSameKeys }, event) => hasSameKeys && parkable(event).key === key);
@@ -60,7 +65,10 @@ async function whenPassed(
   }
 }
 
-/** A replay may have read any event already, and an unfinished rebuild has records of those that it has yet to deliver. */
+/**
+ * Throws `PIPELINE_ERASE` while a replay of any of the pipelines is running or unfinished. A replay may have read the
+ * key's events already, and an unfinished rebuild has records of the events that it has yet to deliver.
+ */
 export async function refuseDuringReplay(
   { config, store }: EraseContext,
   readers: readonly Reader[],
@@ -77,7 +85,8 @@ export async function refuseDuringReplay(
 }
 
 export function beingRetried({ pipeline, hasSameKeys }: Reader, key: string): Error {
-  // Another pipeline's key can have other people's events.
+  // Discarding is suggested only for a pipeline with the same keys. Under another mapping, the key can have other
+  // people's events too.
   const ifHeld = hasSameKeys
     ? givingUp(
         advise`If the key is held, release it, or run ${deadLettersCommand('discard', key)}.`,
@@ -107,7 +116,8 @@ async function obstacleOf(
   const { pipeline, offset } = reader;
   const hasSameTables =
     compareIdentities(offset.identity, own.offset.identity, 'table', 'outboxes') === 'same';
-  // Its positions may mean other events here, and the rows that would show that must not be deleted first.
+  // After a failover, the pipeline's positions may mean other events on this server. Its next start checks that against
+  // the rows, so they must not be deleted before then.
   if (hasSameTables && (await isUnproven(context, reader)))
     return unchecked(pipeline, 'it has not read from this server since a failover', advise`Start it.`);
   const heldBack = await context.pruner.heldBack(wanted.end, [{ pipeline, offset }], [pipeline]);
@@ -166,7 +176,8 @@ async function firstUnsettled(
   for await (const page of eventsUntil(reader, end, signal)) {
     const events = page.filter((event) => isWanted(of, event));
     if (events.length === 0) continue;
-    // A new owner has the settled ranges of a crashed one, and records their events, with their payloads, when it reads them again.
+    // An event must be recorded as well as settled. A new owner inherits the settled ranges of a crashed one, and
+    // records their events, with their payloads, when it reads them again.
     const recorded = await store.lookUp(
       pipeline,
       events.map(({ id }) => id),

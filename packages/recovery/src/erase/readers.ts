@@ -7,15 +7,19 @@ import { idFor } from '../prune/history-guard.js';
 import type { KnownPipeline } from '../prune/registry.js';
 import { refusal, type EraseContext } from './context.js';
 
-/** A pipeline of the outbox. */
+/** A pipeline that reads the outbox, and may therefore have records of the erased events. */
 export interface Reader {
   readonly pipeline: string;
-  /** Where its next start would resume, which is in the log. */
+  /** Where the pipeline's next start would resume. This is always in the log, never in a snapshot or repair. */
   readonly offset: Offset;
-  /** Whether it gives a row the same key as the erasing pipeline does, and since when it has. */
+  /** Whether the pipeline gives each row the same key as the erasing pipeline does. */
   readonly hasSameKeys: boolean;
+  /** When its key mapping last changed, in ISO 8601. Empty if it never has. */
   readonly keysChangedAt: string;
-  /** Its id for an event of the erasing pipeline, and the reverse. */
+  /**
+   * `idOf` translates an event id of the erasing pipeline into this pipeline's id for the same row. `ownIdOf` does the
+   * reverse.
+   */
   idOf(id: string): string;
   ownIdOf(id: string): string;
 }
@@ -63,7 +67,9 @@ async function mayRead(
       (await pruner.isAccountedFor?.(pipeline, await registry.keyMappingOf(pipeline))) !== true
     );
   if (isSameLog(identity, own.identity, 'same')) return true;
-  // A table of the same name in another replication topology. Its pipeline holds nothing back, unless it is required to read this one.
+  // The offset names a table of the same name, but in another log. That may be an unrelated replication topology.
+  // `heldBack` shows it: it reports the pipeline of an unrelated topology only when it is told that the pipeline must
+  // read this outbox.
   const end = await pruner.end();
   const holdsBack = async (named: readonly string[]): Promise<boolean> =>
     (await pruner.heldBack(end, [{ pipeline, offset }], named)).some(
@@ -94,7 +100,8 @@ async function readerOf(
       advise`Upgrade all its processes.`,
     );
   const state = await store.state(pipeline);
-  // An operator's change of the offset removes the mark.
+  // An offset without `historyMark` shows that its owner kept no history. That holds only if an owner has saved the
+  // offset, because an operator's change removes the mark too.
   const hasStoppedRecording =
     pipeline !== config.name && isCommitted && recordsOf(identity).historyMark === undefined;
   if (state === null || hasStoppedRecording)
@@ -127,7 +134,10 @@ async function readerOf(
   };
 }
 
-/** An owner saves its address with the offset since 0.7.0. A stopped pipeline passes, because its next start may be the upgrade. */
+/**
+ * Whether a release before 0.7.0 is running the pipeline. Such an owner does not save its address with the offset. A
+ * stopped pipeline does not count, because its next start may be the upgrade.
+ */
 async function isRunByEarlierRelease(
   { source, offsets }: EraseContext['config'],
   pipeline: string,

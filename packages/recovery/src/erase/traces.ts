@@ -20,13 +20,14 @@ import type { Reader } from './readers.js';
  * pipeline whose key is the country of both. `isListed` decides that.
  */
 
-/** What one pipeline has of the listed events. */
+/** One pipeline's records of the listed events, and the erasure marks to store for it. */
 export interface Traces {
   readonly reader: Reader;
   readonly marks: readonly ErasureMark[];
   readonly entries: readonly EntryPlace[];
-  /** The ids of the dead letters, and whether the pipeline may be retrying one. */
+  /** The ids of the dead letters. */
   readonly letters: readonly string[];
+  /** Whether one of those dead letters has been released, so that the pipeline may be retrying it. */
   readonly isRetrying: boolean;
 }
 
@@ -56,7 +57,7 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
       isTaken: listing.taken.has(ownId),
     };
     const [history, letters] = [recordsInOrder(id, recorded.get(id)), lettersById.get(id) ?? []];
-    // An event that has reused the id since the list was made is not among them.
+    // Leaves out any event that has reused the id since the list was made.
     const all = [...letters, ...history].filter(
       (one) => !hasCommitTime(one) || traitsOfRecord(one).from <= listing.erasure.committedBy,
     );
@@ -77,7 +78,10 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
   };
 }
 
-/** The marks for pipelines that come later. They may have other keys, so a row gets the time of its transaction if that is known. */
+/**
+ * The marks for pipelines that are created or reset later. Such a pipeline may map keys differently, so a row's mark
+ * gets the commit time of its transaction where that is known.
+ */
 export function sharedErasureMarksOf({ rows, records, erasure: { committedBy } }: Listing): ErasureMark[] {
   const recorded = byId(records);
   const ofRows = [...rows.values()].map((row): ErasureMark => {
@@ -121,7 +125,13 @@ function recordsInOrder(
   return entries.length > 0 && expired.checksum === null ? entries : [expired, ...entries];
 }
 
-/** @param all the pipeline's records of the id, with the latest one last */
+/**
+ * Whether a record with a listed id is of an event that is being erased, and not of another event with that id. The key
+ * decides if it can be compared. Otherwise the commit decides, and failing that, whether all records of the id fit one
+ * event.
+ *
+ * @param all the pipeline's records of the id, with the latest one last
+ */
 function isListed(
   record: EventTrace,
   all: readonly EventTrace[],
@@ -136,7 +146,8 @@ function isListed(
   // Every pipeline has settled the row, so the latest record is the row's.
   if (row !== undefined) return isOfOneEvent(record, all.at(-1) ?? record);
   if (hasCommitTime(record) && logged.length === records.length) return false;
-  // The entry of a corrected row has neither its key nor its checksum. If the id has no other, it is that of the listed dead letter.
+  // The entry of an undeliverable row has neither the key nor the checksum that the row got when it was corrected. If
+  // it is the id's only entry, it belongs to the listed dead letter.
   const isOnlyEntry = all.every((one) => (one === record) !== 'letter' in one);
   if (isOnlyEntry && 'key' in record && record.key === UNKNOWN_KEY) return !isTaken;
   return !isTaken && all.every((one) => isOfOneEvent(record, one));
