@@ -24,12 +24,15 @@ import { checkRowsSinceSetup } from './rows-since-setup.js';
 import { lineIn, readIfPresent, unseenTables, type Database } from '../ledger/starting-line.js';
 import { changeSince, rowDatedBefore } from './table-changes.js';
 
-/* Reads the facts of a first start under `defaults`. A start, `doctor` and `setup` all get their verdict here. */
+/*
+ * The checks that decide whether a pipeline with `defaults` may make its first start. This file reads the facts, and
+ * the identity rules in `delivery` judge them. A start, `doctor` and `setup` all use it, so that they agree.
+ */
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
 /**
- * For `doctor` and `setup`: throws what a first start would throw, and changes nothing.
+ * For `doctor` and `setup`: throws the error that a first start would throw, and changes nothing.
  *
  * @param options `withRows` also reads the whole outbox, to check the order of the rows since the set-up
  * @returns whether the pipeline has never run
@@ -57,7 +60,7 @@ export async function checkFirstStart(
   return progress.owner === null;
 }
 
-/** Null if there is none, or the config decides the first start. */
+/** The starting line of the first start. Null if the set-up has drawn none, or if the config itself says where to start. */
 export function lineToFollow(
   { startFrom }: PipelineConfig,
   ledger: Ledger,
@@ -82,7 +85,10 @@ interface Stores {
   readonly database: Database;
 }
 
-/** For a start that has found no offset. */
+/**
+ * Checks the database and the starting line for a start that has found no offset. Throws a refusal, and logs any
+ * warnings.
+ */
 export async function checkBeginning(
   config: PipelineConfig,
   opening: Opening,
@@ -96,7 +102,7 @@ export async function checkBeginning(
   enforce([...ofDatabase, ...ofLine], opening.log);
 }
 
-/** Only throws, because `checkBeginning` has logged the warnings. */
+/** Checks the starting line again, and throws any refusal. It logs no warnings, because `checkBeginning` has done so. */
 export async function checkLineAgain(
   config: PipelineConfig,
   opening: Opening,
@@ -105,7 +111,7 @@ export async function checkLineAgain(
   await warningsOf('starting line', readersOf(config, opening, stores), opening);
 }
 
-/** Throws a refusal. */
+/** Returns the warnings without logging them, and throws if there is a refusal. */
 async function warningsOf(intent: Intent, readers: Readers, { log }: Opening): ReturnType<typeof judge> {
   const objections = await judge(intent, readers);
   enforce(
@@ -135,7 +141,7 @@ function lineReaders(
     invariant(outbox !== null, 'a source with a starting line has no outbox');
     return outbox;
   };
-  // Once a first start has planned its offset, the line has served.
+  // Once a first start has planned its offset, later changes to the tables no longer matter to the line.
   const found = line.offset === undefined ? line.found : undefined;
   return {
     startingLine: () => ({

@@ -19,13 +19,23 @@ import { adviseSetup } from './setup-advice.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
-/** What precedes the opening of a pipeline that has never run. Unless this saves a first offset, the source makes it. */
+/**
+ * The steps that precede the opening of the source for a pipeline that has never run.
+ *
+ * By default the source chooses the first offset itself. A pipeline with a starting line or with `startFrom` must
+ * deliver other events before the log, so `prepare` stores those as a plan and saves a first offset that points to it.
+ *
+ * The runner calls `prepare`, and then `loaded`, `claiming` and `claimed` as the source opens.
+ */
 export class FirstStart {
   readonly #config: PipelineConfig;
   readonly #opening: Opening;
   #hasRun = false;
   #isFirst = false;
-  /** The first offset has a plan, which a first start by the source would skip. */
+  /**
+   * The first offset comes from the starting line. If the source chose one instead, the rows since the set-up would be
+   * skipped.
+   */
   #isPlanned = false;
 
   constructor(config: PipelineConfig, opening: Opening) {
@@ -52,12 +62,15 @@ export class FirstStart {
       throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
   }
 
-  /** @param progress what the source has loaded */
+  /** Takes the progress that the source has loaded, just before the offset is claimed. */
   claiming({ offset, owner }: SavedProgress): void {
     this.#isFirst ||= offset === null && owner === null;
   }
 
-  /** Whether the claim has begun a new reader of an outbox, and not one that knowingly continues another. True only once. */
+  /**
+   * Whether the claim was the first start of a new reader of an outbox. A pipeline with `startFrom` does not count,
+   * because it continues another pipeline on purpose. Returns true only once.
+   */
   claimed(): boolean {
     const isFirst = this.#isFirst;
     [this.#hasRun, this.#isFirst] = [true, false];
@@ -72,7 +85,8 @@ export class FirstStart {
   async #withDefaults(): Promise<void> {
     const config = this.#config;
     const { name, source, offsets } = config;
-    // This asks the source for the offset's name, and its error says more about a wrong URL than the store's.
+    // The result is unused. Loading asks the source for the offset's name, and if the URL is wrong, the source's error
+    // says more than the SQL store's would.
     await offsets.load(name);
     const loadOwner = async (): Promise<SavedProgress['owner']> =>
       (await checkpointsOf(config)?.load(name)) ?? null;
@@ -81,7 +95,8 @@ export class FirstStart {
     this.#hasRun = (owner?.checkpoint ?? null) !== null;
     const [lists, database] = [listsOf(config), databaseOf(source)];
     if (this.#hasRun || lists === undefined || database === undefined) return;
-    // The state that a check finds may be that of another process, which has just made the first start.
+    // A check can fail on the state of another process that has just made the first start. The error is ignored if an
+    // owner has appeared meanwhile.
     const unlessBegun = async (error: unknown): Promise<void> => {
       if (owner !== null || (await loadOwner()) === null) throw error;
     };

@@ -8,7 +8,11 @@ import {
 } from '@strandline/core';
 import { checkpointsOf, isOfReplay, type PipelineConfig } from '@strandline/delivery';
 
-/** Warns of each pipeline that has read this outbox and does not run, as after a renaming. It is only a hint, so a failure is ignored. */
+/**
+ * At a first start, warns of each other pipeline that has read this outbox and is not running. If `orders` was renamed
+ * to `shop`, for example, `shop` starts anew, and the undelivered events of `orders` are left behind. The warning is
+ * only a hint, so errors of the stores are ignored.
+ */
 export async function warnOfInactivePipelines(
   config: PipelineConfig,
   here: SourceIdentity,
@@ -44,7 +48,7 @@ export async function warnOfInactivePipelines(
               'it was renamed',
               `go back to the name ${other}: its undelivered events and dead letters are not carried over.`,
             ],
-            // This config may no longer define it, so no command of this one can be printed.
+            // The present config may no longer define that pipeline, so there is no command to print.
             [
               'it is retired',
               `destroy it with its own config${slot === undefined ? '' : ', because its slot retains WAL'}.`,
@@ -57,7 +61,10 @@ export async function warnOfInactivePipelines(
   }
 }
 
-/** A user's store may throw instead of rejecting, as one does that has left the method unimplemented. */
+/**
+ * Returns an empty list on any error. A user's store may throw synchronously, for example from a method that it has
+ * left unimplemented.
+ */
 async function orNone<T>(list: () => Promise<readonly T[]> | undefined): Promise<readonly T[]> {
   try {
     return (await list()) ?? [];

@@ -13,20 +13,26 @@ import type { SampledRow } from '../ledger/records.js';
 import { stamped } from './stamped.js';
 
 /*
- * A line lists ids, so a new row that takes a listed id would be skipped. Reading every row would make a set-up slow, so it keeps the
- * checksums of the oldest and the newest rows of each table. A counter that starts over meets the former first, and one that is set
- * back meets the latter.
+ * A starting line lists the ids of the rows that the first start skips. If the line lists 1 to 9,000 and the table is
+ * then truncated, new events get the ids 1, 2, 3, and would be skipped too.
+ *
+ * Storing a checksum of every row would reveal that, but would make the set-up slow. So the line keeps a sample: the
+ * checksums of the oldest and the newest rows of each table. A counter that starts over reuses the oldest ids first,
+ * and a counter that is set back reuses the newest.
  */
 
-/** The rows at each end, which the tables share, and the least for one table. */
+/** The rows to sample at each end of a table: `all` is divided among the tables, but each gets at least `least`. */
 const EDGE = { all: 250, least: 4 };
-/** Milliseconds. A date includes the server's distance from UTC, which summer time changes by a multiple of this. */
+/**
+ * Milliseconds. A row's date depends on the server's offset from UTC, which daylight saving time changes by a multiple
+ * of this. Dates that differ by such a multiple count as equal.
+ */
 const QUARTER_HOUR = 900_000;
 
 /** Counts the ids of a scan, and keeps those at both ends of each table. */
 export class Edges {
   rows = 0;
-  /** The longest first, because the table of `outbox` has an empty one. */
+  /** The tables' id prefixes, longest first, because the table in `outbox` has an empty prefix that matches every id. */
   readonly #prefixes: readonly string[];
   readonly #size: number;
   readonly #tables = new Map<string, { readonly first: string[]; last: string[] }>();
@@ -40,7 +46,7 @@ export class Edges {
     return [...this.#tables.values()].flatMap(({ first, last }) => [...first, ...last]);
   }
 
-  /** @param pages each has the rows of one table */
+  /** Passes the pages through. Each page must have the ids of a single table. */
   async *of(pages: AsyncIterable<readonly string[]>): AsyncGenerator<readonly string[]> {
     for await (const ids of pages) {
       const prefix = this.#prefixes.find((one) => ids[0]?.startsWith(one) === true) ?? '';
@@ -55,7 +61,7 @@ export class Edges {
   }
 }
 
-/** Checksums can be compared only under the same mapping. */
+/** A hash of the mapping from rows to events. Checksums can be compared only under the same mapping. */
 export function mappingOf({ keyMapping }: Pick<Source, 'keyMapping'>): string {
   const text = JSON.stringify([keyMapping?.description, keyMapping?.contents]);
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
@@ -80,8 +86,9 @@ export async function sampleOf(outbox: OutboxReader, ids: readonly string[]): Pr
 }
 
 /**
- * The sampled ids that other rows have taken, and those whose rows are certainly the same. Equal contents do not prove that, because a
- * script can write the same events again. It takes an equal date.
+ * Compares the sample with the table. `reused` has the ids that other rows have taken, and `kept` those whose rows are
+ * certainly the same. A row is `kept` only if its date is equal: equal contents are no proof, because a script can
+ * write the same events again.
  */
 export async function compareSample(
   outbox: OutboxReader,

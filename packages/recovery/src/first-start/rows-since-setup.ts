@@ -29,11 +29,17 @@ import { amendLine, lineIn } from '../ledger/starting-line.js';
 const PAGE = 500;
 
 /**
- * Gives a new pipeline with a starting line its first offset. The log begins now, and the rows between the line and the log are
- * delivered as those of a repair are. Unlike a start snapshot, that locks no table and keeps a slot that an administrator has
- * created. The offset is saved last, so a crash starts this over.
+ * Gives a new pipeline with a starting line its first offset.
  *
- * @param checkLine is called once the log has begun. A row that took a listed id just before that would be in neither part.
+ * Suppose that `setup` finds the rows 1 to 100, the application then writes 101 and 102, and the pipeline starts a day
+ * later. Its log begins only now, so it lacks 101 and 102. Those rows, which neither the line nor the log has, are
+ * stored as a plan and delivered as a repair's rows are. Unlike a start snapshot, that locks no table, and keeps a slot
+ * that an administrator has created.
+ *
+ * The offset is saved last, so after a crash the next start does this again.
+ *
+ * @param checkLine checks for reused ids once the log has begun. A row that took a listed id just before then would be
+ *   neither in the plan nor in the log.
  */
 export async function planRowsSinceSetup(
   config: PipelineConfig,
@@ -62,7 +68,10 @@ export async function planRowsSinceSetup(
   }
 }
 
-/** Throws what `planRowsSinceSetup` would throw because of the rows that are there now. It reads the whole table, and changes nothing. */
+/**
+ * Throws the error that `planRowsSinceSetup` would throw for the rows that exist now. It reads the whole table, and
+ * changes nothing.
+ */
 export async function checkRowsSinceSetup(
   config: PipelineConfig,
   line: StartingLine,
@@ -117,7 +126,10 @@ async function existingSlot({
   }
 }
 
-/** Leaves the rows that are neither before the line nor in the log unmatched, and resolves with their number. */
+/**
+ * Finds the rows that neither the line nor the log has. They are left unmatched in the join, and the result is their
+ * number.
+ */
 async function findRows(
   context: VerifyContext,
   join: IdJoin,
@@ -206,7 +218,8 @@ async function* plannedRows(context: VerifyContext, join: IdJoin): AsyncGenerato
   }
   const problem = order.hasPair ? order.problem : null;
   if (problem === null) return;
-  // No delivered rows can vouch for a column yet, so it is trusted as in a start snapshot.
+  // The history has no events yet against which the sort column could be checked, so it is trusted, as in a start
+  // snapshot.
   if (problem === order.columnProblem) {
     context.log.warn({ problem }, 'the rows since the set-up may not be in commit order');
     return;
@@ -218,7 +231,10 @@ async function* plannedRows(context: VerifyContext, join: IdJoin): AsyncGenerato
   );
 }
 
-/** A repair would leave out a row that the pipeline does not park. */
+/**
+ * Null for an undeliverable row that the pipeline will park. Throws for any other undeliverable row, because the plan's
+ * delivery would leave it out.
+ */
 function keyOf(row: OutboxEvent, { onUndeliverable }: PipelineConfig): string | null {
   if (!isUndeliverable(row)) return row.key;
   if (onUndeliverable === 'park') return null;

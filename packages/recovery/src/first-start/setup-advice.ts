@@ -16,13 +16,14 @@ import {
 import { problemOf, type PipelineConfig } from '@strandline/delivery';
 
 /*
- * A dump has no roles, and often no grants. The source and the SQL store each know how to repair the one grant or table that they have
- * missed, but the next start would then stop at another. Under `defaults` a set-up repairs them all, so it comes first.
+ * A database that was restored from a dump has no roles, and often no grants. The error of the source or the SQL store
+ * names only the first grant or table that is missing, so a user who follows its remedy meets the next error at the
+ * next start. Under `defaults`, `setup` creates them all at once, so these functions put it first in the remedy.
  */
 
 /** The codes of errors that a missing set-up explains. */
 const NOT_SET_UP = /_(PRIVILEGE|PUBLICATION_MISSING|TABLE_MISSING)$|^LETTERS_(SCHEMA|REFUSED)$/;
-/** Those with which a running pipeline meets a dropped schema. */
+/** The codes of the errors that a pipeline gets when its schema is dropped after it has run. */
 const DROPPED = /_(PRIVILEGE|PUBLICATION_\w+|TABLE_MISSING)$/;
 
 const RUN_SETUP = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}.`;
@@ -45,12 +46,15 @@ export function adviseSetup(error: StrandlineError, config: PipelineConfig, hasR
   Object.assign(error, both, { message: `${problemOf(error)} ${both.remedy}` });
 }
 
-/** For `doctor` before the first start. A publication that is made by hand leaves the pipeline without a starting line. */
+/**
+ * Makes `doctor` suggest `setup` for a missing publication before the first start. Creating the publication by hand
+ * would leave the pipeline without a starting line.
+ */
 export function withSetupFirst(finding: Finding): Finding {
   const { check, result, remedy, commands = [] } = finding;
   if (check !== 'postgres-publication' || result !== 'fail' || remedy === null || commands.length > 0)
     return finding;
-  // The remedy stays a script that can be run as it is.
+  // The advice is added as a SQL comment, so that the remedy can still be run as it is.
   return { ...finding, ...advise`-- ${IF_NEW} Otherwise:\n${remedy}` };
 }
 

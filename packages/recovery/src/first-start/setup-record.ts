@@ -32,14 +32,20 @@ export interface SetupFindings {
   readonly wasEmpty: boolean;
   /** An operator has reset the pipeline, or has called the environment new. */
   readonly wasReset: boolean;
-  /** It was the latter, so the rows that the line does not list are events, however they are dated. */
+  /**
+   * The operator has called the environment new. Every row that the line does not list is then an event, even if it is
+   * dated before the set-up.
+   */
   readonly isNew?: boolean;
 }
 
 export interface SetupReader extends Omit<LogReaderRequest, 'from' | 'pipeline'> {
-  /** As it was configured, because with `defaults` a source needs the offset store, which may not be running yet. */
+  /**
+   * The source as the user has configured it. With `defaults` applied it would need the offset store, which may not be
+   * running yet.
+   */
   readonly source: Source;
-  /** The config has `defaults: '0.7'`, and leaves the first start open. */
+  /** The config has `defaults: '0.7'`, and does not say where the first start begins. Pruning then waits for that start. */
   readonly isBinding: boolean;
   /** Asked before the ids of existing rows are recorded. Without it, only an empty outbox gets a line. */
   readonly mayDraw?: (() => Promise<boolean>) | undefined;
@@ -56,7 +62,12 @@ export interface RecordedSetup {
 }
 
 /**
- * Draws the starting line of a pipeline. A repeated set-up keeps the line, unless the outbox is empty, so that no row lies between the two.
+ * Draws the starting line of a pipeline: records which rows the outbox has now, so that the first start delivers all
+ * others.
+ *
+ * A repeated set-up keeps the earlier line. If the first one found the rows 1 to 100, and 101 was written since, a new
+ * line would make the first start skip 101. The line is drawn anew if the outbox is empty, because no row can be
+ * skipped then.
  *
  * @returns null if the pipeline has run
  */
@@ -82,10 +93,12 @@ export async function recordSetup(
     await ledger.set(SET_UP, { tables, wasEmpty, wasReset, found });
     if (ledger.has(LINE)) await removeExistingRows(ledger);
   } else if (earlier !== null && reader?.isBinding !== true && unseenTables(earlier, database).length > 0) {
-    // The caller announces that rows will be skipped, which ends the earlier promise.
+    // The earlier line does not cover a table that the config has now. It is removed, and the caller tells the user
+    // that rows will be skipped.
     await removeSetup(lists, ledger, pipeline);
   } else if (earlier?.found !== undefined && isNew) {
-    // The operator vouches for the tables as they are now. That does not change which field the listed ids are from.
+    // The operator accepts the tables as they are now, so their identity and storage are updated. The id field and
+    // prefix stay, because the listed ids were read with them.
     const before = new Map(earlier.found.stamps.map((stamp) => [stamp.table, stamp]));
     const accepted = found.stamps.map(({ identity, storage, ...stamp }) => ({
       ...stamp,
@@ -121,7 +134,10 @@ function foundNow(stamps: readonly TableStamp[], isNew: boolean): NonNullable<St
   };
 }
 
-/** None if the mapping does not fit the table. An empty outbox gets its line all the same, and the checks report the mapping. */
+/**
+ * Empty if the mapping does not fit the table. An empty outbox still gets its line then, and other checks report the
+ * mapping.
+ */
 async function stampsOf(
   pipeline: string,
   { source, signal, log }: SetupReader,
@@ -138,7 +154,11 @@ async function stampsOf(
   }
 }
 
-/** One set-up at a time does this. The note comes last, so a crash leaves no line, and a draft by which the next attempt finds the pages. */
+/**
+ * Stores the ids of the existing rows, under a lock that excludes other set-ups. It writes a draft note, then the pages
+ * of ids, and last the line's note. A crash therefore leaves no line, and the next attempt finds the abandoned pages by
+ * the draft.
+ */
 async function recordExistingRows(
   lists: IdListStore,
   pipeline: string,

@@ -1,6 +1,9 @@
 import type { OutboxReader, StampedOutbox } from '@strandline/core';
 
-/** A user's wrapper of a source may have only the methods of the port. Its tables and rows then have no stamps and dates. */
+/**
+ * Fills in the methods of `StampedOutbox` that a reader lacks. A user's wrapper of a source may have only the methods
+ * of the public port. Its tables then have no stamps, and its rows no dates.
+ */
 export function stamped(outbox: OutboxReader & Partial<StampedOutbox>): StampedOutbox {
   return {
     stamps: async () => (await outbox.stamps?.()) ?? [],

@@ -4,12 +4,19 @@ import type { StartingLine } from '../ledger/records.js';
 import { compareSample, mappingOf, reusedBelowSample } from './row-sample.js';
 import { stamped } from './stamped.js';
 
-/* What has happened to the outbox since a set-up. `decide` judges these facts. */
+/*
+ * A starting line lists ids, so it holds only for the tables in which it was drawn. If the outbox is dropped and
+ * created again before the first start, its new row 1 is not the row 1 that the line lists. This file finds such
+ * changes, and `decide` in `delivery` judges them.
+ */
 
 /** Ids for each query of dates. */
 const PAGE = 1_000;
 
-/** Null if the tables are those of the set-up. Their rows may have been deleted, and a pattern may match more tables or fewer. */
+/**
+ * Null if the tables are still those of the set-up. Deleted rows are not a change, nor is a pattern that now matches
+ * more tables or fewer.
+ */
 export async function changeSince(
   { found, existing }: StartingLine,
   outbox: OutboxReader,
@@ -41,7 +48,8 @@ export async function changeSince(
     const id = await reusedBelowSample(outbox, existing.sample, found, idsIn(existing.list));
     if (id !== null) return { kind: 'reused id', id };
   }
-  // A table that was only rebuilt, as by `VACUUM FULL` or `ALTER TABLE`, still has its rows.
+  // New storage alone does not show that a table was replaced. `VACUUM FULL` and `ALTER TABLE` rewrite a table too, but
+  // keep its sampled rows.
   const replaced = tables.find(
     ({ now, then }) =>
       now.identity !== then.identity ||
