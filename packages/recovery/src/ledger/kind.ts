@@ -6,14 +6,18 @@ export interface Codec<T> {
   decode(text: string): T;
 }
 
-/** Where the pages of a list end. */
+/** How a list is divided into pages. */
 export interface Paging<Item> {
   /** The most items of a page. */
   readonly size: number;
   /** A page ends early once the `lengthOf` of its items adds up to this. By default that is the length of their JSON. */
   readonly length?: number;
   lengthOf?(item: Item): number;
-  /** A page has the index of its first item as its number, and one begins at each multiple of `size`. */
+  /**
+   * Each page is numbered by the index of its first item, instead of 0, 1, 2. A new page also begins at each multiple
+   * of `size`. With a size of 500, and a first page that ends early after 120 items, the pages are 0, 120, 500 and so
+   * on.
+   */
   readonly isNumberedByItem?: true;
 }
 
@@ -47,7 +51,10 @@ export const COUNT: Codec<number | null> = {
   decode: (text) => (text === '' ? null : Number(digits.parse(text))),
 };
 
-/** The schema only checks. Its output would drop unknown fields and reorder the others, which a rewritten note must keep. */
+/**
+ * JSON that is validated with a schema. The parsed value is returned instead of the schema's output, which would drop
+ * unknown fields and reorder the others. A note that is read and written back must keep both.
+ */
 export function json<T>(schema: z.ZodType<T> | z.ZodType<Partial<T>>): Codec<Frozen<T>> {
   return {
     encode: (value) => JSON.stringify(value),
@@ -59,7 +66,10 @@ export function json<T>(schema: z.ZodType<T> | z.ZodType<Partial<T>>): Codec<Fro
   };
 }
 
-/** For a record on which no judgement depends. A malformed one counts as absent, and the next write replaces it. */
+/**
+ * Makes a malformed record count as absent, so that the next write replaces it. Only for records whose loss cannot
+ * change a verdict.
+ */
 export function orNull<T>(codec: Codec<T>): Codec<T | null> {
   return {
     ...codec,

@@ -5,14 +5,17 @@ import { COUNT, type Codec, type Kind, type Paging } from './kind.js';
 type Batches<T> = AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
 
 /**
- * The notes of a pipeline's records, as one query has read them. A note is decoded when it is asked for, so a damaged one throws
- * `HISTORY_CORRUPT` only at the code that needs it. Without a store there are no records, and writes are dropped.
+ * A snapshot of the notes of a pipeline's records, read in one query. A record consists of a note, which is one short
+ * text, and of pages of items. `records.ts` lists the kinds.
+ *
+ * A note is decoded on first use, so a damaged one throws `HISTORY_CORRUPT` only in the code that needs it. Without a
+ * store there are no records, and writes are dropped.
  */
 export class Ledger {
   readonly #store: IdListStore | undefined;
   readonly #pipeline: string;
   readonly #notes: Map<string, string>;
-  /** By name. The judgements ask for the gaps at every step of the history. */
+  /** The decoded notes, by name. They are cached because the gap notes are read again for every step of the history. */
   readonly #decoded = new Map<string, unknown>();
 
   /** The table of the lists must exist. */
@@ -36,17 +39,20 @@ export class Ledger {
     return this.#decoded.get(name) as Note;
   }
 
-  /** Of the records that have a note. */
+  /** The ids of the records of this kind that have a note. */
   ids({ name }: Kind<unknown, unknown>): string[] {
     return [...this.#notes.keys()].filter((one) => one.startsWith(name)).map((one) => one.slice(name.length));
   }
 
-  /** By id. */
+  /** The id and the note of each record of this kind. */
   each<Note>(kind: Kind<Note, unknown>): [string, Note][] {
     return this.ids(kind).map((id) => [id, this.get(kind, id) as Note]);
   }
 
-  /** Writes a note, which this ledger then has. It does not learn of other writes, not even those through `list`. */
+  /**
+   * Writes a note to the store and to this snapshot. Other writes do not update the snapshot, not even those through
+   * `list`.
+   */
   async set<Note>(kind: Kind<Note, unknown>, note: NoInfer<Note>, id = ''): Promise<void> {
     await this.list(kind, id).writeNote(note);
     this.#notes.set(kind.name + id, kind.note.encode(note));
@@ -93,17 +99,18 @@ export class PagedList<Note, Item> {
     }
   }
 
-  /** The items of those of the first pages that exist. */
+  /** The items of the first `pages` pages. Missing pages are skipped. */
   async items(pages: number): Promise<Item[]> {
     const items: Item[] = [];
     for (let number = 0; number < pages; number += 1) items.push(...((await this.#page(number)) ?? []));
     return items;
   }
 
-  /** The items from an index to the end of its page. Null if that is missing. */
+  /** The items from an index to the end of its page. Null if that page is missing. */
   async from(index: number): Promise<readonly Item[] | null> {
     const { size, isNumberedByItem = false } = this.#kind.page;
-    // A reader is usually at the start of a page. The search below would read all the short pages before it again.
+    // The index is usually the first of a page, so that page is tried first. The loop below would read all the short
+    // pages before it again.
     const exact = isNumberedByItem && index % size > 0 ? await this.#page(index) : null;
     if (exact !== null) return exact;
     for (let first = index - (index % size); ;) {

@@ -25,7 +25,7 @@ const oneOf = <Name extends string>(): z.ZodType<Name> =>
 export const ORIGIN = kind('origin', { note: TEXT });
 /** When the pipeline was first seen to have read another generation of the log. The owner, 0.3.0. */
 export const MOVED = kind('moved', { note: TEXT });
-/** When the row of an expired entry was first found deleted, so that the event has left no trace. Expiry, 0.3.0. */
+/** When the row of an expired entry was first found deleted. No trace of such an event is left. Expiry, 0.3.0. */
 export const DELETED = kind('deleted', { note: TEXT });
 /** Entries from before this time have the keys of another mapping. The owner, 0.3.0. */
 export const KEYS_CHANGED = kind('keys changed', { note: TIME });
@@ -39,7 +39,10 @@ export const SERVERS = kind('servers', { note: json(z.array(identity)) });
 export const SERVER_SINCE = kind('server since', { note: json(offset.nullable()) });
 /** Up to this position, the table has shown that the log is wrong. A repair, 0.4.0. */
 export const REFUTED = kind('refuted', { note: json(offset.nullable()) });
-/** Only 0.4.0 wrote it, to compare only the newest rows. Its text is never read, nor is its companion `table mark violated`. */
+/**
+ * A mark that let a comparison read only the newest rows. Only its presence matters: its text is never read, nor is the
+ * note `table mark violated`. Only 0.4.0 wrote it.
+ */
 export const TABLE_MARK = kind('table mark');
 
 /** A reason why it is unknown whether every event was delivered. */
@@ -66,7 +69,10 @@ const gap = z.object({
   state: z.enum(['open', 'unrecorded', 'repaired']),
   /** The plan of that repair; null if no row was missing. */
   plan: text.nullable(),
-  /** If the note was written before its span began: where the offset was. It is void if the span begins elsewhere. */
+  /**
+   * If the note was written before the span after the gap began: the position of the offset then. The note does not
+   * apply if the span begins elsewhere.
+   */
   endsAt: text.optional(),
   /** The end of a new server's log at the repair. That log may omit commits, so the plan's rows can have committed up to here. */
   reaches: text.optional(),
@@ -102,7 +108,10 @@ const expiredKeys = z.object({
   page: number,
   /** `KEYS_CHANGED` of the mapping that gave the keys, or empty. */
   keysChangedAt: text,
-  /** By span id, its `after`. The span of a segment that is about to be deleted also has the next one. Null until seeded. */
+  /**
+   * By span id, the span's `after`. While a segment is about to be deleted, its span also has the `after` that it will
+   * have next. Null until the list is seeded.
+   */
   starts: z.record(text, texts).nullable(),
 });
 /** By the writer's epoch, the state of the list in `history/expired-keys.ts`. Expiry, 0.4.0. */
@@ -122,7 +131,7 @@ const baseline = z.object({
   scope: oneOf<'all' | 'filtered-out' | 'accepted'>(),
   /** When the scan began. Null until it is complete. */
   takenAt: text.nullable(),
-  /** The log could not be read then, so some of the rows may still have been waiting in it. Since 0.3.0. */
+  /** The log could not be read during the scan, so some listed rows may still have been waiting in it. Since 0.3.0. */
   mayHaveUnread: z.literal(true).optional(),
   /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. Since 0.3.0. */
   sample: z.record(text, number).optional(),
@@ -141,7 +150,7 @@ const lastRepair = z.object({
   /** Counts the automatic repairs of all processes, from 1. */
   number,
   at: text,
-  /** The code of the error that triggered it, the rows that it delivers, and the watermark at which the gap began. */
+  /** The code of the error that triggered the repair, the number of its rows, and the watermark at which the gap began. */
   code: text,
   rows: number,
   after: text,
@@ -152,10 +161,10 @@ export type RepairRecord = NonNullable<NoteOf<typeof LAST_REPAIR>>;
 
 const rowCounts = z.object({
   entries: number,
-  /** Recorded rows that are still there, and those of them that precede every gap. */
+  /** The recorded rows that the table still has, and how many of those precede every gap. */
   kept: number,
   keptBeforeGaps: number,
-  /** Recorded rows that are gone at any age, and those that something other than pruning has deleted. */
+  /** The recorded rows that are gone for any reason but erasure, and the rows whose absence pruning does not explain. */
   gone: number,
   deleted: number,
   /** Whether a row was matched with the record of an undeliverable one, which has no checksum. */
@@ -165,20 +174,26 @@ const rowCounts = z.object({
 });
 const check = z.object({ subject: text, at: number, counts: rowCounts });
 /**
- * What a `RowCheck` had found in the first entries of the history, `at` a time in Unix milliseconds. `subject` names the offset and
- * the parts of the history, because with others the entries would be counted differently. A repair, 0.4.0.
+ * The counts of an unfinished `RowCheck` for the first entries of the history, saved `at` a time in Unix milliseconds.
+ * The counts hold only for the offset and the parts of the history that `subject` names. A repair, 0.4.0.
  */
 export const CHECK = kind('check', { note: orNull(json(check)) });
 export type RowCounts = z.infer<typeof rowCounts>;
 
 const integer = text.regex(/^-?\d+$/);
 const horizon = z.object({
-  /** No checked row was written by this transaction or a later one, unless it looks recent. */
+  /**
+   * The Postgres transaction id from which rows count as recent. A checked row that was written by it or a later one
+   * looks recent too.
+   */
   transaction: integer,
   /** The `RowTally` of the checked rows. */
   rows: number,
   sum: integer,
-  /** The history has their events up to this position, in spans up to this one. The log ended there when they had been read. */
+  /**
+   * The history has the events of the checked rows up to `watermark`, in the spans up to `span`. `logEnd` is where the
+   * log ended after the rows had been read.
+   */
   watermark: text,
   span: number,
   logEnd: offset,
@@ -194,7 +209,10 @@ const horizonState = z.object({
   horizon: horizon.nullable(),
   /** Why the last check has stored no horizon. */
   problem: text.optional(),
-  /** Unix milliseconds: when that check ended, and when the next one may read the recent rows, or all. */
+  /**
+   * Unix milliseconds: when the last check ended, and the earliest times for the next check of the recent rows and of
+   * all rows.
+   */
   at: number,
   restsUntil: z.object({ recent: number, all: number }),
 });
@@ -229,10 +247,13 @@ const setUp = line.extend({
   /** An operator has reset the pipeline, or has called the environment new. */
   wasReset: z.boolean(),
 });
-/** What a set-up found before the pipeline had run. The first session removes it. `setup` and `init`, 0.6.0. */
+/**
+ * The findings of a set-up for a pipeline that has not run yet. The first session removes it. `setup` and `init`,
+ * 0.6.0.
+ */
 export const SET_UP = kind('set up', { note: json(setUp) });
 
-/** The checksums of a row's content and key, and its date. The first is null if the row was already gone. */
+/** The checksums of a row's content and key, and its date. `checksum` is null if the row was already gone. */
 const sampledRow = z.object({
   id: text,
   checksum: number.nullable(),
@@ -243,7 +264,7 @@ export type SampledRow = z.infer<typeof sampledRow>;
 const lineAfterRows = line.extend({
   existing: z.optional(
     z.object({
-      /** The `BASELINE` whose pages have their ids. The first start gives it its note. */
+      /** The id of the `BASELINE` whose pages list the existing rows. That record has no note until the first start. */
       list: text,
       rows: number,
       /** Some of the rows, and a hash of the mapping by which they were read. */
@@ -257,7 +278,10 @@ export const LINE = kind('starting line', { note: json(lineAfterRows) });
 export type StartingLine = NoteOf<typeof LINE>;
 /** By `BASELINE`, an empty note that precedes the pages of a line, so that they can be found after a crash. `setup`, 0.7.0. */
 export const LINE_DRAFT = kind('line draft:', { note: TEXT });
-/** By a hash of its name, a pipeline whose line holds back pruning. These are not among that pipeline's lists. `setup` and `init`, 0.7.0. */
+/**
+ * By a hash of its name, a pipeline whose starting line holds back pruning. These records are stored under a shared
+ * name, not under that pipeline's. `setup` and `init`, 0.7.0.
+ */
 export const AWAITED = kind('awaited:', {
   note: json(z.object({ pipeline: text, mapping: text.nullable() })),
 });
@@ -298,7 +322,10 @@ const keyPlan = z.object({
   omissions: texts,
   /** The server of the SQL store. */
   server: text.optional(),
-  /** The number of listed keys that have been taken, those that are not finished, and those of them whose handler has failed. */
+  /**
+   * `next` is the number of listed keys that have been begun. `pending` has those that are not finished, and `failed`
+   * the pending keys whose handler has failed.
+   */
   next: number,
   pending: texts,
   failed: texts,
@@ -322,8 +349,8 @@ const backlog = z.object({
   pages: number,
 });
 /**
- * By a hash of a bookmark's name, its `Backlog`, whose keys are in the pages. `createdAt` is the bookmark's: an earlier release may
- * have deleted that, and created another one with its name. `bookmark create`, 0.4.0.
+ * By a hash of a bookmark's name, its `Backlog`, whose keys are in the pages. `createdAt` identifies the bookmark,
+ * because an earlier release may have deleted it and created another one with the same name. `bookmark create`, 0.4.0.
  */
 export const BACKLOG = kind('backlog:', {
   note: json(backlog.nullable()),
@@ -337,7 +364,10 @@ const rebuilt = z.object({
   order: number,
   /** None of the events lies after this position. */
   until: text,
-  /** Nor was any committed after this time. A dead letter that gets its key moves to a later position, and keeps its time. */
+  /**
+   * None of the events was committed after this time. `until` is not enough, because a dead letter that gets its key
+   * moves to a later position, and keeps its time.
+   */
   committedBy: text,
   /** The run of the rebuild, if it has left keys. */
   run: text.optional(),

@@ -4,14 +4,19 @@ import { Ledger, PagedList } from './ledger.js';
 import { AWAITED, BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from './records.js';
 
 /*
- * A set-up draws a starting line: the first start delivers every row of the outbox that the line does not list, and then the log. It
- * is a list of ids, and not the highest one, because a transaction can take the id 7 before the set-up, and commit after the row 8.
+ * A set-up draws a starting line: the first start delivers every row of the outbox that the line does not list, and
+ * then the log. The line is a list of ids, and not just the highest id, because a transaction can take the id 7 before
+ * the set-up and commit after it, when row 8 is already there.
  *
- * An empty list is stored in `SET_UP`, where 0.6.0 finds it too. Any other is stored in `LINE`, because 0.6.0 takes every `SET_UP` for
- * the confirmation of a new environment, and rows that were already there may be the waiting events of a database that has moved.
+ * The line of an empty outbox is stored in the record `SET_UP`, where version 0.6.0 finds it too. Any other line is
+ * stored in `LINE`. Version 0.6.0 takes every `SET_UP` as confirmation of a new environment, which would be wrong for
+ * an outbox with rows: they may be the undelivered events of a database that has moved.
  */
 
-/** The id lists are kept by pipeline, and cannot be searched. This name, which no pipeline can have, lists those with a line. */
+/**
+ * Records are stored by pipeline name, and cannot be searched across pipelines. So the pipelines that have a line are
+ * listed under this name, which no pipeline can have.
+ */
 const DIRECTORY = '/set up';
 
 export type Database = Pick<SourceDatabase, 'kind' | 'settings'>;
@@ -32,8 +37,9 @@ export async function amendLine(
 }
 
 /**
- * The tables of the config that the set-up has not seen. Its finding does not hold for them, because they may have had years of rows at
- * that time. `outbox` and `public.outbox` are one table, as are `outbox` and `shop.outbox` in the MySQL database `shop`.
+ * The tables of the config that the set-up has not seen. The line does not hold for them, because they may have had
+ * years of rows at that time. `outbox` and `public.outbox` are one table, as are `outbox` and `shop.outbox` in the
+ * MySQL database `shop`.
  */
 export function unseenTables(note: Pick<StartingLine, 'tables'>, source: Database): string[] {
   const { tables, database } = source.settings();
@@ -91,7 +97,7 @@ export function readIfPresent(lists: IdListStore, pipeline: string): Promise<Led
   });
 }
 
-/** A pipeline's name can be longer than a list's. */
+/** The entry's id is a hash, because a pipeline's name can be too long for the name of a list. */
 function entryOf(lists: IdListStore, pipeline: string): PagedList<AwaitedPipeline, never> {
   return new PagedList(
     lists,
