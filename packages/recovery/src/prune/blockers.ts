@@ -41,8 +41,9 @@ export async function blockers(
 }
 
 /**
- * The pipelines whose offset is still on a server that the pruning pipeline has left with the outbox. They look like readers of
- * another database, but the rows that they have not read have moved here.
+ * Finds the pipelines that have not followed the outbox to a new server. Suppose that the database has moved, and the
+ * pruning pipeline `orders` runs on the new server, while the offset of `billing` still names the old one. `billing`
+ * then looks like a reader of another database, but its unread rows have moved here, and must not be pruned.
  */
 export async function leftBehind(
   pruner: Pick<OutboxPruner, 'relationOf'>,
@@ -59,7 +60,8 @@ export async function leftBehind(
   const former = past.filter((server) => !isSameLog(server, here, 'same'));
   const left: string[] = [];
   for (const { pipeline: name, identity } of former.length === 0 ? [] : namesakes) {
-    // It may have followed a failover of that cluster which the pruning pipeline never saw.
+    // The other pipeline's past servers count too. It may have followed a failover of the old cluster that the pruning
+    // pipeline never saw.
     const servers = [identity, ...(await registry.pastServers(name))].filter((one) =>
       isSameLog(one, identity, 'any'),
     );

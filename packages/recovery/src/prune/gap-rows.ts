@@ -12,8 +12,13 @@ interface GapRowsOptions {
 }
 
 /**
- * Finds the rows of a gap that have taken the ids of recorded events. By its id, such a row would be pruned although it was never
- * delivered. Only the rows of ids that were recorded before an open gap are read, so pruning usually reads none.
+ * Finds the rows of a gap that have taken the ids of recorded events.
+ *
+ * Suppose that event 7 was delivered, the table was truncated, and a new row 7 committed during a gap. The history has
+ * the id 7, so the new row would be pruned although it was never delivered. Only comparing the row with the record
+ * shows the difference.
+ *
+ * That is needed only for ids that were recorded before an open gap, so pruning usually reads no row.
  */
 export class GapRows {
   readonly #options: GapRowsOptions;
@@ -25,8 +30,11 @@ export class GapRows {
   }
 
   /**
-   * @param pipeline one that has the key mapping of the source
-   * @param isMoved whether its offset has changed since its owner last ran, which may have left a gap that has no note yet
+   * Returns the ids whose rows must be kept.
+   *
+   * @param pipeline a pipeline with the same key mapping as the source
+   * @param isMoved whether its offset has changed since its owner last ran, which may have left a gap that has no note
+   *   yet
    */
   async among(pipeline: string, isMoved: boolean, ids: readonly string[]): Promise<ReadonlySet<string>> {
     const { source, opening, store, lists } = this.#options;
@@ -59,7 +67,11 @@ export class GapRows {
   }
 }
 
-/** In Unix milliseconds. A repair that could not tell new rows from old ones leaves them to the operator, who needs them. */
+/**
+ * When the latest open gap was noted, in Unix milliseconds; -Infinity if there is none. A gap with an unaccepted doubt
+ * about reused ids counts as open: its repair could not tell new rows from old ones, and the operator needs the rows to
+ * decide.
+ */
 function latestOpenGap({ gaps }: HistoryNotes): number {
   const open = [...gaps.values()].filter(
     ({ state, doubts, isAccepted }) =>

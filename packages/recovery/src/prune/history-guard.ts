@@ -50,18 +50,28 @@ interface Recording {
 
 type Verdict = 'free' | 'needed' | 'unrecorded';
 
-/** Keeps the rows that a history has not recorded as read, those that a replay within its retention needs, and all under a pin. */
+/**
+ * Keeps the old rows that a pipeline's history still depends on.
+ *
+ * An offset beyond a row does not prove that the row was delivered. If an operator has moved the offset past the events
+ * 3 and 4, their rows are the only copy from which a repair can deliver them. So a row is kept in these cases:
+ *
+ * - A history has not recorded it as settled. A history that has never had a gap may lack the row, which then predates
+ *   it, but at least one history must have it.
+ * - A replay within the retention needs the row, as when its history entry has no payload.
+ * - A running or unfinished replay has pinned a history. That keeps all rows.
+ */
 export class HistoryGuard {
   /** Old rows seen since `refresh` that were not recorded. */
   unrecorded = 0;
   readonly #options: HistoryGuardOptions;
   readonly #ids = new WeakMap<RowKey, string>();
-  /** Digests of the ids of the partitions that were found free since `refresh`. */
+  /** For each partition that was found free since `refresh`, a digest of its rows' ids. */
   readonly #freed = new Set<string>();
   #recordings: readonly Recording[] = [];
   /** Pipelines that record a history that cannot be consulted from here. They keep every row. */
   #unreadable: readonly string[] = [];
-  /** Pipelines whose history has a pin, and whether that has kept an old row since `refresh`. */
+  /** The pipelines whose history has a pin. `#hasKeptRows` says whether a pin has kept an old row since `refresh`. */
   #pinned: readonly { readonly pipeline: string; readonly replays: readonly string[] }[] = [];
   #hasKeptRows = false;
 
@@ -85,7 +95,8 @@ export class HistoryGuard {
       if (offset === null || pruner.relationOf(identity) === 'other') continue;
       const records =
         (isRecording && pipeline === own?.pipeline) || recordsOf(identity).historyMark !== undefined;
-      // An operator's change of the offset removes the mark.
+      // An offset without `historyMark` shows that the pipeline keeps no history. That holds only if an owner has saved
+      // the offset, because an operator's change removes the mark too.
       if (!records && decodeProgress(offset).isCommitted) continue;
       const state = (await store?.state(pipeline)) ?? null;
       const idOf = (id: string): string => idFor(identity, own?.identity ?? identity, id);
@@ -199,12 +210,15 @@ export class HistoryGuard {
     this.#pinned = pinned;
   }
 
-  /** To be asked only about rows that are due. */
+  /** Whether a pin keeps all rows. Call it only when rows are due for deletion, because `heldBack` then reports the pin. */
   #keepsAll(): boolean {
     return (this.#hasKeptRows = this.#pinned.length > 0);
   }
 
-  /** The rows are read by the pruning pipeline's mapping, so they cannot be compared with a history that has other keys. */
+  /**
+   * The ids that `GapRows` finds in any history. A pipeline with another key mapping is skipped, because the rows are
+   * read with the pruning pipeline's mapping, and cannot be compared with its records.
+   */
   async #gapRows(ids: readonly string[]): Promise<ReadonlySet<string>> {
     const { gapRows, registry, pipeline: own } = this.#options;
     const found = new Set<string>();
@@ -255,8 +269,9 @@ export function finishOrAbandon(replays: readonly string[]): Remedy {
 }
 
 /**
- * Whether a history is known to have had no gap, so that a settled row that it lacks is older than it. No span has expired, each
- * one of the log begins where the last one ends, and the offset has not changed since its owner last ran.
+ * Whether a history is known to have had no gap, so that any settled row which it lacks must predate it. That requires
+ * that no span has expired, that each span of the log begins where the previous one ends, and that the offset has not
+ * changed since its owner last ran.
  */
 export function isContinuous({ spans, epoch }: HistoryState, offset: Offset): boolean {
   const inLog = spans.filter(isLogSpan);
@@ -269,7 +284,10 @@ export function isContinuous({ spans, epoch }: HistoryState, offset: Offset): bo
   return inLog.length > 0 && touches && spans.at(-1)?.id === spans.length && epoch === offset.epoch;
 }
 
-/** The event id that another pipeline gives to the same row. Ids name their table in `outboxes`, and not in `outbox`. */
+/**
+ * The event id that another pipeline gives to the same row. A table in `outboxes` prefixes its ids with the table's
+ * name, and the table in `outbox` does not, so one row can be `7` in one pipeline and `TABLE:7` in another.
+ */
 export function idFor(ofOther: SourceIdentity, ofOwn: SourceIdentity, id: string): string {
   const [own, other] = [parseIdentity(ofOwn), parseIdentity(ofOther)];
   const [ownTable = '', otherTable = ''] = [own.table, other.table];

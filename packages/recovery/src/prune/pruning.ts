@@ -169,7 +169,8 @@ export class Pruning {
     }
     const { createdAt, ignoreSlots, replicas } = config;
     const { history } = this.#options;
-    // Younger rows are needed anyway, and leaving them out saves looking them up.
+    // A history without payloads needs every row within its retention. Raising `keep` to the retention saves looking
+    // those rows up.
     const knowsAge = config.keep > 0 || createdAt !== null;
     const keep =
       history?.payloads === false && knowsAge ? Math.max(config.keep, history.retention) : config.keep;

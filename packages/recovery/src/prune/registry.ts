@@ -35,7 +35,10 @@ export interface RegistryStores {
   readonly keyMappings?: KeyMappingStore | undefined;
   /** Only if the pruning pipeline records a history. */
   readonly lists?: IdListStore | undefined;
-  /** The same lists for any pruner. Without a history their table may be missing, and then no pipeline is set up. */
+  /**
+   * The same store as `lists`, but given with or without a history, for the starting lines. Without a history its table
+   * may be missing, which means that no pipeline has a line.
+   */
   readonly setups?: IdListStore | undefined;
 }
 
@@ -64,12 +67,15 @@ export class PipelineRegistry {
     return this.#withOwners(found);
   }
 
-  /** Without listing the offset store again. */
+  /** Like `all`, but only reloads the offsets that an earlier call has found, without listing the offset store again. */
   async known(): Promise<readonly KnownPipeline[]> {
     return this.#known === null ? this.all() : this.#withOwners(await this.#load([...this.#known]));
   }
 
-  /** The pipelines that are set up. Ask before the others: a first start saves its offset, and then removes its line. */
+  /**
+   * The pipelines that are set up and have not started. Call this before `all` or `known`. A first start saves its
+   * offset and then removes its line, so in the other order both calls could miss it.
+   */
   async awaited(): Promise<readonly AwaitedPipeline[]> {
     return this.#stores.setups === undefined ? [] : awaitedPipelines(this.#stores.setups);
   }
@@ -110,7 +116,10 @@ export class PipelineRegistry {
     return found;
   }
 
-  /** The owners are read after the offsets, so a running pipeline can only make its checkpoint seem newer. */
+  /**
+   * Adds the checkpoints from the SQL store. They are read after the offsets, so a pipeline that advances in between
+   * can only make its checkpoint seem newer, never older.
+   */
   async #withOwners(registered: readonly RegisteredPipeline[]): Promise<KnownPipeline[]> {
     const saved = new Map(registered.map(({ pipeline, offset }) => [pipeline, offset]));
     const owners = new Map(

@@ -25,8 +25,10 @@ export interface RoundOptions {
 /**
  * Deletes the old rows over one connection. Its safety depends on this order: find rows, *then* read the end of the
  * log, wait until every reader has settled up to there, and delete exactly those rows. Each row that was found had
- * committed before that end. A row that commits later is not among them, however small its id and timestamp. A replay can begin at
- * any moment, so each single deletion looks for its pin again.
+ * committed before that end. A row that commits later is not among them, however small its id and timestamp.
+ *
+ * A replay can begin at any moment and need the rows. So the round looks for pins again before it deletes each chunk or
+ * detaches a partition.
  */
 export class PruneRound {
   readonly #options: RoundOptions;
@@ -80,14 +82,15 @@ export class PruneRound {
     const { pruner, settlement, candidates, history } = this.#options;
     const keys = await candidates.find(history.isActive ? history : pruner);
     if (keys.length > 0 || history.unrecorded === 0 || this.#hasWaited) return keys;
-    // Rows that have only just committed are recorded once they are settled.
+    // The history lacks some old rows, but they may only just have committed. Wait once until they are settled, and so
+    // recorded, and search again.
     this.#hasWaited = true;
     if (!(await settlement.until(await pruner.end()))) return null;
     await history.refresh();
     return this.#find();
   }
 
-  /** False if a reader blocks them. */
+  /** Detaches and drops the old partitions. Returns false if a reader has not settled their rows. */
   async #dropPartitions(): Promise<boolean> {
     const { pruner, settlement, history, tracker, log } = this.#options;
     if (this.#skipsPartitions) return true;
@@ -95,7 +98,8 @@ export class PruneRound {
     if (old.length === 0) return true;
     const attached = old.filter(({ setAside }) => !setAside);
     if (attached.length > 0) {
-      // Also before detaching: a pipeline that has yet to read rows from the table must find them there.
+      // The rows must be settled before detaching, and not only before dropping. A pipeline that has yet to read them
+      // from the table must still find them there.
       const end = await pruner.end();
       if (!(await settlement.until(end))) return false;
       for (const partition of attached) {
@@ -125,7 +129,10 @@ export class PruneRound {
     return true;
   }
 
-  /** Other partitions would be locked too, and each attempt makes writers queue behind it. Always returns true. */
+  /**
+   * Gives up on partitions for this round, after one was locked. The others would be locked too, and each attempt makes
+   * the table's writers queue behind it. Always returns true.
+   */
   #skipPartitions(): true {
     this.#locked();
     this.#options.backoff.locked();

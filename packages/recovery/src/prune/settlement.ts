@@ -32,12 +32,13 @@ export class Settlement {
     this.#options = options;
   }
 
-  /** Waits until all readers have. Returns false at the timeout, or when the signal aborts. */
+  /** Waits until every reader has settled the log up to `end`. Returns false at the timeout, or when the signal aborts. */
   async until(end: Position): Promise<boolean> {
     const { timeout, signal, tracker } = this.#options;
     const giveUpAt = performance.now() + timeout;
     for (let wait = MIN_POLL_INTERVAL; !signal.aborted; wait = Math.min(MAX_POLL_INTERVAL, wait * 1.5)) {
-      // Only a listing finds a pipeline that has registered meanwhile.
+      // Polling the known pipelines is cheap. Once they have all settled, the store is listed to find any pipeline that
+      // has registered meanwhile.
       if (
         (await this.#heldBack(end, 'known')).length === 0 &&
         (await this.#heldBack(end, 'all')).length === 0
@@ -77,7 +78,10 @@ export class Settlement {
     return heldBack;
   }
 
-  /** Of an older release's pipeline with its own offset store and no history, the registry knows only the name. */
+  /**
+   * Whether a pipeline of which only the name is known can be ignored, because it reads other tables or `heldBack`
+   * waits for it anyway. That case is a pipeline of an older release, with its own offset store and no history.
+   */
   async #isAccountedFor({ pipeline, offset, identity }: KnownPipeline): Promise<boolean> {
     const { pruner, registry } = this.#options;
     if (offset !== null || Object.keys(identity).length > 0) return false;
