@@ -80,7 +80,10 @@ export async function acceptRows(
   await list.writeNote({ scope: 'accepted', takenAt: new Date().toISOString() });
 }
 
-/** For a pipeline that owes the handler every row that its starting line does not list. No scan is due afterwards. */
+/**
+ * Makes a starting line the baseline. Such a pipeline delivers every row that its line does not list, so it needs no
+ * scan of the table.
+ */
 export async function recordBaseline(
   {
     lists,
@@ -91,7 +94,8 @@ export async function recordBaseline(
 ): Promise<void> {
   const note = { scope: 'all', takenAt: new Date().toISOString() } as const;
   if (existing === undefined) return listOf(lists, pipeline).writeNote(note);
-  // The rows are read again, because the mapping may have changed. One that is gone still shows that the outbox was not empty.
+  // The sampled rows are read again, because the mapping may have changed since the set-up. A deleted row stays in the
+  // sample, to show `beganEmpty` that the outbox had rows.
   const first = existing.sample.slice(0, SAMPLE).map(({ id }) => id);
   const now = await fingerprints(outbox, first);
   const sample = { ...Object.fromEntries(first.map((id) => [id, UNDELIVERABLE_CHECKSUM])), ...now.sample };
@@ -109,7 +113,7 @@ export async function hasReusedIds(
   for await (const [{ id, checksum }, row] of recordedRows(context, records)) {
     const keyChecksum = keys.get(id);
     const stamp = keyChecksum === undefined ? undefined : { keyChecksum, committedAt: 0 };
-    // Unknown is no sign of reuse.
+    // A row that cannot be compared is no sign of reuse.
     if (row !== null && matchRow({ checksum, stamp }, row) === 'other') return true;
   }
   return false;
@@ -125,19 +129,27 @@ async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promi
   return { sample: Object.fromEntries(checksums), sampleKeys: Object.fromEntries(keys) };
 }
 
-/** By default a new one. */
+/** The list with this id, or by default a new list. */
 function listOf(lists: IdListStore, pipeline: string, id = randomBytes(8).toString('hex')): StoredList {
   return new PagedList(lists, pipeline, BASELINE, id);
 }
 
 /**
- * Records the ids of the rows that the history does not cover. No column distinguishes such a row from one that was
- * missed: ids and timestamps are not in commit order. The scan runs after the log has started, so every row is in one
- * or the other, and the rows that still wait in the log are left out.
+ * Records the _baseline_: the ids of the rows that the history does not cover.
+ *
+ * If a pipeline starts on a table that has the rows 1 to 100, the history never gets those rows, and `verify` would
+ * report them as missing. No column tells them from rows that really were missed, because ids and timestamps are not in
+ * commit order. So their ids are stored.
+ *
+ * The table is scanned after the log has started, so every row is in the scan or in the log. Rows that still wait in
+ * the log are left out of the baseline, because they must be delivered.
  */
 export class Baseline {
   readonly #request: BaselineRequest;
-  /** Its rows are still to be delivered, like those in the log. */
+  /**
+   * The plan of `startFrom`. Its rows are still to be delivered, so they are left out of the baseline like those in the
+   * log.
+   */
   #start: StartPlan | null = null;
 
   constructor(request: BaselineRequest) {
@@ -145,8 +157,8 @@ export class Baseline {
   }
 
   /**
-   * Notes durably that a scan is due, if one is, and waits a few seconds for it. A longer one continues beside the session,
-   * and the next session repeats one that is unfinished.
+   * If a scan is due, notes that in the store, starts the scan, and waits a few seconds for it. A longer scan continues
+   * beside the session. If it is still unfinished when the session ends, the next session repeats it.
    *
    * @param recorded whether the history reaches the offset
    */
@@ -168,7 +180,11 @@ export class Baseline {
     );
   }
 
-  /** A start that follows a time without a history can fail after it has begun its span, and before it has noted the scan. */
+  /**
+   * Whether an unrecorded gap ends at the offset, and no scan has followed it. The first start after a time without a
+   * history can fail between beginning its span and noting that a scan is due. The history then reaches the offset, but
+   * the scan is still needed.
+   */
   async #endsUnscannedGap({ watermark }: Offset, earlier: readonly BaselineList[]): Promise<boolean> {
     const { gaps } = await HistoryNotes.read(this.#request.lists, this.#request.pipeline);
     const isScanned = (since: string): boolean =>
@@ -233,13 +249,17 @@ export class Baseline {
     }
   }
 
-  /** False if the log cannot be read. Waiting for it would leave `verify` unavailable just when it is needed. */
+  /**
+   * Leaves out the rows that still wait in the log. Returns false if the log cannot be read. The scan then goes on
+   * without it, because waiting would leave `verify` unavailable just when it is needed.
+   */
   async #leaveOutUnread(join: IdJoin, end: Position, signal: AbortSignal): Promise<boolean> {
     const { config, pipeline, log } = this.#request;
     const add = (ids: readonly string[]): Promise<void> => join.addKnown('pending', ids);
     for await (const page of this.#start?.ids() ?? []) await add(page);
     try {
-      // In a new outbox every row waits in the log. What other tables wrote after the last one need not be decoded.
+      // In a new outbox every row waits in the log. Reading stops once all are found, so that later writes to other
+      // tables need not be decoded.
       await readUnreadIds(config, { pipeline, signal, log }, end, add, { isEnough: () => join.isBalanced });
       return true;
     } catch (error) {

@@ -5,8 +5,8 @@ import { RepairStream } from './repair-stream.js';
 import { ReusedIds } from './reused-ids.js';
 
 /**
- * Opens the source. If the offset is in a repair, the source sees only its part in the log, and the remaining rows of the
- * repair come first.
+ * Opens the source. If the offset lies in a repair, the stream delivers the repair's remaining rows first, and then the
+ * log. The source knows nothing of repairs, so it is given only the log position at which it is to continue.
  */
 export async function openStream(
   config: PipelineConfig,
@@ -34,8 +34,9 @@ export async function openStream(
   const saved = repairOf(offset?.watermark);
   if (offset === undefined || saved === null) return stream;
   try {
-    // The source goes back to a fork that has discarded no event. The next commit names the new timeline, on which the old
-    // position would lie behind events that were never read.
+    // After a failover that has discarded log but no event, the source resumes at the fork, before the repair's log
+    // position. The repair must use that earlier position too. The next saved offset names the new timeline, on which
+    // the old position would skip events that were never read.
     const { watermark: start } = stream.offset;
     const after = stream.compare(start, saved.log) < 0 ? { ...saved, log: start } : saved;
     const { pipeline, signal, log } = request;

@@ -13,13 +13,22 @@ export interface PlannedRow {
   readonly mark: string;
 }
 
-/** A row whose mark has changed was updated or is mapped differently, or it is a new row with the same id. */
+/**
+ * A checksum of a row's key and content, which the plan stores as the row's `mark`. If it differs at delivery, the row
+ * was updated, is mapped differently, or is a new row with the same id.
+ */
 export function plannedRowChecksum(row: OutboxEvent): string {
   // The key of an unordered row is made from its position.
   return crc32(row.key.replace(row.position, ''), checksumOf(row)).toString(36);
 }
 
-/** The ids that one repair delivers, in their order. It is stored before the offset refers to it. */
+/**
+ * The ids that one repair delivers, in their order. The plan is stored before the offset refers to it.
+ *
+ * A failover of the SQL store can lose the latest writes while the planner continues, which would leave a plan with
+ * missing pages. So `begin` writes an empty note, `write` the pages, and `finish` puts the plan's size into the note
+ * only if the earlier writes are still there.
+ */
 export class RepairPlan {
   readonly id: string;
   readonly pipeline: string;
@@ -39,8 +48,9 @@ export class RepairPlan {
   }
 
   /**
-   * To be called before the history is read. The note is gone if the store goes back in time after that, and it lets the next
-   * repair find and remove a list that a crash left unfinished.
+   * Writes the plan's empty note. Call it before the history is read: if the store goes back in time after that, the
+   * note is lost too, which `finish` detects. The note also lets the next repair find and remove a plan that a crash
+   * left unfinished.
    */
   begin(): Promise<void> {
     return this.#ids.writeNote(null);
@@ -65,7 +75,8 @@ export class RepairPlan {
   async finish(size: number): Promise<void> {
     if (!(await this.#ledger()).has(REPAIR, this.id)) throw writesLost();
     await this.#ids.writeNote(size);
-    // Checked last: a failover that takes the note after this takes the size with it.
+    // The gap's note is checked last. It was written before the size, so a failover that loses it after this check
+    // loses the size too.
     if (!(await this.#ledger()).has(GAP, this.id)) throw writesLost();
   }
 
@@ -90,7 +101,7 @@ export class RepairPlan {
     return ids;
   }
 
-  /** The marks of the same rows, if the plan has any. */
+  /** The checksums of the rows that `after` returns. Null if the plan has none. */
   marksAfter(at: RepairPosition): Promise<readonly string[] | null> {
     return this.#marks.from(at.row);
   }

@@ -2,7 +2,10 @@ import type { IdListStore } from '@strandline/core';
 import { PagedList } from '../ledger/ledger.js';
 import { LAST_REPAIR, type RepairRecord } from '../ledger/records.js';
 
-/** Called before the offset moves, so that the next owner finds it. A second attempt at one gap keeps its number. */
+/**
+ * Records an automatic repair for the status. It is called before the offset moves, so that the next owner finds the
+ * record. A second attempt at the same gap keeps the number of the first.
+ */
 export async function writeRepairRecord(
   lists: IdListStore,
   pipeline: string,

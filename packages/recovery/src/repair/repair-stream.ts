@@ -22,8 +22,12 @@ interface RepairStreamParts extends Omit<RepairRows, 'signal'> {
 }
 
 /**
- * The missing rows, and then the log. One session runs both, so the order within a key, parking, holds and the offset
- * apply to a repair as they do to live events.
+ * A stream of a repair's missing rows, followed by the log. One session reads both, so the order within a key, parking,
+ * holds and the offset apply to a repair as they do to live events.
+ *
+ * The rows have no position in the log, so they are ordered directly before the position where the log continues. If
+ * the old log ended at 20 and the new one begins at 50, the order is: positions below 50, the plan's rows by their
+ * numbers, and then 50 and above.
  */
 export class RepairStream implements SourceStream {
   readonly offset: Offset;
@@ -93,10 +97,15 @@ export class RepairStream implements SourceStream {
   }
 
   /**
-   * The claimed ranges, divided where the repair meets the log. The repair is placed at the position where the log continues,
-   * so a range of the log that began before that position would enclose all of its rows, and they would pass for settled.
-   * That happens when the binlog was purged, or the offset was moved, into the events that had overtaken a waiting key.
-   * The ranges of the log are the source's, which has dropped those that a fork or new tables have made void.
+   * The settled ranges of the claimed offset, divided where the repair meets the log.
+   *
+   * Suppose that the log from 40 to 60 is settled, and the log continues at 50. The repair's rows lie directly before
+   * 50, so that range would enclose them, and they would be skipped as settled. It is therefore cut to begin at 50.
+   * This happens when later events had overtaken a waiting key, and the binlog was purged, or the offset was moved, to
+   * a position among them.
+   *
+   * The ranges of the log are taken from the source, which has dropped those that a fork or new tables have made
+   * invalid.
    */
   #completed(): readonly PositionRange[] {
     const { watermark: start, completed } = this.#stream.offset;
@@ -114,7 +123,7 @@ export class RepairStream implements SourceStream {
     return parsed?.plan === this.#parts.plan.id ? parsed.row : null;
   }
 
-  /** The repair lies directly before the position where the log continues, and so behind the dead letters of the old log. */
+  /** Negative if a log position precedes the repair's rows, as the dead letters of the old log do. Otherwise positive. */
   #compareWithRepair(position: Position): number {
     return this.#stream.compare(position, this.#stream.offset.watermark) < 0 ? -1 : 1;
   }

@@ -4,14 +4,18 @@ import type { RepairPlan } from './plan.js';
 import { readIds } from './unread-ids.js';
 
 /**
- * Tells a planned row that has changed from a new row with its id, as after `TRUNCATE`. Only the new row is in the log, which
- * must deliver it in its turn.
+ * Tells a planned row that was updated from a new row that has taken its id.
+ *
+ * Suppose that a plan has row 3, and at delivery the row's checksum differs. If the row was updated, the repair
+ * delivers it. If the table was truncated and this is a new row 3, the log will deliver it in its turn, and the repair
+ * must leave it out. Only a new row has an insert in the log that follows the repair, so this class searches that log
+ * for the plan's ids.
  */
 export class ReusedIds {
   readonly #plan: RepairPlan;
   readonly #openLog: (after: Position, end: Position) => Promise<LogReader>;
   readonly #found = new Set<string>();
-  /** Loaded on first use, which most repairs never come to. */
+  /** The plan's remaining ids. They are loaded on first use, because most repairs find no changed row. */
   #planned: ReadonlySet<string> | null = null;
   #readTo: Position | null = null;
 
@@ -20,7 +24,7 @@ export class ReusedIds {
     this.#openLog = openLog;
   }
 
-  /** The ids after a row of the plan that new rows have taken, as far as this reader of the table has seen. */
+  /** The plan's ids after `at` that new rows have taken, up to the end of the log as `outbox` sees it now. */
   async after(at: RepairPosition, outbox: OutboxReader, signal: AbortSignal): Promise<ReadonlySet<string>> {
     const planned = (this.#planned ??= await this.#load(at));
     const end = await outbox.logEnd();

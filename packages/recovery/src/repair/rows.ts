@@ -80,7 +80,11 @@ export async function readPage(at: RepairPosition, rows: PageRequest): ReturnTyp
   return { events, rows: found.length };
 }
 
-/** The row was deliverable when the repair was planned. If it no longer is, `verify` goes on listing it. */
+/**
+ * The event to deliver for a planned row. Logs an error and returns none if the row is gone, or if it has become
+ * undeliverable since the planning and the pipeline does not park such rows. `verify` goes on listing an undeliverable
+ * row.
+ */
 function deliverable(event: OutboxEvent | null, id: string, { log, parks }: PageRequest): OutboxEvent[] {
   if (event === null)
     log.error(

@@ -5,8 +5,9 @@ import { Ledger } from '../ledger/ledger.js';
 import { START, START_ENTRIES, type StartNote } from '../ledger/records.js';
 
 /**
- * A copy of the history entries that a new pipeline delivers before its log. It is delivered as a repair is, and the copy makes
- * that independent of the other pipeline's retention, repairs and removal.
+ * The plan of `startFrom`: a copy of another pipeline's history entries, which a new pipeline delivers before its log,
+ * as it would a repair. Because it is a copy, the other pipeline's entries can expire, be repaired or be removed
+ * meanwhile.
  */
 export class StartPlan {
   readonly #ledger: Ledger;
@@ -53,7 +54,7 @@ export class StartPlan {
     return at?.plan === this.#note.plan && at.row < this.#note.events;
   }
 
-  /** Some of the entries after a row, which must not be the last. Null if they are gone. */
+  /** The next entries after `row`, which must not be the plan's last row. Null if the entries have been deleted. */
   after(row: number): Promise<readonly HistoryEntry[] | null> {
     return this.#ledger.list(START_ENTRIES, this.#note.plan).from(row);
   }

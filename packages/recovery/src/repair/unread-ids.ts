@@ -19,14 +19,17 @@ import {
 
 const ATTEMPTS = 10;
 
-/** `delivered`: the offset has them as settled, although the history may not have them yet. */
+/**
+ * Receives the ids of events in the log. They are `delivered` if they lie in the offset's settled ranges, although the
+ * history may not have them yet.
+ */
 export type OnIds = (ids: readonly string[], state: 'pending' | 'delivered') => Promise<void>;
 
 type UnreadConfig = ProgressConfig & Pick<PipelineConfig, 'source'>;
 
 /**
- * Passes on the ids of the events between where a start would resume and `end`. Earlier events are in the history
- * afterwards.
+ * Passes on the ids of the events between the position where a start would resume and `end`. A caller that reads the
+ * history afterwards finds all earlier events there.
  */
 export async function readUnreadIds(
   config: UnreadConfig,
