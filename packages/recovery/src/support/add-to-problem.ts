@@ -7,7 +7,7 @@ export function addToProblem(error: StrandlineError, sentences: string): Strandl
   return error;
 }
 
-/** Likewise in place. */
+/** Replaces the error's remedy. The error is modified in place, so that it keeps its class and code. */
 export function setRemedy(error: StrandlineError, steps: RemedyLike): StrandlineError {
   const { remedy, commands } = remedyOf(steps);
   const message = `${problemOf(error)} ${remedy}`;

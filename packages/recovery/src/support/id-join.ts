@@ -2,11 +2,14 @@ import { invariant } from '@strandline/core';
 import { endOf, HASH, idAt, IdTable, recordOf, TAG } from './id-record.js';
 import { Spool, SpoolFile } from './spool.js';
 
-/** Why a row is not missing. If several apply, the first counts. */
+/** The reasons why a row is not missing. If several apply, the first in this list counts. */
 export const REASONS = ['delivered', 'deadLetters', 'pending', 'preexisting'] as const;
 export type Reason = (typeof REASONS)[number];
 
-/** In words: the known ids that are joined in memory, above which they are partitioned again, and what a partition buffers. */
+/**
+ * Sizes in 32-bit words. A partition with more known ids than `joined` is partitioned again instead of being joined in
+ * memory. A partition is written to the file once it has buffered more than `buffer`.
+ */
 const LIMITS = { joined: 2 ** 21, buffer: 2 ** 15 };
 const PARTITIONS = 64;
 /** A partition that is still too large at this depth consists of repeats of a few ids. */
@@ -15,10 +18,14 @@ const MAX_DEPTH = 3;
 type Partitions = readonly Spool[];
 
 /**
- * Finds the rows whose ids appear in no other input, by a hash join over a temporary file. It needs no common sort order,
- * so it works for any id type and collation. Time is linear; memory is constant, except for one bit for each row.
+ * Finds the outbox rows whose ids are not among the _known_ ids, such as those of the history and the log. With the
+ * rows 1 to 4, and 1, 2 and 4 known, row 3 is unmatched.
  *
- * A record's tag is the index of its row, or of its reason.
+ * Both inputs can be too large for memory, so this is a partitioned hash join over a temporary file. It needs no common
+ * sort order, so it works for any id type and collation. Time is linear; memory is constant, except for one bit for
+ * each row.
+ *
+ * Each id is stored with a tag: a row's tag is its index, and a known id's is the index of its reason in `REASONS`.
  */
 export class IdJoin {
   rows = 0;
@@ -40,7 +47,10 @@ export class IdJoin {
     this.#list = new Spool(this.#file, limits.buffer * 4);
   }
 
-  /** Whether the known ids are just those of the rows. Other ids pass one time in 2^32. */
+  /**
+   * Whether the known ids are exactly the rows' ids, judging by their number and the sum of their hashes. Different ids
+   * pass this test one time in 2^32.
+   */
   get isBalanced(): boolean {
     return this.#knownIds === this.rows && this.#balance === 0;
   }
@@ -139,7 +149,10 @@ function distribute(words: Int32Array, at: number, partitions: Partitions, depth
   return hash;
 }
 
-/** All at once, because they fill together, and beside a backlog each write waits for a long turn of the event loop. */
+/**
+ * Writes the full spools concurrently. They tend to fill at the same time, and while the pipeline works off a backlog,
+ * each write waits for a long turn of the event loop.
+ */
 async function spill(spools: Partitions): Promise<void> {
   await Promise.all(spools.filter(({ isFull }) => isFull).map((spool) => spool.spill()));
 }

@@ -1,9 +1,17 @@
-/* An id as 32-bit words: its hash, a tag, twice its length in bytes plus 1 for UTF-16, and the bytes, padded with zeros. */
+/*
+ * The binary form in which `IdJoin` stores ids, so that millions of them need no JavaScript objects. A record is a
+ * sequence of 32-bit words:
+ *
+ * - word 0: the id's hash
+ * - word 1: a tag
+ * - word 2: twice the id's length in bytes, plus 1 if it is encoded as UTF-16 instead of Latin-1
+ * - from word 3: the id's bytes, padded with zeros
+ */
 export const [HASH, TAG] = [0, 1];
 const SIZE = 2;
 const HEAD_BYTES = 12;
 
-/** Every id is encoded here, so that none allocates memory. */
+/** A buffer that is reused for every id, so that encoding allocates no memory. */
 let record = new Int32Array(256);
 let bytes = Buffer.from(record.buffer);
 
@@ -11,7 +19,7 @@ let bytes = Buffer.from(record.buffer);
 export function recordOf(id: string, tag: number): Int32Array {
   if (HEAD_BYTES + 2 * id.length + 4 > bytes.length)
     bytes = Buffer.from((record = new Int32Array(id.length)).buffer);
-  // A variable of the module would be loaded and checked again for each character.
+  // Local copies are faster: a module variable would be loaded and checked again for each character.
   const words = record;
   const text = bytes;
   let { length } = id;
@@ -21,7 +29,8 @@ export function recordOf(id: string, tag: number): Int32Array {
   if (bits > 255) length = bytes.write(`${id}\0`, HEAD_BYTES, 'utf16le') - 2;
   words[TAG] = tag;
   words[SIZE] = 2 * length + Number(bits > 255);
-  // Each word is mixed as MurmurHash3 ends. With less, the hashes of consecutive ids would have equal sums.
+  // Each word is mixed with the finalizer of MurmurHash3. With weaker mixing, different sets of consecutive ids would
+  // have equal sums of hashes, which `IdJoin.isBalanced` compares.
   let hash = 0;
   for (let at = SIZE, end = endOf(words, 0); at < end; at += 1) {
     hash ^= words[at] ?? 0;
@@ -68,7 +77,7 @@ export class IdRecordBuffer {
 /** A hash table with the lowest tag of each id. In its records, the hash is replaced by a link to the slot's next record. */
 export class IdTable extends IdRecordBuffer {
   #heads = new Int32Array(0);
-  /** A slot is the high bits of a hash, because the records of a partition share the low ones. */
+  /** The slot is taken from the high bits of the hash, because the records of one partition share the low bits. */
   #shift = 0;
 
   /** Call it before each use. It keeps the buffers. */
@@ -84,7 +93,8 @@ export class IdTable extends IdRecordBuffer {
     for (let at = 0; at < words.length; at = endOf(words, at)) {
       const known = this.tagOf(words, at);
       if (known >= 0 && known <= (words[at + TAG] ?? 0)) continue;
-      // It comes first in its slot, and so hides a record with a higher tag.
+      // The new record goes to the head of its slot's chain, where it hides any record of the same id with a higher
+      // tag.
       const [copy, slot] = [this.push(words, at), (words[at + HASH] ?? 0) >>> this.#shift];
       this.buffer[copy + HASH] = this.#heads[slot] ?? -1;
       this.#heads[slot] = copy;

@@ -12,12 +12,16 @@ interface Search<Log, Stored> {
 }
 
 /**
- * Leaves the rows that nothing accounts for unmatched in the join. The order of reading makes that exact beside a running
- * pipeline: the table, the end of the log, the log after the saved offset, and then the SQL store. A row of the table lies before
- * that end. If it lies before the offset too, the history had it before the offset was saved.
+ * Finds the outbox rows that neither the log nor the SQL store accounts for, and leaves them unmatched in the join.
  *
- * No value of a row shows that it is old enough to be left out of the scan, because applications write ids and times themselves,
- * also into columns that have a default: a row that commits now can have an id from a block that was taken yesterday.
+ * The pipeline may be running meanwhile. If the history were read before the log, event 7 could be delivered between
+ * the two reads, and be found in neither. So the order is: the table, the end of the log, the log after the saved
+ * offset, and last the SQL store. Every scanned row has committed before that end. If it follows the offset, the log
+ * has it. If it precedes the offset, the history had it before the offset was saved.
+ *
+ * No value of a row shows that it is old enough to be left out of the scan, because applications write ids and times
+ * themselves, also into columns that have a default: a row that commits now can have an id from a block that was taken
+ * yesterday.
  */
 export async function searchRows<Log, Stored>(
   { outbox, signal }: { readonly outbox: OutboxReader; readonly signal: AbortSignal },

@@ -26,7 +26,7 @@ export class SpoolFile {
     const [position, length] = [this.length, words.byteLength];
     this.length += length;
     const handle = await this.#opened();
-    // A disk that is nearly full takes a part, and only the next write fails.
+    // On a nearly full disk a write can be partial, and only the next write fails.
     for (let done = 0; done < length;)
       done += (await handle.write(words, done, length - done, position + done)).bytesWritten;
     return [position, length];
@@ -70,17 +70,17 @@ export class Spool extends IdRecordBuffer {
   #spilled = 0;
   readonly #file: SpoolFile;
   readonly #limit: number;
-  /** Each has whole records. */
+  /** The parts that were written to the file. No record is split between two of them. */
   readonly #extents: Extent[] = [];
 
-  /** @param limit the words in memory above which it is full */
+  /** @param limit the number of words in memory above which the spool is full */
   constructor(file: SpoolFile, limit: number) {
     super();
     this.#file = file;
     this.#limit = limit;
   }
 
-  /** The words of all records. */
+  /** The size of all records in words, both in memory and in the file. */
   get size(): number {
     return this.#spilled + this.length;
   }
