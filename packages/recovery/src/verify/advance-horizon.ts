@@ -16,15 +16,20 @@ import { RowCheck, wholeHistory, type HistoryPart } from './row-check.js';
 /** The new horizon is not possible yet, and the stored one is as good as before. */
 export class NotYet extends NoShortcut {}
 
-/** What the table has shown about the rows that the history or the baseline accounts for. */
+/** The tally of all rows in the table, and whether the baseline has an id whose row is gone. */
 type Found = Pick<Horizon, 'lacksOlderRows'> & { readonly all: RowTally };
 
 /**
- * Compares the rows up to the checkpoint with the history, beside a running session, and returns the horizon that stands for them. It
- * throws `NoShortcut` unless each of them is delivered or older than the history, and no recorded row is gone or has changed.
+ * Computes a new horizon beside a running session. `horizon.ts` explains what a horizon is for.
  *
- * The present horizon of the setting was read before any row is, so a later update shows. The caller waits until the checkpoint has passed
- * the transactions below it. Nothing but the success depends on that wait.
+ * Suppose that the table has the rows 1 to 1,002, and the checkpoint is at event 1,000. The rows 1 to 1,000 are
+ * compared with the history, and their tally is stored with the horizon. The other two stay unchecked, so they must be
+ * recent, or a later scan would not list them. `run` throws `NoShortcut` unless each row up to the checkpoint is
+ * delivered or older than the history, and no recorded row is gone or has changed.
+ *
+ * The horizon's transaction id, `setting.present`, was read before any row, so a row that is updated during the check
+ * becomes recent. The caller first waits until the checkpoint has passed the transactions below that id. Without the
+ * wait the check could fail, but could not give a wrong result.
  */
 export class HorizonAdvance {
   /** Milliseconds of the server's passes over whole tables. */
@@ -55,7 +60,8 @@ export class HorizonAdvance {
     const opening = { pipeline, signal, log };
     const settled = await settledUpTo(context);
     const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
-    // The rows after the end would be checked and still look recent.
+    // The check stops at `end`. Rows that committed after it would look recent anyway, so checking them would save
+    // nothing.
     const watermark = timeline.compare(settled, this.#end) < 0 ? settled : this.#end;
     if (openGaps(timeline, await loadBaseline(context), settled, false).length > 0)
       throw new NotYet('an earlier gap is not repaired');
@@ -66,7 +72,8 @@ export class HorizonAdvance {
         ? await this.#compareAll(check, history)
         : await this.#compareRecent(stored, { timeline, watermark, gaps: [], check, history });
     const checked = addTallies(all, await this.#laterRows(new Erasures(config, timeline.state.identity)), -1);
-    // Only the rows that this check has listed can look recent.
+    // A horizon is useless if many of its checked rows look recent. Counting those takes another scan, which is needed
+    // only if this check has listed many rows, because no others can look recent.
     if (
       areMany(this.#join.rows, checked.rows) &&
       areMany(checked.rows - (await this.#olderRows()), checked.rows)
@@ -150,7 +157,10 @@ export class HorizonAdvance {
     return rows;
   }
 
-  /** The rows that follow the checkpoint. A later scan must list them, so they must be recent. An older one that is erased counts as checked. */
+  /**
+   * The tally of the rows that follow the checkpoint, and so stay unchecked. Throws `NotYet` unless they are recent,
+   * because a later scan must list them. An erased row that is not recent counts as checked instead.
+   */
   async #laterRows(erasures: Erasures): Promise<RowTally> {
     const { context, present } = this.#setting;
     await this.#join.join(context.signal);
@@ -169,7 +179,10 @@ export class HorizonAdvance {
   }
 }
 
-/** The checkpoint's watermark. The offset can be newer, but a failover can leave only the checkpoint. */
+/**
+ * The checkpoint's watermark. The offset can be newer, but after a failover the pipeline may have to resume from the
+ * checkpoint.
+ */
 async function settledUpTo(context: HorizonContext): Promise<Position> {
   await loadOffset(context);
   const watermark = (await loadProgress(context.config)).owner?.checkpoint?.watermark;

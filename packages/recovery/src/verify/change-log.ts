@@ -12,6 +12,10 @@ import {
 } from './context.js';
 import { readRemainingLog, type RemainingLog } from './remaining-log.js';
 
+/**
+ * Begins a new log ahead of the comparison, if no part of the old one can be read and `mayRestart` agrees. The repair
+ * then compares the table only once. Returns undefined if it has changed nothing.
+ */
 export async function restartIfLost(
   context: LockedContext,
   mayRestart: (lost: RemainingLog) => Promise<boolean>,
@@ -25,8 +29,15 @@ export async function restartIfLost(
 }
 
 /**
- * Moves the SQL store to a log that was kept, or else begins a new one. The old log is related to it first, because the
- * old slot is the evidence of a restore.
+ * Switches the pipeline's SQL store to the log in which a repair continues: the `kept` log, or else a new one that is
+ * begun here.
+ *
+ * After a restore or a failover that lost commits, an old position can name a different event in the new log. A dead
+ * letter at position 90 must still precede a new event at 60. So unless the new log continues the old one, the dead
+ * letters and the history's spans are moved before it.
+ *
+ * The relation of the two logs is determined first, because beginning a new log replaces the old slot, which is the
+ * evidence of a restore.
  */
 export async function changeLog(
   context: VerifyContext,
@@ -50,7 +61,8 @@ export async function changeLog(
       identity: resume.identity,
       compare,
       marks: [inLog(offset)],
-      // A store that has gone back may still be on the log before the offset's.
+      // A SQL store that has gone back in time may have spans of an even earlier log than the offset's. Those count as
+      // unrelated.
       relationTo: ({ identity }): Promise<LogRelation> =>
         Promise.resolve(isSameLog(identity, offset.identity, 'any') ? relation : { kind: 'unrelated' }),
     },

@@ -43,17 +43,30 @@ import { idsReused } from '../history/id-reuse.js';
 import { RENUMBER } from './findings.js';
 
 /*
- * A source accepts an offset by the server's signals: its timeline, its GTIDs, the position of its slot. After a failover those
- * can all be right while the log omits commits, or while the same position means another place in it. Unless the server guarantees
- * continuity, the table and the history therefore decide. A log that they refute is given up like a lost one.
+ * Checks that the log of a new server continues the saved offset.
+ *
+ * A source accepts an offset by the server's signals: its timeline, its GTIDs, the position of its slot. After a
+ * failover those can all be right while the log is wrong in one of two ways:
+ *
+ * - The log omits commits. The pipeline has delivered the events 1 and 2, and the table has the rows 1 to 4, but the
+ *   new log has only 4 after the offset. Continuing would lose event 3.
+ * - Positions have shifted. Event 2 was at position 20 on the former server, and is at 25 on this one. An offset of 20
+ *   would repeat it, and a shift in the other direction would skip an event.
+ *
+ * So unless the server guarantees continuity, the log is compared with the table and the history. A log that fails this
+ * check is _refuted_, and is given up like a lost one.
  */
 
 /** Events after the offset that are compared with the history. Positions that have shifted show in the first ones. */
 const COMPARED_EVENTS = 1_000;
 
 /**
- * The checkpoint names the server of the last owner, also after an operator has set the offset on another one. A repair has
- * compared the table on the server that its offset names.
+ * Whether the saved progress is from another server, and the present server does not guarantee that its log continues
+ * there.
+ *
+ * The checkpoint is tested as well as the offset, because it still names the last owner's server after an operator has
+ * set the offset on a new one. It is not tested during a repair, which has already compared the table on the server
+ * that its offset names.
  */
 export async function isUnproven(
   recovery: Pick<LogRecovery, 'isUnproven'> | undefined,
@@ -76,7 +89,10 @@ const RUN_VERIFY = warning(
   advise`Run ${strandline('verify')}, which lists any missed rows.`,
 );
 
-/** Null if the server needs no check, or the log has passed it. The source may still find that the log begins too late. */
+/**
+ * Returns the error that refutes a new server's log. Null if the server needs no check, if the log has passed it, or if
+ * the check is impossible. The source may still find that the log begins too late.
+ */
 export async function refuteLog(
   context: VerifyContext,
   before: 'start' | 'repair',
@@ -86,7 +102,8 @@ export async function refuteLog(
   try {
     problem = await checkLog(context, before);
   } catch (error) {
-    // A server that has no replication slot to spare may never get one.
+    // Transient errors are thrown, so that the check is retried. A lack of replication slots is not, because the server
+    // may never have one to spare.
     if (!(error instanceof StrandlineError) || (error.transient && error.code !== 'PG_SLOT_LIMIT'))
       throw error;
     if (context.recovery.gapOf(error) === null)
@@ -131,7 +148,7 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
   const comparison = new Comparison(context, { isStrict: true });
   try {
     const { report, gaps, serverDoubt } = await comparison.run(undefined);
-    // The rows of a covered gap are in a snapshot or in the running repair, so it explains no missing row.
+    // A covered gap cannot explain a missing row, because a snapshot or the running repair has its rows.
     const hasOpenGap = gaps.some(({ isCovered }) => !isCovered);
     // An operator who has set the offset on this server has passed over the missing rows.
     const isSkipped = hasOpenGap && !(await context.recovery.isUnproven(offset));
@@ -139,14 +156,17 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
     let unexplained = 0;
     for await (const page of comparison.missing()) {
       const rows = await unskipped(context, page, isPassed);
-      // The missing rows of a gap precede the log, so none of them follows an event of its key there.
+      // Without a gap, any missing row refutes the log. A gap explains missing rows, but only ones that precede the
+      // log. If the log has a key's event 4 and the same key's row 5 is missing, the log has omitted 5.
       const [late] =
         report.gap !== null || hasOpenGap
           ? await sortedAfter(context, rows, [...first.events.values()], 'one of its key')
           : rows;
-      // A start obeys the operator. A repair would deliver such a row before the earlier event of its key.
+      // If an operator has skipped the row, a start accepts that. A repair cannot, because it would deliver the row
+      // before the earlier event of its key.
       if (late !== undefined && (!isSkipped || before === 'repair')) return `it omits row ${late.id}`;
-      // Those that an operator has passed over long ago must not refute every later server.
+      // Rows that an operator skipped long ago are still missing, and must not refute every later server. So with an
+      // earlier gap, a missing row refutes the log only if it sorts after all of the newest recorded events.
       const [newest] =
         report.gap === null && hasOpenGap && !isSkipped
           ? await sortedAfter(context, rows, comparison.recent.slice(-COMPARED_EVENTS), 'all')
@@ -187,7 +207,7 @@ async function readFirstEvents(context: VerifyContext, offset: OffsetSeed): Prom
       return open('earliest');
     },
   );
-  // After opening: see `readToEnd`.
+  // The end is read once the reader is open, for the reason given at `readToEnd` in `remaining-log.ts`.
   let through = await outbox.logEnd();
   const events = new Map<string, OutboxEvent>();
   for await (const page of eventsUntil(reader, through, signal)) {
@@ -200,8 +220,8 @@ async function readFirstEvents(context: VerifyContext, offset: OffsetSeed): Prom
 }
 
 /**
- * Without the rows that an operator has skipped: undeliverable ones, and unsettled ones that the offset has passed. A row that is
- * missing although its id is settled is another row than the recorded one.
+ * Removes the rows that an operator has skipped: undeliverable rows, and unsettled events that the offset has passed. A
+ * missing row whose id is recorded as settled stays, because it is a new row that has reused the id.
  */
 async function unskipped(
   { history, pipeline }: VerifyContext,
@@ -219,7 +239,10 @@ async function unskipped(
   });
 }
 
-/** The rows that their table sorts after some others. */
+/**
+ * The `rows` that the table's sort column puts after all of the `others`, or after one of the `others` that has the
+ * same key.
+ */
 async function sortedAfter(
   { outbox }: VerifyContext,
   rows: readonly MissingRow[],
@@ -242,7 +265,14 @@ async function sortedAfter(
   });
 }
 
-/** The id of an event just after the offset that the log and the SQL store have in different places. */
+/**
+ * Looks for a sign that positions have shifted among the first events after the offset, and returns the id of the event
+ * that shows it. The signs are:
+ *
+ * - A dead letter or a history entry has a position at which the new log does not have that event.
+ * - The new log has an event after the offset that was already recorded at another place.
+ * - An event that was never recorded lies in a settled range, so that a start would skip it.
+ */
 async function findShifted(
   context: VerifyContext,
   timeline: Timeline,
@@ -250,12 +280,12 @@ async function findShifted(
   offset: CheckedOffset,
 ): Promise<string | null> {
   const [{ history, pipeline }, { compare }] = [context, timeline];
-  // A dead letter can be stored before its event is recorded.
+  // Dead letters are checked as well as the history, because a dead letter can be stored before its event is recorded.
   for (const { event: stored, checksum } of await waitingLetters(context)) {
     const event = events.get(stored.id);
     if (event === undefined) continue;
     const verdict = matchRow({ key: stored.key, checksum }, event, { sameStrand: true });
-    // Unknown is an undeliverable row. Its transaction tells it from a new row with its id.
+    // The verdict is `unknown` for an undeliverable row. The transaction then tells it from a new row with the same id.
     const isSame =
       verdict === 'unknown' ? event.transaction.id === stored.transaction.id : verdict === 'same';
     if (isSame && isLogPosition(stored.position) && compare(event.position, stored.position) !== 0)
@@ -271,7 +301,8 @@ async function findShifted(
     for await (const page of entriesOf(timeline, stretch, { content: false })) {
       for (const entry of page) {
         const event = events.get(entry.id);
-        // A second row with the same id, after the ids have started over, is not among the events.
+        // `events` has only the first event of each id. If the ids have started over, a second entry with that id is
+        // not compared.
         if (confirmed.has(entry.id)) continue;
         // An undeliverable row has another id if the mapping has been corrected since, so any event in its place will do.
         if (event === undefined && wasUndeliverable(entry) && hasEventAt(entry.position)) continue;
@@ -286,12 +317,13 @@ async function findShifted(
     others.map(({ id }) => id),
     { entries: true },
   );
-  // The rows of a repair precede the position where its log continues. Those of a snapshot can be in the log too.
+  // A repair's rows precede the position where its log continues, so finding one in the log shows a shift. A snapshot's
+  // rows show nothing, because they can be in the log too.
   const repairs = timeline.steps.filter(
     (step) =>
       step.generation === 0 && step.isTable && planOf(step.span) !== null && compare(step.start, start) <= 0,
   );
-  // From here on, unknown does not refute the log.
+  // In the remaining tests, a row whose match with a record is `unknown` does not refute the log.
   const isRepeated = (event: OutboxEvent): boolean =>
     recorded
       .get(event.id)
@@ -301,13 +333,16 @@ async function findShifted(
           (repairs.some(({ span }) => span.id === entry.span) ||
             steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0)),
       ) === true;
-  // An expired entry leaves no position. Its event precedes the offset if it committed before a part of the history that does.
+  // An expired entry has no position left, so its commit time is used instead. Suppose that a span's remaining entries
+  // begin at 10:00, at or before the offset. A recorded event that committed at 09:00 then precedes the offset too. If
+  // the new log has it after the offset, positions have shifted.
   const emptied = steps.filter(({ span }) => hasExpired(span) && compare(span.after, start) <= 0);
   const isExpiredRepeat = (event: OutboxEvent): boolean =>
     matchByContent({ checksum: recorded.get(event.id)?.expiredChecksum }, event, { exactText: true }) ===
       'same' && emptied.some(({ span }) => recordedTimeOf(event.transaction) < (span.since ?? ''));
-  // A settled range also spans positions without events. An event that has shifted into one would be passed over. Ranges beyond the
-  // checkpoint do not count: the history may lack their events, and a start on a new server drops them.
+  // A settled range also covers positions without events. If 40 to 60 is settled, and an undelivered event has shifted
+  // from 65 to 55, a start would skip it. Ranges beyond the checkpoint do not count: the history may lack their events,
+  // and a start on a new server drops them.
   const ranges = [offset, offset.former?.carried ?? offset.saved ?? offset].map(
     (one) => new AlreadySettled(inLog(one), compare),
   );

@@ -2,11 +2,17 @@ import { PagedList, type ListOf } from '../ledger/ledger.js';
 import { CHECK, type RowCounts } from '../ledger/records.js';
 import type { VerifyContext } from './context.js';
 
-/** Milliseconds between saves, and after which the table may have changed too much to rely on one. */
+/**
+ * Milliseconds: the time between saves, and the age at which saved progress is ignored because the table may have
+ * changed too much.
+ */
 const SAVE_INTERVAL = 5_000;
 const LIFETIME = 3_600_000;
 
-/** Lets the next process continue the planning of a repair. Reading the row of each recorded event is most of that work. */
+/**
+ * Saves the progress of a `RowCheck`, so that the next process can continue the planning of a repair after an
+ * interruption. That check reads the row of each recorded event, which is most of the planning's work.
+ */
 export class CheckProgress {
   readonly #record: ListOf<typeof CHECK>;
   readonly #log: VerifyContext['log'];

@@ -45,8 +45,11 @@ const PROGRESS_INTERVAL = 5_000;
 interface ComparisonOptions {
   readonly progress?: CheckProgress;
   /**
-   * For the check of a new server's log. A dead letter then accounts for no row, since the log must have its event unless the
-   * history does. Nor does an id alone, once commits have been lost whose ids new rows can take.
+   * Set for the check of a new server's log, which accepts less evidence that a row is accounted for:
+   *
+   * - A dead letter does not account for its row. Unless the history has the event, the log must have it.
+   * - If a failover has lost commits, a recorded id does not account for a row until their contents have been compared.
+   *   Event 7 may have been delivered and then lost, and a new row may have taken the id 7.
    */
   readonly isStrict?: boolean;
 }
@@ -57,7 +60,7 @@ export interface Compared {
   readonly gaps: readonly OpenGap[];
   /** The losses that a repair of the gaps cannot rule out. */
   readonly gapDoubts: readonly Doubt[];
-  /** Why a new server's log may omit rows although it has no gap, and none is missing. */
+  /** Why a new server's log may omit rows, although it has no gap and no row was found missing. */
   readonly serverDoubt: Doubt | null;
   /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
   readonly orderProblem: string | null;
@@ -80,7 +83,16 @@ type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & 
   readonly reused: string | null;
 };
 
-/** One comparison of the outbox with everything that accounts for a row. `searchRows` says why it is exact. */
+/**
+ * One comparison of the outbox table with everything that accounts for a row: the history, the unread log, an
+ * unfinished repair, the dead letters and the baseline. A row that none of them has is missing.
+ *
+ * For example, the table has the rows 1 to 6. The baseline has 1, the history has 2 and 3, and 6 waits in the log. The
+ * rows 4 and 5 are missing.
+ *
+ * Usually only ids are compared. After a gap a new row may have taken a recorded id, so `RowCheck` also compares the
+ * contents. `searchRows` explains why the result is exact while the pipeline runs.
+ */
 export class Comparison {
   readonly #context: VerifyContext;
   readonly #options: ComparisonOptions;
@@ -132,12 +144,12 @@ export class Comparison {
     }
   }
 
-  /** Whether delivery waits for it, so that it may use the horizon. */
+  /** Whether delivery is waiting for this comparison. Only then may it use the horizon. */
   get isUrgent(): boolean {
     return this.#context.isUrgent === true;
   }
 
-  /** After `run`: whether the horizon has spared it the older rows. */
+  /** After `run`: whether the horizon was used, so that only the recent rows were compared. */
   get isBounded(): boolean {
     return this.#recentRows !== null;
   }
@@ -150,7 +162,10 @@ export class Comparison {
     );
   }
 
-  /** After `run`: see `RowCheck`. Empty unless there is a gap. */
+  /**
+   * After `run`: the history's newest entries whose rows still exist. Empty unless a gap or lost commits have required
+   * a `RowCheck`.
+   */
   get recent(): readonly HistoryEntry[] {
     return this.#check?.recent ?? [];
   }
@@ -160,7 +175,7 @@ export class Comparison {
     return this.#context.outbox.scan('insertion');
   }
 
-  /** Null if all rows must be read. */
+  /** Compares only the rows that are recent for the stored horizon. Null if all rows must be read. */
   async #readRecent(restarted: Restarted | undefined): Promise<Read | null> {
     const setting = this.isUrgent ? await readSetting(this.#context) : null;
     if (setting === null || typeof setting === 'string' || setting.stored === null) return null;
@@ -175,7 +190,10 @@ export class Comparison {
     }
   }
 
-  /** Several passes look up the missing rows, and one look-up of random ids can take as long as a scan of the table. */
+  /**
+   * The context for the passes over the missing rows. With a horizon, its history skips the ids that are already known
+   * to be absent, because one look-up of random ids can take as long as a scan of the table.
+   */
   get #afterRead(): VerifyContext {
     return { ...this.#context, history: this.#recentRows?.history ?? this.#context.history };
   }
@@ -190,7 +208,7 @@ export class Comparison {
     const context = this.#context;
     const rowTypes = new IdTypes();
     const onIds: OnIds = (ids, state) => this.#join.addKnown(state, ids);
-    // Both are checked again below; this only saves a scan that would be useless.
+    // Fail early if there is no usable offset or baseline, to save a useless scan. Both are checked again below.
     await loadOffset(context);
     const earlier = await loadBaseline(context);
     const { found, counts } = await searchRows(context, this.#join, {
@@ -206,7 +224,8 @@ export class Comparison {
       },
       stored: (log) => this.#addStored(log, earlier),
     });
-    // Those of the baseline among them count as delivered, which no caller of an urgent comparison reports.
+    // The rows that the horizon has left out all count as delivered, including those of the baseline. No caller of an
+    // urgent comparison reports that count.
     counts.delivered += this.#recentRows?.older.rows ?? 0;
     this.#erasures = new Erasures(context.config, found.log.offset.identity);
     return { ...found, counts, isRetyped: rowTypes.replaces(this.#knownTypes) };
@@ -222,7 +241,8 @@ export class Comparison {
       for await (const ids of unfinishedRepair(context, log.offset))
         await this.#join.addKnown('pending', ids);
     const timeline = await this.#timeline(gap !== null);
-    // Only a start finds out whether the new entries name existing tables.
+    // The config's `outboxes` differs from the offset's. Only a start can find out whether the new entries name
+    // existing tables.
     if (
       gap === null &&
       timeline !== null &&
@@ -242,7 +262,8 @@ export class Comparison {
     const isStrict =
       this.#options.isStrict === true ||
       (isNewServer && (await context.recovery.isUnproven(inLog(log.offset))));
-    // The span that shows lost commits may have expired before their repair has ended.
+    // During any repair, lost commits are assumed, because the span that shows them may expire before their repair has
+    // ended.
     const hasLostIds =
       isStrict && (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
     this.#check =
@@ -282,7 +303,8 @@ export class Comparison {
     const context = this.#context;
     const { outbox, lists, pipeline } = context;
     const { gap } = log;
-    // With a gap, some of those rows are really missing.
+    // After the id column has changed its type, the old rows match no record, and are reported as unknown instead of
+    // missing. With a gap they count as missing, because some of them really are.
     const isUnknown = isRetyped && !hasGap;
     const { reused, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
     const missing = isUnknown
@@ -304,7 +326,8 @@ export class Comparison {
       hidden,
       check: this.#check,
       late: isUnknown ? null : late.example,
-      // Pruning keeps the rows of a gap, unless it has relied on a part of the store that is gone.
+      // Pruning keeps the rows of a gap, so it is no reason to suspect a loss. The exception is a SQL store that has
+      // gone back in time, because pruning may have relied on records that are now lost.
       looksEmptied:
         log.offset.behind === 'SQL store' ||
         (context.config.prune === undefined && (rows === counts.pending || notes.hasDeletedRows)),
@@ -324,7 +347,7 @@ export class Comparison {
       verdict: verdictOf(missing.missing > 0 || gap !== null, doubts),
       doubts,
       table: outbox.table,
-      // The remainder was settled or deleted while the comparison ran.
+      // Unmatched rows that were settled or deleted while the comparison ran are not counted.
       rows: Object.values(counts).reduce((sum, count) => sum + count, listed.missing),
       ...counts,
       preexistingAt:
@@ -341,7 +364,8 @@ export class Comparison {
   }
 
   async #serverDoubt(): Promise<Doubt | null> {
-    // The content of every recorded row has been compared, beforehand or now.
+    // With a horizon, the content of every recorded row has been compared, either when the horizon was stored or just
+    // now.
     if (this.isBounded) return null;
     const id =
       this.#check === null ? await findRestartedId(this.#context, this.#firstIds ?? []) : this.#check.unsure;
@@ -354,7 +378,7 @@ export class Comparison {
       yield events.map((event) => missingRowOf(event, this.#context.config));
   }
 
-  /** The same with their content. */
+  /** Like `missing`, but yields the rows as events, with their content. */
   async *missingEvents(): AsyncGenerator<readonly OutboxEvent[]> {
     const { outbox, history, pipeline } = this.#afterRead;
     for await (const candidates of this.#join.unmatched(ROWS_PER_QUERY)) {
@@ -376,7 +400,10 @@ export class Comparison {
     }
   }
 
-  /** After `run`: the rows that it counted as unknown are no longer judged. */
+  /**
+   * After `run`: adds the rows that were counted as unknown to the baseline, so that later comparisons do not judge
+   * them.
+   */
   acceptUnknown(): Promise<void> {
     return acceptRows(this.#context.lists, this.#context.pipeline, this.#join.unmatched(20 * ROWS_PER_QUERY));
   }
@@ -442,7 +469,7 @@ export class Comparison {
 
   async #addBaseline(): Promise<readonly BaselineList[]> {
     const { lists, history, pipeline } = this.#context;
-    // The history knows that these were read and never settled.
+    // An event that was read and never settled must be delivered, even if the baseline lists its row.
     const unsettled = new Set(await history.pendingIds(pipeline));
     const baseline = await loadBaseline(this.#context);
     for (const { list } of baseline) {

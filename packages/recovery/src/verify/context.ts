@@ -43,7 +43,7 @@ export interface VerifyContext {
   readonly outbox: CompleteOutbox;
   /** Called with the number of rows and history entries that a comparison has read so far. */
   readonly onRead?: (count: number) => void;
-  /** Delivery waits for the comparison, which may therefore leave out the rows that `horizon.ts` describes. */
+  /** Delivery is waiting for the comparison, which may therefore skip the rows that a horizon covers. See `horizon.ts`. */
   readonly isUrgent?: boolean;
   /** Set if the table has shown that the log does not continue the offset, although the source accepts it. */
   readonly refuted?: LogGap | null;
@@ -93,7 +93,10 @@ export interface LockedContext extends VerifyContext {
   readonly confirmLock: () => Promise<void>;
 }
 
-/** One process at a time plans a repair, or they would replace each other's slot. */
+/**
+ * Runs `work` under the source's repair lock. Two processes that planned a repair at once would replace each other's
+ * slot.
+ */
 export async function withRepairLock<T>(
   context: VerifyContext,
   work: (locked: LockedContext) => Promise<T>,
@@ -115,11 +118,17 @@ export async function withRepairLock<T>(
   }
 }
 
-/** Where a start would resume, with the offset store's own copy. */
+/**
+ * The offset at which a start would resume. That can be the checkpoint, so `saved` has the offset as the offset store
+ * has it.
+ */
 export type CheckedOffset = Offset &
   Pick<SavedProgress, 'saved' | 'behind' | 'former'> & { readonly progress: Progress };
 
-/** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
+/**
+ * Loads the offset at which a start would resume. Throws `VERIFY_UNAVAILABLE` if there is none, or if the history may
+ * lack events that the offset has passed.
+ */
 export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Promise<CheckedOffset> {
   const { saved, owner, offset, behind, former } = await requireProgress(config);
   if (offset === null)
@@ -130,7 +139,8 @@ export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Pro
   const progress = decodeProgress(offset);
   if (progress.at.kind === 'snapshot')
     throw unavailable('its start snapshot is not finished', 'Let it finish.');
-  // A claim marks the offset before the history is opened. The owner's first checkpoint follows that.
+  // The checkpoint must have `historyMark` too. A claim puts the mark into the offset before the history is opened, so
+  // only the owner's first checkpoint shows that it really was.
   const records = behind === null ? [offset, owner?.checkpoint ?? offset] : [offset];
   if (progress.isCommitted && records.some(({ identity }) => recordsOf(identity).historyMark === undefined))
     throw unavailable(

@@ -4,6 +4,11 @@ import type { OpenGap } from '../coverage/gaps.js';
 import type { LogGap } from './report.js';
 import type { RowCheck } from './row-check.js';
 
+/**
+ * The facts that a comparison has found, from which this file derives its doubts and risks. A _doubt_ is a reason why
+ * events may be lost even after a repair. A _risk_ is a harm that the repair itself may do, such as delivering a row
+ * out of order, and needs an operator's confirmation.
+ */
 export interface Findings {
   readonly gap: LogGap | null;
   /** The gap ends in a log that can be continued, although it is another server's. */
@@ -11,12 +16,18 @@ export interface Findings {
   readonly gaps: readonly OpenGap[];
   /** Rows of a gap may be among those that count as older than the history. */
   readonly isBaselineUnsure: boolean;
-  /** Null if there is no gap. */
+  /**
+   * The comparison of the recorded rows' contents. Null if it was not made, as when there is no gap and no commit was
+   * lost.
+   */
   readonly check: RowCheck | null;
-  /** Rows may have been deleted, unless a recorded row that is still there shows otherwise. */
+  /**
+   * There are signs that rows get deleted. They lead to a doubt only if none of the recorded rows is still in the
+   * table.
+   */
   readonly looksEmptied: boolean;
   readonly isRetyped: boolean;
-  /** A repair would replace the rest of the list with which a pipeline with `startFrom` begins. */
+  /** The pipeline has not finished its `startFrom` events, and a repair would replace the rest of them. */
   readonly abandonsStart: boolean;
   /** There is a gap, and the table has rows that no repair can find. */
   readonly hasRowsWithoutId: boolean;
@@ -36,7 +47,10 @@ export const CHANGED_IDS: Doubt = {
 
 export const RENUMBER = advise`If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run ${strandline('verify', '--repair', '--accept')}.`;
 
-/** No repair delivers such rows, because it would repeat the old ones among them. */
+/**
+ * The doubt for rows that may be new although their ids are recorded. A repair leaves them out, because it cannot tell
+ * them from the old rows, which it would repeat.
+ */
 export function unsureRows(example: string): Doubt {
   return {
     code: 'reused-ids',

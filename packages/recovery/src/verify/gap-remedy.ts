@@ -17,8 +17,9 @@ import { loadBaseline, loadOffset, PLACE_AND_REPAIR } from './context.js';
 const UNDO_PLACING = advise`Run ${strandline('offsets', 'reset')}, because the pipeline has never run in this database. Then start it, which checks whether the database has moved.`;
 
 /**
- * Leaves the error of a gap with the one remedy that works for this pipeline. It makes the checks of `verify`, so that it never advises
- * a repair which would be refused.
+ * Replaces the remedy in the error of a gap with the one that works for this pipeline. The source cannot choose it,
+ * because it does not know whether the history allows a repair. This makes the same checks as `verify`, so that it
+ * never advises a repair which would be refused.
  */
 export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineError): Promise<void> {
   const isStoreBehind = error.code === 'PIPELINE_STORE_BEHIND';
@@ -34,18 +35,24 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
   const hasTable = databaseOf(config.source)?.settings().tables.length !== 0;
   const reread = (offset === null && behind === null ? ways.firstRead : undefined) ?? ways.reread;
   const steps = repair ?? (hasTable ? reread : (ways.withoutTable ?? reread));
-  // A repair in a copy would deliver production's events. Only under `defaults` does a reset leave the original's offset alone.
+  // The offset is of another database, so this one may be a copy, in which a repair would deliver production's events.
+  // The remedy asks which it is, but only under `defaults`: otherwise a reset of the copy would change the original's
+  // offset.
   const isForeign = former?.isUnconfirmed === true || error.code.endsWith('_OFFSET_FOREIGN');
   if (isForeign && config.environment !== undefined) setRemedy(error, movedOrCopied(config.name, steps));
   else if (repair !== REPAIR_STEPS) {
-    // Any other way would skip the rest of a start snapshot, or the events that the SQL store has lost.
+    // In these two cases the table must be read again. Any other remedy would skip the events that the SQL store has
+    // lost, or the rest of a start snapshot.
     const mustReread = isStoreBehind || (offset !== null && decodeProgress(offset).at.kind === 'snapshot');
     const better = repair === null && !mustReread ? ways.withoutHistory : undefined;
     setRemedy(error, better ?? (ways.around ?? asSentence)(steps));
   }
 }
 
-/** A database has moved without its SQL store, and `offsets set` has hidden that from the checks of a first start. */
+/**
+ * Whether the database seems to have moved without its SQL store, after which an operator has run `offsets set`. That
+ * offset hides the move, because the checks of a first start do not run for a pipeline that has one.
+ */
 async function isPlacedAfterMove(
   { environment }: PipelineConfig,
   { offset, owner }: SavedProgress,

@@ -10,30 +10,46 @@ import { NoShortcut, readSetting, type Setting } from './horizon.js';
 
 /** Times are milliseconds. Tests change these values, so that small tables get a horizon too. */
 export const HORIZON_SCHEDULE = {
-  /** The unchecked rows at which a check is due: this many, and this share of the checked ones. They take about as long as the scan. */
+  /**
+   * A check is due when the unchecked rows number at least `rows`, and at least `share` of the checked ones. Comparing
+   * that many takes about as long as the scan of the table.
+   */
   rows: 10_000,
   share: 1 / 200,
-  /** A check is due at this age too, which finds a table that was altered. */
+  /** A check is also due when the horizon is this old, so that an altered table is noticed. */
   age: 3_600_000,
-  /** A scan is followed by this many times its duration without one, and so is a check of all rows. */
+  /** After a scan, the next one waits this many times as long as it took. The same holds for checks of all rows. */
   rest: 50,
-  /** An event has its checkpoint after this time, and a new session is left alone for as long. */
+  /**
+   * The time within which a settled event reaches the checkpoint. A new session also waits this long before its first
+   * check.
+   */
   settle: 5_000,
-  /** Between looks at the session, and at the store. */
+  /** The intervals at which the session's progress is polled (`tick`), and the stored horizon is read again (`reload`). */
   tick: 1_000,
   reload: 60_000,
 };
 
-/** A horizon of the server that waits for the checkpoint. Every transaction below it had ended before the log did at `end`. */
+/**
+ * A transaction id that becomes the next horizon once the checkpoint has reached `end`. Every transaction below that id
+ * had ended before the log reached `end`.
+ */
 interface Candidate extends Pick<Setting, 'present' | 'server'> {
   readonly end: Position;
-  /** When the watermark was first seen to have passed it, and the session's events by then. */
+  /** When the watermark was first seen at or beyond `end`, and the session's number of events by then. */
   passed?: { readonly at: number; readonly events: number };
 }
 
 const NEVER: HorizonState = { horizon: null, at: 0, restsUntil: { recent: 0, all: 0 } };
 
-/** Decides when the owner advances the horizon, and stores it. A failure here only makes the next failover's comparison longer. */
+/**
+ * Decides when the owner advances the horizon, and stores it. `horizon.ts` explains what a horizon is for.
+ *
+ * An advance has two stages. When a check is due, the keeper takes the server's present horizon and the end of the log
+ * as a `Candidate`. Once the pipeline has settled the log up to there, `HorizonAdvance` compares the rows.
+ *
+ * A failure here only makes the next failover's comparison longer.
+ */
 export class HorizonKeeper {
   readonly #config: PipelineConfig;
   readonly #session: Session;
@@ -79,7 +95,7 @@ export class HorizonKeeper {
     return this.#session.executor.progress.settled + this.#session.counters.filtered;
   }
 
-  /** An erasure removes the record. */
+  /** Reads the stored horizon again from time to time, because an erasure removes it. */
   async #reload(): Promise<void> {
     if (performance.now() - this.#loadedAt < HORIZON_SCHEDULE.reload) return;
     const state = (await this.#record.readNote()) ?? NEVER;
@@ -92,11 +108,15 @@ export class HorizonKeeper {
     if (Date.now() < (horizon === null ? restsUntil.all : restsUntil.recent)) return false;
     const unchecked = (this.#unchecked?.rows ?? 0) + this.#events - (this.#unchecked?.events ?? 0);
     if (unchecked >= Math.max(rows, share * (horizon?.rows ?? 0))) return true;
-    // An entry that expires unchecked looks like a checked one, which fails the proof.
+    // Entries must be checked well before they expire. A row whose entry has expired is taken for a checked one, and
+    // the tally would then not match.
     return horizon !== null && Date.now() - at >= Math.min(age, (this.#config.history?.retention ?? age) / 4);
   }
 
-  /** A checkpoint without events can take longer, and has no row to pass. */
+  /**
+   * Whether the checkpoint has reached the candidate, or the watermark did so `settle` ago. A checkpoint can take
+   * longer than that if there were no events, but then it has no row to pass.
+   */
   #isReady(candidate: Candidate): boolean {
     const { stream, executor, confirmed } = this.#session;
     if (stream.compare(executor.progress.watermark, candidate.end) < 0) return false;
@@ -107,7 +127,11 @@ export class HorizonKeeper {
     );
   }
 
-  /** False if the pipeline can have no horizon. The connection is not kept while a candidate waits, which a held key can prolong. */
+  /**
+   * Advances the horizon to the waiting candidate, or takes a new candidate if a check is due. Returns false if the
+   * pipeline can have no horizon. Each call opens its own connection, because a held key can keep a candidate waiting
+   * for a long time.
+   */
   async #look(): Promise<boolean> {
     const [candidate, events] = [this.#candidate, this.#events];
     this.#candidate = null;
@@ -126,7 +150,8 @@ export class HorizonKeeper {
       }
       this.#state = { ...this.#state, horizon: stored };
       if (!this.#isDue()) return true;
-      // Behind a long transaction, the rows that a check adds would still look recent, and be compared one by one.
+      // A long transaction has kept the server's horizon where it was. A check now would be useless: the rows that it
+      // added would still look recent, and be compared one by one.
       if (String(present) === stored?.transaction)
         this.#state = {
           ...this.#state,

@@ -5,9 +5,9 @@ import { Timeline } from '../history/timeline.js';
 import { loadBaseline, loadOffset, openContext, type VerifyContext } from './context.js';
 import { CheckedHistory, NoShortcut, readSetting, UNCHECKED } from './horizon.js';
 
-/** The path that a comparison after a failover would take now, as far as that shows without a scan of the table. */
+/** Whether a comparison after a failover could use the horizon now, as far as can be told without a scan of the table. */
 export interface HorizonOutlook {
-  /** The rows that it would not read. Null if it would read all, for the reason in `problem`. */
+  /** The number of rows that the comparison would skip. Null if it would read all rows, for the reason in `problem`. */
   readonly checked: number | null;
   readonly problem: string;
   /** The owner stores or advances the horizon by itself. */

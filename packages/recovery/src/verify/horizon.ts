@@ -10,16 +10,21 @@ import { loadBaseline, type VerifyContext } from './context.js';
 import type { HistoryPart } from './row-check.js';
 
 /*
- * Delivery waits for the comparison after a failover, and an outbox that is never pruned makes that longer every year. So the owner
- * compares the rows beforehand, while it delivers, and stores the result as a `Horizon`. The rows that it has compared are the _checked_
- * ones: those of the baseline, and those that the history has up to a position. After a failover, one scan on the server shows that
- * they are still the same, and only the others are compared.
+ * Delivery waits for the comparison after a failover, and an outbox that is never pruned makes that longer every year.
+ * So the owner compares the rows beforehand, while it delivers, and stores the result as a `Horizon`.
  *
- * For example, the rows 1 to 1,000 are checked. The pipeline delivers 1,001, the slot is lost, and the application commits 1,002. The scan
- * lists 1,001 and 1,002 as recent, and the tally of the other rows is the stored one. So only 1,001 is read, and 1,002 is missing.
+ * The rows that it has compared are the _checked_ ones: those of the baseline, and those that the history has up to a
+ * position. The horizon has their _tally_, which is their number and a sum of their hashes, and a Postgres
+ * transaction id. A row that was written by that transaction or a later one is _recent_. After a failover, one scan on
+ * the server lists the recent rows and tallies the others, and only the recent rows are compared.
  *
- * Every change to a checked row shows. An update makes the row recent, and it is compared again. If it is deleted, or if an attached
- * partition brings old rows, the tally differs. The horizon never judges such a thing: the whole comparison does.
+ * For example, the rows 1 to 1,000 are checked. The pipeline delivers 1,001, the slot is lost, and the application
+ * commits 1,002. The scan lists 1,001 and 1,002 as recent, and the tally of the other rows is the stored one. So only
+ * 1,001 is read, and 1,002 is missing.
+ *
+ * Every change to a checked row is noticed. An update makes the row recent, and it is compared again. If it is deleted,
+ * or if an attached partition brings old rows, the tally differs. The horizon is never used to judge such a change:
+ * `NoShortcut` is thrown, and all rows are compared.
  */
 
 /** The rows before the horizon cannot be left out. The message says why, and has no values of rows. */
@@ -29,15 +34,16 @@ export const UNCHECKED = 'the pipeline has not got to that yet';
 
 export type HorizonContext = VerifyContext & { readonly outbox: HorizonOutbox };
 
-/** What a horizon is stored with, and must still find. */
+/** The stored horizon, if it is still valid, and the present facts with which a new one would be stored. */
 export interface Setting {
   readonly context: HorizonContext;
-  /** The server's horizon now, and its name. */
+  /** The transaction id that a horizon taken now would have, and the server's name. */
   readonly present: bigint;
   readonly server: string;
+  /** A hash of the baseline and the mapping. A stored horizon is valid only while this is unchanged. */
   readonly subject: string;
   readonly stored: Horizon | null;
-  /** Why `stored` is null, and whether that is what a check of the table has found. */
+  /** Why `stored` is null. `hasFailed` is set if the reason is that the last check of the table has failed. */
   readonly problem: string;
   readonly hasFailed: boolean;
 }
@@ -50,7 +56,8 @@ export async function readSetting(context: VerifyContext): Promise<Setting | str
   if (found === null)
     return 'the id is a field of a document, an event has a large object, or the role may select only some columns';
   if (config.prune !== undefined) return 'prune deletes rows';
-  // A failover or restore then takes the horizon back together with the rows. New ones could otherwise get the same ids and `xmin`.
+  // The horizon must be stored on the outbox's server, so that a failover or restore takes both back together.
+  // Otherwise new rows could get the ids and `xmin` of lost rows, and pass as checked.
   if (found.server !== (await deadLetters.checkpoints?.instance?.()))
     return 'deadLetters is on another server than the outbox';
   const notes = await HistoryNotes.read(lists, pipeline);
@@ -71,13 +78,13 @@ export async function readSetting(context: VerifyContext): Promise<Setting | str
   if (horizon === null) return without(problem ?? UNCHECKED, problem !== undefined);
   if (horizon.subject !== subject)
     return without('the mapping or the history has changed since the last check');
-  // The connections of the owner that stored it may have led to both sides of a failover.
+  // During a failover, the owner may have read the rows on the old server and stored the horizon on the new one.
   if (await isDiscarded(source, { pipeline, signal, log }, horizon.logEnd))
     return without('the last check was on another server');
   return { ...setting, stored: horizon, problem: '', hasFailed: false };
 }
 
-/** The stored facts, apart from the history, by which a comparison judges a row. */
+/** A hash of the baseline and the mapping, on which the verdict for a row depends besides the history. */
 async function subjectOf(context: VerifyContext, notes: HistoryNotes): Promise<string> {
   const { keyMapping } = context.config.source;
   const baseline = (await loadBaseline(context)).map(({ list, takenAt }) => `${list} ${takenAt ?? ''}`);
@@ -90,7 +97,7 @@ async function subjectOf(context: VerifyContext, notes: HistoryNotes): Promise<s
   return createHash('sha256').update(JSON.stringify(facts)).digest('base64url');
 }
 
-/** Divides a history at a horizon. */
+/** Divides a history into the entries whose rows a horizon has checked, and the rest. */
 export class CheckedHistory {
   readonly #timeline: Timeline;
   readonly #horizon: Horizon;

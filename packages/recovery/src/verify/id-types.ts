@@ -1,9 +1,16 @@
-/** With `outboxes`, an id begins with its table. Ids that contain colons themselves could have any number of prefixes. */
+/**
+ * The most tables to track. With `outboxes`, the part of an id before its last colon is taken for the table, so ids
+ * that contain colons themselves could yield any number of them.
+ */
 const MAX_PREFIXES = 10_000;
 
 const [INTEGER, UUID, OTHER] = [1, 2, 4];
 
-/** The forms of id that occur in each table, as bits. */
+/**
+ * Detects that a table's id column has changed its type. If a migration replaces the ids 1, 2, 3 with UUIDs, no row
+ * matches the history any more, and all would look missing. So a comparison collects the forms of the ids in each table
+ * (integer, UUID or other), once for the rows and once for the recorded ids.
+ */
 export class IdTypes {
   readonly #byTable = new Map<string, number>();
 
@@ -21,7 +28,7 @@ export class IdTypes {
     }
   }
 
-  /** Whether a table has rows, but none with a form of id that it had earlier. */
+  /** Whether some table has rows, and a form of id that it had in `earlier` no longer occurs among them. */
   replaces(earlier: IdTypes): boolean {
     return [...this.#byTable].some(([table, forms]) => ((earlier.#byTable.get(table) ?? 0) & ~forms) !== 0);
   }

@@ -12,8 +12,10 @@ const MAX_KEYS = 100_000;
 export type IsPassed = (entries: readonly RecordedEntry[]) => boolean;
 
 /**
- * Whether an event with these entries is of the present log, and lies at or before a watermark in it. If they have expired, it
- * lies before all that the history still has. An entry beyond the end of its span is of a commit that a failover has lost.
+ * Returns a test of whether a watermark has passed an event of the present log, given the event's history entries.
+ *
+ * An event without entries has expired, and precedes everything that the history still has. An entry beyond the end of
+ * its span does not count, because a failover has lost its commit.
  */
 export function passedBy(timeline: Timeline | null, watermark: Position): IsPassed {
   if (timeline === null || !isLogPosition(watermark)) return () => false;
@@ -28,7 +30,13 @@ export function passedBy(timeline: Timeline | null, watermark: Position): IsPass
       : entries.some((entry) => isInLog(entry) && isPassed(entry.position));
 }
 
-/** Finds out whether a repair may deliver a missing row after newer events of its key. */
+/**
+ * Finds out whether a repair may deliver a missing row after newer events of its key.
+ *
+ * Suppose that an operator has moved the offset past a key's event 3, and the pipeline has since delivered its event 5.
+ * A repair would give the key 5 and then 3, which needs the operator's confirmation. A missing row has no position, so
+ * it counts as late if its key has any entry in a span after the gap.
+ */
 export class LateRows {
   /** The id of one such row. */
   example: string | null = null;
@@ -54,7 +62,7 @@ export class LateRows {
       ({ state }) => state === 'unrecorded',
     );
     this.#context = context;
-    // Without any gap, the rows have bypassed the log at an unknown time.
+    // If there is no gap at all, the missing rows have bypassed the log at an unknown time, so any span may be newer.
     const spans = gaps.flatMap(({ span, isCovered }) => (isCovered ? [] : span));
     this.#firstSpan = Math.min(...spans, hasGap || gaps.length > 0 ? Infinity : 0);
   }
@@ -66,13 +74,16 @@ export class LateRows {
       if (key === null || this.#checked.has(key)) continue;
       if (this.#checked.size >= MAX_KEYS) this.#checked.clear();
       this.#checked.add(key);
-      // An event that was recorded without a key may be of this one.
+      // An event that was recorded without a key may belong to this key.
       this.#hasKeyless ??= await this.#mayHaveNewer(UNKNOWN_KEY);
       if (this.#hasKeyless || (await this.#mayHaveNewer(key))) this.example = id;
     }
   }
 
-  /** An offset that is moved within the recorded part of the log leaves no gap. The events that it skips stay pending instead. */
+  /**
+   * Finds a late row among the events that an operator has skipped within the recorded part of the log. Such a move of
+   * the offset leaves no gap: the skipped events stay pending in the history instead.
+   */
   async #skipped(rows: readonly MissingRow[]): Promise<string | null> {
     const { history, pipeline } = this.#context;
     const recorded = await history.lookUp(
@@ -92,7 +103,7 @@ export class LateRows {
   async #mayHaveNewer(key: string): Promise<boolean> {
     const { history, pipeline } = this.#context;
     const [newest] = await history.newest(pipeline, key, 1);
-    // An expired entry has no key any more.
+    // Expired entries cannot be found by key, so any of them may be a newer event of this key.
     if (newest === undefined)
       return this.#firstSpan === 0 && (await history.remembered(pipeline, null, 1)).length > 0;
     const { spans = [] } = (await history.lookUp(pipeline, [newest.id])).get(newest.id) ?? {};

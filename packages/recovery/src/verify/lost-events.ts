@@ -17,6 +17,13 @@ import type { TimelineRequest } from '../history/timeline.js';
 import type { LoneDoubt } from '../ledger/records.js';
 import { eventsLost } from '../support/events-lost.js';
 
+/*
+ * A failover can discard commits whose events were already delivered. Suppose that the pipeline has delivered the
+ * events 1 to 5, and a replica that has only 1 to 3 is promoted. The effects of 4 and 5 remain, although the database
+ * no longer has their transactions. Strandline cannot undo those effects, so this file lists the events for the
+ * operator.
+ */
+
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
 const IDS_IN_LOG = 20_000;
@@ -30,8 +37,11 @@ interface Fork {
 }
 
 /**
- * Logs the events that were delivered and whose commits a failover has discarded, and returns a sentence about them. The
- * history has them unless it was in the same database. Otherwise only the process that delivered them knows.
+ * Logs the delivered events whose commits a failover has discarded, and returns sentences about them for an error
+ * message.
+ *
+ * The history has those events, unless it is in the database that has failed over and has lost them too. In that case
+ * only the process that delivered them knows them, from `read`.
  */
 export async function describeLostEvents(
   request: LostEventsRequest,
@@ -61,8 +71,9 @@ export async function describeLostEvents(
 }
 
 /**
- * If a failover has taken the SQL store back to before a move, its checkpoint is of the former server, and the source refuses it as
- * foreign. Only the saved offset shows that commits were lost as well.
+ * Describes lost commits that the source's error does not mention. If the database has moved, and a failover has then
+ * taken the SQL store back to before the move, the checkpoint names the former server. The source refuses it as
+ * foreign, and only the saved offset shows that commits were lost as well. Empty in any other case.
  */
 export async function describeHiddenFork(
   { source, opening }: Pick<LostEventsRequest, 'source' | 'opening'>,
@@ -77,8 +88,8 @@ export async function describeHiddenFork(
 }
 
 /**
- * For a former owner whose pipeline has continued. If no offset showed its last events, no start could find that they are
- * lost. It then logs them, and leaves a doubt for `verify`.
+ * Called in a former owner after the pipeline has continued. If a failover has discarded its last events before any
+ * saved offset included them, no start could notice the loss. This logs those events, and leaves a doubt for `verify`.
  */
 export async function reportUnnoticedLoss(request: LostEventsRequest, read: ReadEvents): Promise<void> {
   const lost = readAfter(read, await forkOf(request, read.offset));
@@ -89,8 +100,9 @@ export async function reportUnnoticedLoss(request: LostEventsRequest, read: Read
 }
 
 /**
- * For a former owner that stops with a list of its lost events. It may have stood by for a process that only took the lock to meet the
- * same error. The pipeline has not continued then, and the operator who confirms the repair need not accept the loss a second time.
+ * Removes the doubt of `reportUnnoticedLoss` if the pipeline had not continued after all. A former owner can stand by
+ * for a process that takes the lock only to stop at the same error. The former owner then stops too, and its error
+ * lists the lost events. The operator who confirms the repair should not have to accept that loss a second time.
  */
 export async function withdrawUnnoticedLoss(request: LostEventsRequest, read: ReadEvents): Promise<void> {
   if ((await request.offsets.load(request.name))?.epoch !== read.offset.epoch) return;
@@ -136,7 +148,10 @@ function readAfter(read: ReadEvents | null, fork: Fork | null): readonly RecentE
   return read === null || fork === null ? [] : read.events.filter(({ position }) => follows(position, fork));
 }
 
-/** Such rows have no position in the log, so some may have committed after the fork. */
+/**
+ * Whether a snapshot or repair has read the table since the fork. Its rows have no position in the log, so some of them
+ * may have committed after the fork.
+ */
 async function hasTableRowsAfter({ history, name }: LostEventsRequest, fork: Fork): Promise<boolean> {
   const spans = (await history.store.state(name))?.spans ?? [];
   return spans.some(
@@ -166,7 +181,7 @@ export interface ReadEvents {
   readonly offset: Offset;
   /** The list is complete after this position. */
   readonly after: Position;
-  /** Without those for which the handler was never called. */
+  /** Leaves out the events for which the handler was never called. */
   readonly events: readonly RecentEvent[];
 }
 

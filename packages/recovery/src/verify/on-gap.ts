@@ -32,14 +32,21 @@ import { planRepair } from './plan-repair.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
 import { chooseGapRemedy } from './gap-remedy.js';
 
-/** Consecutive attempts at a gap that changes while it is repaired. */
+/** The most consecutive attempts to repair a gap that changes during each attempt. */
 const ATTEMPTS = 3;
 
 class NoGap extends Error {
   override readonly message = 'A second reader finds no gap in the log.';
 }
 
-/** The `onGap` option: plans the same repair as `verify --repair` where that is safe, and explains a stop otherwise. */
+/**
+ * Implements the `onGap` option. When the source cannot continue the offset, as after the loss of a slot, this plans
+ * the same repair as `verify --repair`, provided that `onGap` is `'repair'` and `whyUnsafe` has no objection. Otherwise
+ * the pipeline stops, and this adds the reason and the remedy to its error.
+ *
+ * It also runs the check of a new server's log, which can reveal a gap that the source has not noticed. See
+ * `change-of-server.ts`.
+ */
 export class OnGap {
   readonly #config: PipelineConfig;
   readonly #signal: AbortSignal;
@@ -63,8 +70,9 @@ export class OnGap {
   }
 
   /**
-   * Throws `PIPELINE_LOG_INCOMPLETE`, which is a gap, if the table shows that the log does not continue the offset. It runs under
-   * the lock, so that a standby does not hold the slot while another process replaces it.
+   * Checks a new server's log. Throws `PIPELINE_LOG_INCOMPLETE`, which counts as a gap, if the table shows that the log
+   * does not continue the offset. The check takes the repair lock, so that a standby does not hold the slot while
+   * another process replaces it.
    */
   async check(): Promise<void> {
     await this.#withContext((context) =>
@@ -77,13 +85,17 @@ export class OnGap {
     );
   }
 
-  /** A replay may be the first to read a new server's log. */
+  /** Checks a new server's log before a replay reads it, because no owner may have done so yet. */
   async beforeReplay(): Promise<void> {
     if (listsOf(this.#config) !== undefined && (await this.mustCheck(await loadProgress(this.#config))))
       await this.check();
   }
 
-  /** A new server's log may begin after the offset without lacking a row. The table decides that, whatever `onGap` says. */
+  /**
+   * Whether to try a repair for this error. That normally needs `onGap: 'repair'`. But a new server's log can begin
+   * after the offset without lacking any event, so there the table is compared whatever `onGap` says. Without
+   * `'repair'`, the pipeline then continues only if no row is missing.
+   */
   async mayRepair(error: StrandlineError): Promise<boolean> {
     if ((await this.#kindOf(error)) !== 'lost') return false;
     const { onGap, source, name: pipeline } = this.#config;
@@ -110,8 +122,8 @@ export class OnGap {
   }
 
   /**
-   * Throws what a start would throw after it has compared the table: on a new server, or at a gap that it may repair. It plans no
-   * repair. The source's own checks report the other gaps.
+   * A dry run of the comparison that a start makes on a new server, or at a gap that it may repair. Throws the error
+   * that the start would throw, and plans no repair. The source's own checks report the other gaps.
    */
   async rehearse(): Promise<void> {
     const { source, name: pipeline } = this.#config;
@@ -148,7 +160,7 @@ export class OnGap {
 
   /** Adds the known facts about a gap, and its remedy, to the error that stops the pipeline. Never rejects. */
   async explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
-    // Without the stores, the source's remedy stays.
+    // If the stores cannot be read, the error keeps the source's remedy.
     await chooseGapRemedy(this.#config, error).catch(() => undefined);
     await this.#withHistory(async (request) => {
       if ((await this.#kindOf(error)) !== 'unusable') return;
@@ -162,7 +174,10 @@ export class OnGap {
     });
   }
 
-  /** The pipeline has continued after a session of this process lost its ownership. Never rejects. */
+  /**
+   * Called when the pipeline has continued after a session of this process lost its ownership. Reports any of that
+   * session's events that a failover has discarded. Never rejects.
+   */
   continued(read: ReadEvents): Promise<void> {
     return this.#withHistory((request) => reportUnnoticedLoss(request, read));
   }
@@ -271,7 +286,8 @@ function notRepaired(error: StrandlineError, reason: string): StrandlineError {
 }
 
 /**
- * An owner that is cut off from the database can still save its offset, and would defeat every attempt to replace it.
+ * Raises the epoch if the former owner is still saving its offset. An owner that is cut off from the database can still
+ * reach the offset store, and each save would make the repair's replacement of the offset fail.
  */
 async function fenceFormerOwner({ offsets, pipeline }: VerifyContext, saved: Offset | null): Promise<void> {
   const latest = await offsets.load(pipeline);

@@ -24,7 +24,7 @@ export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'place' | 'reason
   readonly checksum: number;
 }
 
-/** Each key's in their order. After a crash or restore, an event can have several. */
+/** The waiting dead letters, in order within each key. After a crash or restore, one event can have several. */
 export async function waitingLetters({
   deadLetters,
   pipeline,
@@ -52,27 +52,35 @@ type Scan = () => AsyncIterable<readonly string[]>;
 
 interface ParkedKey {
   readonly first: WaitingLetter;
-  /** A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory. */
+  /**
+   * The first dead letter may be a corrected row that has moved to this key. Such a row is stored as an overflow, and
+   * can be older than the key's events in memory.
+   */
   readonly mayBeMoved: boolean;
   /** The ids of its dead letters that precede the log. */
   readonly letters: string[];
-  /** Its planned rows that are no dead letters: the number of the last one in the plan, and those of the unsettled ones. */
+  /** The number in the plan of the key's last row that the repair will deliver or store. */
   lastRow?: number;
+  /** By id, the numbers of the key's planned rows that were read but never settled, and are not dead letters. */
   readonly unsettled: Map<string, number>;
-  /** The number of the row from which it must count as parked, if rows precede its dead letters. */
+  /** If planned rows precede the key's dead letters: the number of the row from which the key counts as parked. */
   parkedAt?: number;
 }
 
 /**
- * Keeps the order of the keys that are parked before the log continues. A repair's rows are stored behind such a key's dead
- * letters, which is right for the rows of the gap itself. Two other kinds of row need more:
+ * Keeps a repair from reordering the events of a parked key.
  *
- * - Rows that precede the dead letters must run first, as the oldest events of an overflowed key, which had stayed in memory.
- *   A key counts as parked from the position of its first dead letter, so they are given a position after those rows: all
- *   of them, because an operator may skip the first.
- * - Rows that are dead letters already, and that a crash has left without a record. Stored again, they would follow the key's
- *   later dead letters. They count as settled instead, so that the repair only records them. Behind a row that an operator had
- *   skipped they are stored again, or the key would end on that row.
+ * When a repair delivers a row of a parked key, the row is stored behind the key's dead letters. That is right for the
+ * rows of the gap, which are newer. Two other kinds of row need more care:
+ *
+ * - Rows that are older than the dead letters. Suppose that a key's events 1 and 2 were in memory, and 3 and 4 had
+ *   overflowed to the dead-letter table, when the log was lost. The plan has 1 and 2, which must run first. A key
+ *   counts as parked from the position of its first dead letter, so 3 and 4 get a position after row 2. All of the
+ *   key's dead letters get it, because an operator may skip the first.
+ * - Rows that are dead letters already. Suppose that 3 and 4 are dead letters, and a crash has left 3 without a history
+ *   entry, so that the plan has it. Storing it again would give the key 3, 4, 3. It counts as settled instead, so that
+ *   the repair only records it. The exception is a dead letter that follows a row which an operator had skipped: it is
+ *   stored again behind that row, or the key would end on the older event.
  */
 export class ParkedKeys {
   readonly #context: VerifyContext;
@@ -101,7 +109,8 @@ export class ParkedKeys {
     const parked = new ParkedKeys(context, ofIds, new Set(await history.pendingIds(pipeline)));
     const isAhead = ({ event: { position } }: WaitingLetter): boolean =>
       isLogPosition(position) && state.compare(position, start) > 0;
-    // A new server's log can omit the event of a dead letter. That then belongs to the repair, whatever its position.
+    // A dead letter ahead of `start` is normally left to the log. But a new server's log can omit its event, and the
+    // dead letter then belongs to the repair, whatever its position.
     const omitted = new Set<WaitingLetter>();
     for await (const rows of waiting.some(isAhead) ? missing : []) {
       const letters = rows.flatMap(({ id }) => ofIds.get(id) ?? []).filter(isAhead);
@@ -167,7 +176,8 @@ export class ParkedKeys {
   async place(plan: RepairPosition, scan: Scan): Promise<void> {
     const { deadLetters, pipeline } = this.#context;
     await this.#compareInTable(scan);
-    // The table would take the new dead letter for a repetition of one that an earlier repair has stored.
+    // These rows will be stored again, and the dead-letter table would drop each as a duplicate of one that an earlier
+    // repair has stored. Repositioning a dead letter, even to its own position, prevents that.
     for (const { id, event } of this.#repeated)
       await deadLetters.reposition?.(pipeline, [id], event.position);
     for (const { first, letters, parkedAt: row } of this.#keys.values())
@@ -176,8 +186,9 @@ export class ParkedKeys {
   }
 
   /**
-   * Finds the unsettled rows that precede dead letters which are not in the plan. It asks the table, because the history of a
-   * key that has waited until its log expired may have expired too.
+   * Finds the unsettled rows that precede a dead letter which is not in the plan. The order is taken from the outbox
+   * table and not from the history, because if a key has waited until its log expired, its entries may have expired
+   * too.
    */
   async #compareInTable(scan: Scan): Promise<void> {
     const keyOf = new Map<string, ParkedKey>();
@@ -202,21 +213,27 @@ function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefine
   if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
 }
 
-/** An entry that a later repair has made of the corrected row does not count. It has another transaction. */
+/**
+ * Whether the history has recorded the dead letter's event with the same key, so that it has not moved from another
+ * key. An entry that a later repair has made of the corrected row does not count, because it has another transaction.
+ */
 async function isRecordedWithKey(
   { history, pipeline }: VerifyContext,
   { event }: WaitingLetter,
 ): Promise<boolean> {
   const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
   const row = { key: event.key, transaction: event.transaction };
-  // Unknown counts as recorded: a store of an earlier release gives no transactions.
+  // An `unknown` match counts as recorded, because a store of an earlier release returns no transactions.
   return (recorded.get(event.id)?.entries ?? []).some(
     ({ key, transaction }) =>
       matchRow({ key, transaction }, row, { sameStrand: true, sameCommit: true }) !== 'other',
   );
 }
 
-/** The first dead letter of each id. Where the ids have started over, it is that of the row which has the id now. */
+/**
+ * The first dead letter of each event id. If the ids have started over and several events have the id, it is the dead
+ * letter of the row that the table has now.
+ */
 async function firstOfEachRow(
   context: VerifyContext,
   waiting: readonly WaitingLetter[],
@@ -243,7 +260,7 @@ async function inTable(
     letter,
   }));
   const found: WaitingLetter[] = [];
-  // Unknown counts as the letter's row, which a retry would read too.
+  // An `unknown` match counts as the dead letter's row, because a retry would read that row too.
   for await (const [record, row] of recordedRows(context, records))
     if (row !== null && matchRow(record, row, { sameStrand: true }) !== 'other') found.push(record.letter);
   return found;

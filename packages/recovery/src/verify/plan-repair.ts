@@ -39,8 +39,8 @@ export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'>
   /** Throws to refuse the repair. Called before anything is changed, and again if the log had to be restarted. */
   readonly approve: (compared: Compared, isAgain: boolean) => Promise<void>;
   /**
-   * If it returns true, a lost log is restarted before the approval, and again given up after a refusal. That saves one of two
-   * comparisons.
+   * If this returns true, a new log is begun in place of the lost one before the approval, and is given up again after
+   * a refusal. The table is then compared once instead of twice.
    */
   readonly mayRestartFirst?: (lost: RemainingLog) => Promise<boolean>;
   /** Called just before the offset leaves the watermark `after`. */
@@ -171,9 +171,10 @@ class Planner {
     const [context, expected] = [this.#context, this.#expected];
     const at = { plan: this.#plan.id, row: 0, log: resume.watermark };
     const parked = await ParkedKeys.read(context, at.log, this.comparison.missing());
-    // Even an empty plan runs: the session that it needs records the new start in the history.
+    // Even an empty plan is stored and run, because its session records the new start of the log in the history.
     const rows = await this.#plan.write(plannedRows(context, this.comparison, expected, parked));
-    // A row that has taken the id of a missing one since the comparison would have given the plan its own mark.
+    // If a new row has taken the id of a missing one since the comparison, the plan has the new row's checksum, and
+    // delivery would not notice the change. The log has the new row's insert, so it is searched for the missing ids.
     if (rows > 0) await readAfter(context, resume, (ids) => expected.addKnown('delivered', ids));
     const { pending, delivered: reused } = await expected.join(context.signal);
     if (reused > 0) throw idsReused();
@@ -202,19 +203,19 @@ class Planner {
   }
 
   async commit(before: CheckedOffset, { rows, offset }: Listed): Promise<void> {
-    // Before the write, whose outcome may stay unknown.
+    // Set before the offset is written. A write that fails may still have taken effect, and the plan must then be kept.
     this.#mayBeUsed = true;
     await this.#request.planned?.(rows, before.watermark);
     await replaceOffset(this.#context, before, offset);
     await this.#plan.removeOthers();
   }
 
-  /** @param isInterrupted the next attempt continues the comparison */
+  /** @param isInterrupted keeps the comparison's saved progress, so that the next attempt can continue it */
   async close(isInterrupted: boolean): Promise<void> {
     if (!isInterrupted) await this.#progress.remove();
     await this.comparison.close();
     await this.#expected.close();
-    // The next repair removes it otherwise.
+    // Removing an unused plan may fail. The next repair then removes it.
     if (!this.#mayBeUsed) await this.#plan.remove().catch(() => undefined);
   }
 }
@@ -233,7 +234,8 @@ async function* plannedRows(
     const rows = events
       .map((event) => ({ ...missingRowOf(event, config), mark: plannedRowChecksum(event) }))
       .filter(({ undeliverable }) => undeliverable === null);
-    // The comparison has not reported an id that had no row at that moment. A new row may have taken it since.
+    // An id whose row was gone during the comparison was not reported as missing, but a new row may have taken it
+    // since. So every planned id is added here, to be searched for in the log.
     await expected.addRows(deliverableIds(rows));
     await expected.addKnown('pending', deliverableIds(rows));
     await parked.add(rows);
@@ -250,7 +252,10 @@ function idsReused(): Error {
   );
 }
 
-/** A gap counts as repaired only once the rows of this plan are in the history. */
+/**
+ * Notes the gaps as `compared`, with their plan. A gap counts as repaired only once the rows of that plan are in the
+ * history.
+ */
 async function noteGaps(
   { lists, pipeline }: VerifyContext,
   { log, gaps, gapDoubts: doubts }: Compared,
@@ -265,7 +270,10 @@ async function noteGaps(
     await notes.setGap(plan, { state: 'compared', plan, doubts: followsGap ? doubts : [], ...ofPlan });
 }
 
-/** A plan that can no longer be used must not replace the notes of one that another process has begun meanwhile. */
+/**
+ * Throws if the offset has changed since the comparison. This plan can then no longer be used, and must not overwrite
+ * the gap notes of a repair that another process has begun meanwhile.
+ */
 async function confirmOffset({ offsets, pipeline }: VerifyContext, { saved }: CheckedOffset): Promise<void> {
   if (!isDeepStrictEqual(await offsets.load(pipeline), saved)) throw offsetMoved(pipeline);
 }

@@ -11,11 +11,14 @@ import { loadBaseline } from './context.js';
 import { CheckedHistory, NoShortcut, type HorizonContext } from './horizon.js';
 import type { HistoryPart, RowCheck } from './row-check.js';
 
-/** Ids in one look-up. Each reads a good part of the history's index. */
+/**
+ * Ids in one look-up of the history. The batches are large because each look-up reads a good part of the history's
+ * index.
+ */
 const LOOK_UP = 20_000;
 /** Checked rows that look recent are compared one by one. Beyond this number and this share of them, reading all is faster. */
 const MANY = { rows: 10_000, share: 0.1 };
-/** The most recent rows that are held in memory, to search the baseline for them. */
+/** The limit on recent rows without a history entry, whose ids are held in memory to search the baseline for them. */
 const MAX_UNRECORDED = 200_000;
 
 const CHANGED = 'a delivered row was updated, or its id was reused';
@@ -28,24 +31,27 @@ interface Accounting {
   readonly watermark: Position;
   readonly gaps: readonly OpenGap[];
   readonly check: RowCheck;
-  /** What a whole comparison would read. */
+  /** The part of the history that a comparison without a horizon would read. */
   readonly history: HistoryPart;
   /** Gets the ids of the rows that are accounted for. */
   readonly onKnown: OnKnown;
   readonly onRecorded?: (ids: readonly string[]) => void;
 }
 
-/** Lists the rows that are recent for a horizon, and proves that the others are its checked rows. `horizon.ts` has the idea. */
+/**
+ * Lists the rows that are recent for a horizon, and proves that the table's other rows are exactly those that the
+ * horizon has checked. `horizon.ts` explains the terms, with an example.
+ */
 export class RecentRows {
-  /** After `scan`: of the rows that it has listed, and of the others. */
+  /** After `scan`: the tallies of the recent rows, and of all other rows. */
   recent = NO_ROWS;
   older = NO_ROWS;
   readonly #context: HorizonContext;
   readonly #horizon: Horizon;
   readonly #transaction: bigint;
-  /** The recent rows against the entries that are not checked. */
+  /** Joins the recent rows with the history entries that the horizon has not checked. */
   readonly #join = new IdJoin();
-  /** Those of them that the history has no record of. */
+  /** The ids of the recent rows of which the history has no record. */
   readonly #unrecorded = new Set<string>();
 
   constructor(context: HorizonContext, horizon: Horizon) {
@@ -61,8 +67,9 @@ export class RecentRows {
   }
 
   /**
-   * After `scan`, in place of reading the whole history and the baseline. It leaves `check` as that would, and throws `NoShortcut` if a
-   * recorded row is gone or has changed, because what that means depends on all the others.
+   * Call it after `scan`, instead of reading the whole history and the baseline. It leaves `check` with the same
+   * findings as a whole reading would. Throws `NoShortcut` if a recorded row is gone or has changed, because only a
+   * comparison of all rows can judge that.
    */
   async account(accounting: Accounting): Promise<void> {
     const { timeline, watermark, gaps, check, onKnown } = accounting;
@@ -73,12 +80,15 @@ export class RecentRows {
     requireUnchanged(check);
     await this.#proveOthers(timeline, checked, onKnown);
     if (!this.#horizon.hasEvents) return;
-    // Only whether there are any matters.
+    // The checked rows are still there. Callers only test these counts against 0, so one row stands for all.
     check.counts.kept += 1;
     check.counts.keptBeforeGaps += 1;
   }
 
-  /** After `account`, while nothing is delivered: the history, which is not asked again for an id that it has just lacked. */
+  /**
+   * A view of the history whose `lookUp` skips the ids that `account` has just found absent. It is valid only while
+   * nothing is delivered.
+   */
   get history(): CompleteHistory {
     const { history } = this.#context;
     return overlay(history, {
@@ -113,7 +123,8 @@ export class RecentRows {
       await onKnown('delivered', ids);
     }
     await addRecorded();
-    // Only a row that is listed can be found missing.
+    // These events must be delivered again, so their rows must be found missing. That is possible only for rows that
+    // the scan has listed as recent.
     for (const ids = [...owed]; ids.length > 0;) {
       const some = ids.splice(0, ROWS_PER_QUERY);
       if ((await outbox.tally(some, this.#transaction)).rows !== (await outbox.tally(some, null)).rows)
@@ -122,8 +133,11 @@ export class RecentRows {
   }
 
   /**
-   * A checked row is listed too if it was updated, if its transaction id has wrapped around, or if it committed while an older transaction
-   * was open. With those, the rows that are not listed must be exactly the checked ones.
+   * Proves that the table still has exactly the checked rows, by comparing their tally with the stored one.
+   *
+   * The rows that the scan has left out need not be all of them. A checked row is listed as recent if it was updated,
+   * if its transaction id has wrapped around, or if it committed while an older transaction was open. Such rows are
+   * compared again and added to the tally.
    */
   async #proveOthers(timeline: Timeline, checked: CheckedHistory, onKnown: OnKnown): Promise<void> {
     const { history, pipeline, signal } = this.#context;
@@ -143,7 +157,9 @@ export class RecentRows {
       tally = addTallies(tally, await this.#compareAgain(timeline, new Map(own), onKnown));
       for (const id of ids) if (!known.has(id) && unrecorded.size <= MAX_UNRECORDED) unrecorded.add(id);
     }
-    // A new row that has taken the id of a deleted one of the baseline fails the proof here, and is judged as it always is.
+    // Recent rows that the baseline lists are checked rows too. If a baseline row was gone when the horizon was stored,
+    // and a new row has taken its id, adding that row makes the tally differ. The comparison of all rows then judges
+    // it.
     if (lacksOlderRows || !isProven(tally))
       tally = addTallies(tally, await this.#inBaseline(unrecorded, onKnown));
     if (!isProven(tally)) throw new NoShortcut('rows were deleted or attached, or the table was altered');

@@ -5,16 +5,20 @@ import { eventsUntil } from '../repair/unread-ids.js';
 import type { VerifyContext } from './context.js';
 
 /*
- * The offset is saved more often than the history, so after a crash it knows of a few more settled events.
- * A repair goes by the history, and repeats those of them that precede the log. A key must then also repeat whatever followed
- * them. Suppose that its events 1 and 2 were settled just before the crash, and the binlog now begins between the two. If event 2
- * stayed settled, the key would see 1, 2, 1.
+ * The offset is saved more often than the history, so after a crash it has a few settled events that the history lacks.
+ * A repair goes by the history, and delivers those events again if the log no longer has them. The later events of
+ * their keys must then be repeated too.
+ *
+ * Suppose that a key's events 1 and 2 were settled just before the crash, and the binlog now begins between the two.
+ * The repair repeats event 1. If event 2 stayed settled, the key would see 1, 2, 1.
  */
 
 /**
- * The settled ranges that an offset may keep: those before the first event that it has as settled and the history does not.
+ * The settled ranges that the offset may keep. They are cut off before the first event that the offset has as settled
+ * and the history does not.
  *
- * @param checked on a new server, the offset of the checkpoint. Only its ranges were checked for events that have shifted into them.
+ * @param checked on a new server, the offset of the checkpoint. Only its ranges were checked for events that have
+ *   shifted into them.
  */
 export async function recordedRanges(
   context: VerifyContext,

@@ -12,9 +12,13 @@ import type { Reformatted } from './report.js';
 import { unfinishedRepair } from './unfinished-repair.js';
 
 /*
- * Where no spelling of a row has its recorded checksum, the row was reformatted, updated, or is a new one with the same id. The
- * operator rules out an update. Only the log can rule out a new row: it has every insert, so a row is the recorded one if the log
- * since then was read without a gap, and has no other insert of its id.
+ * A migration can rewrite every payload, as a change from `json` to `jsonb` does when it reorders the fields. Row 7
+ * then no longer has the checksum that was recorded for event 7. A comparison tries the usual spellings of the same
+ * JSON, but if none has that checksum, it takes the row for another event.
+ *
+ * Such a row was either reformatted, or updated, or is a new row with the same id. By accepting reformatted rows, the
+ * operator rules out an update. Only the log can rule out a new row, because it has every insert. So a row is accepted
+ * if the log since its event was read without a gap, and has no other insert of its id.
  */
 
 /** The rows that wait in memory for one reading of the log. */
@@ -30,7 +34,8 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
   const { history, pipeline, signal } = context;
   if (history.accept === undefined)
     throw unavailable('its history store cannot accept reformatted rows', 'Update the store.');
-  // A repair and the log come first, because their events move to the history.
+  // An unfinished repair and the unread log are read before the history, because a running owner moves their events
+  // into it.
   const counts = {
     accepted: 0,
     refused: (await countUnrecordedInRepair(context)) + (await countChangedInLog(context)),
@@ -38,7 +43,8 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
   const timeline = await readTimeline(context);
   const changed: (IdChecksum & { readonly recorded: number | null })[] = [];
   const flush = async (): Promise<void> => {
-    // In this order: a row that was read is in the log, or else in the history by the time that the offset has passed it.
+    // The log is read before the history. The insert of a row that was read is then either still in the log, or was
+    // recorded before the offset passed it.
     const unread = await unreadAmong(context, timeline, new Set(changed.map(({ id }) => id)));
     while (changed.length > 0) {
       const page = changed.splice(-ROWS_PER_QUERY);
@@ -59,9 +65,10 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
   for await (const [page, isUnbroken] of recordsOf(context, timeline))
     for await (const [{ id, checksum }, row] of recordedRows(context, page)) {
       signal.throwIfAborted();
-      // Unknown has no checksum to replace.
+      // A record that cannot be compared with its row has no checksum to replace.
       if (row === null || checksum === null || matchByContent({ checksum }, row) !== 'other') continue;
-      // Only JSON has spellings. An application may have emptied the payloads of old rows.
+      // Only a JSON payload can have been reformatted. Any other is refused, because an application may have emptied
+      // the payloads of old rows.
       if (isUnbroken && !isUndeliverable(row) && hasSpelling(row.payloadText, () => true))
         changed.push({ id, recorded: checksum, checksum: pairOf(checksum, row) });
       else counts.refused += 1;
@@ -71,7 +78,10 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
   return counts;
 }
 
-/** The owner may have read these rows before the change, and then records them with their earlier text. */
+/**
+ * Counts the rows of an unfinished repair that are not recorded yet. They cannot be accepted now, because the owner may
+ * have read them before the change, and will then record their earlier text.
+ */
 async function countUnrecordedInRepair(context: VerifyContext): Promise<number> {
   let count = 0;
   for await (const ids of unfinishedRepair(context, await loadOffset(context))) {
@@ -81,7 +91,10 @@ async function countUnrecordedInRepair(context: VerifyContext): Promise<number> 
   return count;
 }
 
-/** Such events will be recorded with their earlier text, and can be accepted only then. */
+/**
+ * Counts the unread events of the log whose rows have changed. They will be recorded with their earlier text, and can
+ * be accepted only after that.
+ */
 async function countChangedInLog(context: VerifyContext): Promise<number> {
   const { source, outbox, recovery, pipeline, signal, log } = context;
   const { watermark: after, identity } = inLog(await loadOffset(context));
@@ -92,7 +105,7 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
       for await (const [rows, from] of rowPages(outbox, events))
         for (const [index, row] of rows.entries()) {
           const checksum = row && entryOf(events[from + index] ?? row, false).checksum;
-          // Unknown counts as unchanged.
+          // A row that cannot be compared counts as unchanged.
           if (row !== null && matchByContent({ checksum }, row) === 'other') count += 1;
         }
   } catch (error) {
@@ -102,7 +115,10 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
   return count;
 }
 
-/** All recorded checksums in pages, and whether the log since a page was read without a gap. A repair does not make up for one. */
+/**
+ * Yields all recorded checksums in pages. With each page comes whether the log has been read without a gap since its
+ * events. A repaired gap still counts as a gap.
+ */
 async function* recordsOf(
   context: VerifyContext,
   timeline: Timeline,
@@ -116,7 +132,7 @@ async function* recordsOf(
     for await (const page of entriesOf(timeline, stretch, { content: false }))
       yield [page, index >= lastBreak];
   }
-  // These have no position, so they may precede any gap that there has been.
+  // Expired ids and the baseline's samples have no position, so they may precede any gap that there has been.
   const isWhole = lastBreak < 0 && notes.gaps.size === 0 && !notes.hasDoubts && !notes.hasMoved;
   for await (const page of context.history.rememberedChecksums(context.pipeline)) yield [page, isWhole];
   for (const { sample = {} } of await loadBaseline(context)) {
@@ -128,7 +144,7 @@ async function* recordsOf(
   }
 }
 
-/** Those of the ids that the log has after the saved offset. Throws unless the timeline and that log join without a gap. */
+/** The given ids that the log has after the saved offset. Throws unless that log continues the history without a gap. */
 async function unreadAmong(
   context: VerifyContext,
   { nextSpan }: Timeline,

@@ -13,6 +13,17 @@ import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js
 import { describeHiddenFork } from './lost-events.js';
 import type { LogGap } from './report.js';
 
+/*
+ * Finds out which part of the log after the saved offset can still be read, and passes on the ids of its events. With
+ * the offset at position 20, there are four cases:
+ *
+ * - The log continues at 20. There is no gap.
+ * - The log now begins at 50, as after a purge of the binlog. A repair takes the rows in between from the table, and
+ *   resumes at 50.
+ * - The server has another identity but has kept a log, as after `pg_upgrade`. A repair resumes in that log.
+ * - No usable log is left, as after the loss of a slot. A repair must begin a new one.
+ */
+
 export interface RemainingLog {
   /** The saved offset that was checked. */
   readonly offset: CheckedOffset;
@@ -54,7 +65,10 @@ export async function readAfter(
   await readToEnd(context, reader, onIds, completed);
 }
 
-/** The end is taken once the reader is open. A failover then breaks the reader, which would otherwise wait for an end that is lost. */
+/**
+ * Reads the log's end only after the reader is open, so that a failover in between breaks the reader. In the other
+ * order, a reader on the new server could wait for an end that the failover has discarded.
+ */
 async function readToEnd(
   { outbox, signal }: VerifyContext,
   reader: LogReader,
@@ -64,7 +78,11 @@ async function readToEnd(
   if (onIds !== null) await readIds(reader, await outbox.logEnd(), onIds, signal, { completed });
 }
 
-/** A slot that `pg_upgrade` has kept has the rows of the new server in commit order, also those that were deleted. */
+/**
+ * Looks for a log that was kept when the server got another identity, such as a slot that `pg_upgrade` has carried
+ * over. That is better than the table: it has the new server's rows in commit order, including those that were deleted
+ * since.
+ */
 async function readKeptLog(
   context: VerifyContext,
   unusable: RemainingLog,
@@ -76,7 +94,8 @@ async function readKeptLog(
     const kept = await recovery.findKeptLog(saved);
     if (kept === null) return unusable;
     const { resume } = kept;
-    // A slot that was created before a dump was loaded would deliver the whole table again.
+    // A slot that was created before a dump was loaded would deliver the whole table again. So a log that has any
+    // recorded id is not used.
     let recorded = 0;
     if (onIds !== null && resume.watermark !== saved.watermark)
       await readAfter(context, resume, async (ids) => {
@@ -91,14 +110,18 @@ async function readKeptLog(
   }
 }
 
-/** The remainder of a purged binlog, or a slot that was created by hand, still has the commit order of its rows. */
+/**
+ * Reads whatever log is left after a gap, such as the remainder of a purged binlog or a slot that was created by hand.
+ * Unlike the table, that log has the commit order of its rows.
+ */
 async function readBehindGap(
   context: VerifyContext,
   lost: RemainingLog,
   onIds: OnIds | null,
 ): Promise<RemainingLog> {
   const { source, pipeline, signal, log } = context;
-  // What another log has before its end may have been delivered or not. Only the table and the history can tell.
+  // An unrelated log is not used. Its events may or may not have been delivered, which only the table and the history
+  // can tell.
   const relation = await relationTo(source, { pipeline, signal, log }, lost.offset, lost.offset.identity);
   if (relation.kind === 'unrelated') return lost;
   let reader: LogReader | null = null;
@@ -124,7 +147,8 @@ async function locateGap(
   const offset = await loadOffset(context);
   const saved = inLog(offset);
   const { identity, start } = reader;
-  // A failover may have discarded the idle log that the offset lies in. The new server's events then begin at the fork.
+  // The offset may lie in a part of the log that had no events, and that a failover has discarded. The new server's
+  // events then begin at the fork.
   const isDiscarded = relation.kind === 'forked' && reader.compare(relation.at, saved.watermark) < 0;
   if (reader.compare(start, isDiscarded ? relation.at : saved.watermark) > 0) {
     const { source, pipeline, signal, log } = context;

@@ -4,8 +4,12 @@ import { expiredRecordOf, recordsOfId, RowMatcher } from '../history/row-matcher
 import type { VerifyContext } from './context.js';
 
 /**
- * The check of a new server compares only ids, because reading every row would delay each failover. If the ids have started over, a
- * row that its log omits would pass for a recorded one. The first rows of the table are then new, so they are read.
+ * Finds out whether the table's ids have started over.
+ *
+ * The check of a new server compares only ids, because reading every row would delay each failover. Suppose that the
+ * events 1 to 100 were delivered, the table was truncated, and the new server's log omits a new row 1. By its id, that
+ * row would pass for delivered. When ids start over, the first rows of the table are new ones, so only those are read
+ * and compared with the history.
  *
  * @returns the id of a row that has another key than the events that were recorded with that id
  */

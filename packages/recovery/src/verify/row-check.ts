@@ -34,7 +34,7 @@ import type { CheckedOffset, VerifyContext } from './context.js';
 /** The facts about a log that does not continue the saved offset. */
 interface LostLog {
   readonly offset: CheckedOffset;
-  /** The ids of the events whose dead letters wait. */
+  /** The ids of the events that have a waiting dead letter. */
   readonly waiting: ReadonlySet<string>;
   /** The ids of recorded events that an unfinished repair had still to repeat. */
   readonly unrepeated: ReadonlySet<string>;
@@ -56,14 +56,20 @@ export function wholeHistory({ steps }: Timeline): HistoryPart {
 }
 
 /**
- * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads
- * the row of each recorded id, and so also learns whether the outbox deletes its rows.
+ * Compares each recorded event with the row that has its id now.
+ *
+ * After a gap, an id alone does not show that its row was delivered. Suppose that event 7 was delivered, and during the
+ * gap the table was truncated and got a new row 7. The history has that id, but the row must count as missing. Only its
+ * key and content show the difference.
+ *
+ * Reading the rows also shows whether the outbox deletes them. If recorded rows are gone, rows of the gap may be gone
+ * too, and a repair cannot bring those back.
  */
 export class RowCheck {
   /** Ids that were recorded for another row than the one that has them now. */
   readonly reused = new Set<string>();
   counts: RowCounts = { entries: 0, kept: 0, keptBeforeGaps: 0, gone: 0, deleted: 0, hasUnchecked: false };
-  /** The entries that were passed, whether this process or an earlier one has read their rows. */
+  /** The number of entries iterated so far, including those whose rows an earlier process has checked. */
   #passed = 0;
   readonly #recent = new RecentEntries();
   readonly #firstGap: number;
@@ -110,7 +116,10 @@ export class RowCheck {
     return this.#recent.before;
   }
 
-  /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
+  /**
+   * After a loss of the log, the repair also needs the rows of events that were read and never settled, such as a held
+   * key's. This counts those that have been deleted.
+   */
   async checkUnsettled(): Promise<void> {
     const { outbox, history, pipeline } = this.#context;
     for (const ids of chunksOf([...this.#unsettled])) {
@@ -122,7 +131,7 @@ export class RowCheck {
       if (marked.size === 0 && !this.#timeline.hasLostCommits) continue;
       for (const [id, recorded] of await history.lookUp(pipeline, gone, { entries: true })) {
         const { entries = [] } = recorded;
-        // Nobody has deleted the row of a commit that a failover has lost.
+        // A row that is gone because a failover has lost its commit does not count as deleted.
         const isLost = entries.length > 0 && entries.every((entry) => this.#timeline.isLost(entry));
         const records = marked.has(id) ? recordsOfId(id, recorded) : [];
         const isErased =
@@ -148,7 +157,10 @@ export class RowCheck {
       parts,
     ]);
     this.counts = (await progress?.load(subject)) ?? this.counts;
-    /** @param read gives those of the records whose rows are still there */
+    /**
+     * Checks a page of records with `read`, which returns those whose rows are still there. A page that an earlier
+     * process has checked is returned as it is.
+     */
     const kept = async <T>(
       records: readonly T[],
       span: number,
@@ -175,10 +187,10 @@ export class RowCheck {
       }
     }
     if (!hasExpiredIds) return;
-    // The progress of an earlier release counts only up to here, because it did not compare the keys of expired ids.
+    // An earlier release did not compare the keys of expired ids, so progress that it has saved counts only up to here.
     if (this.counts.withoutKey === undefined)
       this.counts = { ...this.counts, entries: this.#passed, withoutKey: null };
-    // Last, because expiry moves ids from the entries to here.
+    // The expired ids are read last. An entry that expires during the check moves to them, and so is still found.
     for await (const page of history.rememberedChecksums(pipeline)) {
       onRecorded(page.map(({ id }) => id));
       for (const records of chunksOf(page))
@@ -186,7 +198,10 @@ export class RowCheck {
     }
   }
 
-  /** Whether a row that was not matched stays missing although its id is recorded: for another row, or in a lost commit. */
+  /**
+   * Whether an unmatched row is missing although its id is recorded. That is so if the record is of another row with
+   * that id, or of a commit that a failover has lost.
+   */
   isRefuted(id: string, recorded: RecordedId | undefined): boolean {
     return (
       this.reused.has(id) || (recorded !== undefined && recorded.spans.length > 0 && !this.#unsettled.has(id))
@@ -194,8 +209,11 @@ export class RowCheck {
   }
 
   /**
-   * The ids of those dead letters that no repair could deliver. Any other one that the history lacks was stored just before a
-   * crash, and is delivered again with its neighbours, as the log would have done. That keeps its key in order.
+   * The ids of the dead letters that account for their rows: only those whose rows are undeliverable, so that no repair
+   * could deliver them.
+   *
+   * Any other dead letter that the history lacks was stored just before a crash. Its row counts as missing, and the
+   * repair delivers it again with its neighbours, as the log would have done. That keeps its key in order.
    */
   async deadLetterIds(letters: readonly DeadLetter[]): Promise<readonly string[]> {
     const { outbox, config } = this.#context;
@@ -209,14 +227,18 @@ export class RowCheck {
   }
 
   /**
-   * Tells the events of a step that a repair of the lost log must deliver although the history has them as settled, because their
-   * key would otherwise end on an older event. To be asked for all entries, in order.
+   * Returns a filter for the entries of a step that the repair of a lost log must deliver again, although the history
+   * has them as settled. The filter must be called for all entries, in order.
    *
-   * - The log would have repeated it, because the offset has gone back. That includes a checkpoint in place of a lost offset,
-   *   which does not show whether an operator had moved it back.
+   * Suppose that a key's events 1 and 2 were delivered, and an operator has moved the offset back. The pipeline repeats
+   * 1, and then the log is lost. Unless the repair repeats 2, the key ends on the older event. An event is therefore
+   * delivered again in these cases:
+   *
+   * - The log would have repeated it, because the offset has gone back. That includes a checkpoint in place of a lost
+   *   offset, because the checkpoint does not show whether an operator had moved the offset back.
    * - An unfinished repair would have repeated it for that reason.
-   * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a dead letter
-   *   behind that event.
+   * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a
+   *   dead letter behind that event.
    */
   #owedIn({ span, generation, isTable }: Step): (entries: readonly HistoryEntry[]) => HistoryEntry[] {
     if (this.#lost === null) return () => [];
@@ -225,12 +247,15 @@ export class RowCheck {
     const isOfOffset =
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
-      // An operator may have set it in a newer generation, which has no span yet. One from before a move is of the checkpoint's.
+      // In an earlier generation, the offset's position is comparable only if it is known to belong there: an owner has
+      // saved it, or it is from before a move, and so of the checkpoint's generation. An operator may have set any
+      // other offset in a newer generation that has no span yet.
       (generation === 0 || offset.progress.isCommitted || offset.former?.isUnconfirmed === true);
     const settled = isOfOffset && !isTable ? new AlreadySettled(inLog(offset), compare) : null;
     const { watermark } = inLog(offset);
     return (entries) => {
-      // Comparing parses both positions, and nearly all entries precede the offset.
+      // Testing only the page's last entry saves time: each comparison parses both positions, and nearly all entries
+      // precede the offset.
       const isPassed = settled === null || compare(entries.at(-1)?.position ?? watermark, watermark) <= 0;
       return entries.filter(({ id, key, position }) => {
         const isRepeated = unrepeated.has(id) || (!isPassed && settled.lookUp(position) === 'new');
@@ -268,7 +293,7 @@ export class RowCheck {
     // Pruning deletes a row once no replay needs it.
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
     const gone = entries.filter((_, index) => rows[index] === null);
-    // The absence of an erased row shows nothing about what becomes of the others.
+    // An erased row is no evidence that the outbox deletes other rows.
     const unexplained = await withoutErased(history, pipeline, gone);
     this.counts.gone += unexplained.length;
     this.counts.deleted += unexplained.filter(
@@ -283,7 +308,7 @@ export class RowCheck {
       row && matchRow(entries[index] ?? {}, row, { exactText: true }) === 'same' ? null : row,
     );
     const checked = await withAccepted(history, pipeline, entries, changed);
-    // Unknown counts as delivered, so that no repair repeats the row.
+    // A row whose match is `unknown` counts as delivered, so that no repair repeats it.
     return entries.filter((entry, index) =>
       this.#judge(
         entry,
@@ -309,7 +334,7 @@ export class RowCheck {
     this.counts.gone += (await withoutErased(history, pipeline, gone)).length;
     const ids = found.filter((record) => matcher.lacksKey(record)).map(({ id }) => id);
     if (ids.length === 0 || this.counts.withoutKey !== null) return found;
-    // A row that matches a newer entry is known by its key.
+    // If the id also has an unexpired entry that the row matches, the row's key has been compared there.
     const known = await history.lookUp(pipeline, ids);
     this.counts.withoutKey =
       ids.find((id) => known.get(id)?.spans.length === 0 || this.reused.has(id)) ?? null;
@@ -330,7 +355,10 @@ export class RowCheck {
   }
 }
 
-/** The position stands in for the id of an undeliverable row that has none. Failing to find that row shows nothing. */
+/**
+ * False for an undeliverable row without an id, whose entry has its position as the id. Such a row cannot be looked up,
+ * so it must not count as deleted.
+ */
 function hasId(entry: HistoryEntry): boolean {
   return !wasUndeliverable(entry) || entry.id !== entry.position;
 }

@@ -3,13 +3,19 @@ import { relationTo } from '@strandline/delivery';
 import type { Compared } from './comparison.js';
 import type { VerifyContext } from './context.js';
 
+/*
+ * The conditions for a repair without an operator. An automatic repair must deliver every missing event, in order
+ * within its key. If the rows of a gap may have been deleted, for example, it would continue after a loss that nobody
+ * has noticed. The pipeline then stops instead, with one of the sentences below, in which "It" is the automatic repair.
+ */
+
 const UNUSABLE: Readonly<Record<LogRelation['kind'], string>> = {
   unrelated: 'It needs the same database system, but this is another one, or it was restored.',
   forked: 'It needs every handled commit, but the database has lost some.',
   same: 'It only replaces a log that is lost, and giving up this one is for an operator to decide.',
 };
 
-/** The failed condition for a log that exists, but does not continue the offset. */
+/** Why a log that exists, but does not continue the offset, is not repaired automatically. */
 export async function whyUnusable(
   source: Source,
   opening: Omit<LogReaderRequest, 'from'>,
@@ -37,7 +43,11 @@ export async function whyUnsafe(
   return orderProblem && `It needs a column that gives the order of the missing rows. ${orderProblem}`;
 }
 
-/** A restored log can grow past the offset, and without a slot nothing in it shows that it has other transactions now. */
+/**
+ * Whether the database may have been restored from a backup: the SQL store has gone back in time, no log is left to
+ * read, and no failover explains that. Positions cannot show a restore, because the restored log can grow past the
+ * offset, and without a slot nothing reveals that it now has other transactions.
+ */
 export async function mayBeRestored(
   context: VerifyContext,
   { offset, resume }: Compared['log'],

@@ -5,7 +5,10 @@ import type { Timeline } from '../history/timeline.js';
 import { RepairPlan } from '../repair/plan.js';
 import type { VerifyContext } from './context.js';
 
-/** The ids of the rows that follow the offset in its repair, in pages. After a gap, those rows are missing again. */
+/**
+ * If the offset lies in a repair, the ids of the plan's rows after it, in pages. If the log has a new gap, those rows
+ * count as missing again instead of pending.
+ */
 export async function* unfinishedRepair(
   { lists, pipeline }: VerifyContext,
   { watermark }: OffsetSeed,
@@ -15,8 +18,12 @@ export async function* unfinishedRepair(
 }
 
 /**
- * Those of them that are not settled, and that the history has only from before the repair. If the offset had gone back, the repair
- * was to repeat them, and it may have repeated an earlier event of their key already.
+ * The ids of the events that an unfinished repair was to repeat, and has not: they are not settled in the offset, and
+ * the history has them only from before that repair.
+ *
+ * Suppose that the offset had gone back, so that the repair was to repeat a key's events 1 and 2. It delivers 1, and
+ * then the log is lost again. The history has both as settled, but the next repair must still deliver 2, or the key
+ * would end on 1.
  */
 export async function unrepeatedIds(
   context: VerifyContext,
@@ -40,7 +47,7 @@ export async function unrepeatedIds(
       }
     }
   } catch (error) {
-    // The repair of the gap is also the remedy for a lost plan.
+    // A lost plan must not fail the comparison, because repairing the gap is also the remedy for that.
     if (!(error instanceof PipelineError) || error.code !== 'VERIFY_PLAN_LOST') throw error;
   }
   return found;
