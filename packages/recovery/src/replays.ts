@@ -99,7 +99,10 @@ export class Replays {
     return this.#start(parseRebuildOptions(options, this.#config), false);
   }
 
-  /** The hook and the named handlers decide what the options mean. */
+  /**
+   * Whether the user's code must be loaded first. The meaning of the options depends on its `onReplayStart` hook and
+   * its named handlers.
+   */
   #mustLoad(options: RebuildOptions | undefined): boolean {
     return this.#config.code.current === null && options?.dryRun !== true && !this.#isClosing();
   }
@@ -216,7 +219,11 @@ export class Replays {
     return isLive ? withPlannedRows(config, opening) : config;
   }
 
-  /** A rebuild through a named handler keeps no live event waiting, but a key has only one of those at a time too. */
+  /**
+   * Returns the function that creates the replay's holds, or null if it needs none. A replay through the live handler
+   * holds the live pipeline's keys. A rebuild through a named handler keeps no live event waiting, but takes holds too,
+   * so that a key has only one such rebuild at a time.
+   */
   async #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<UnitsRequest['holdOf']> {
     const { isLive, dryRun, handlerName } = request;
     if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request.mode)))) return null;

@@ -46,7 +46,10 @@ import { OnGap } from './verify/on-gap.js';
 
 export const RECOVERY: Recovery = { forRunner: (runner) => new OwnerRecovery(runner), unpin, historyMarker };
 
-/** Sources pass it on like the errors of the offset store. */
+/**
+ * Thrown from `claim` to interrupt the opening of a source on a server whose log has not been checked. The source
+ * passes it on as it would an error of the offset store, and `recover` then makes the check.
+ */
 class UncheckedServer extends StrandlineError {
   constructor() {
     super('PIPELINE_STATE', 'The server has changed.', 'Its log is checked before it is read.');
@@ -58,7 +61,7 @@ export class OwnerRecovery implements RunnerRecovery {
   readonly #runner: RunnerParts;
   readonly #repairOnly: boolean;
   readonly #lists: IdListStore | undefined;
-  /** A partition has no table to compare with. */
+  /** Undefined for the partition of a topic, which has no outbox table to compare with. */
   readonly #onGap: OnGap | undefined;
   readonly #firstStart: FirstStart;
   /** Only with `startFrom`. */
@@ -104,7 +107,8 @@ export class OwnerRecovery implements RunnerRecovery {
         this.#firstStart.loaded(progress());
         return offset;
       },
-      // The claim would name a new server in the offset, after which no start would check that server. `recover` makes the check.
+      // A new server's log must be checked before the claim. The claim writes that server into the offset, after which
+      // no start could tell that the server has changed.
       claim: async (seed, server) => {
         const mayHaveChanged =
           server?.isUnproven === undefined || (await isUnproven(server, progress()).catch(() => true));
@@ -165,7 +169,7 @@ export class OwnerRecovery implements RunnerRecovery {
       const ledger = await Ledger.read(lists, config.name);
       // Another process may have planned the latest repair.
       this.#lastRepair = ledger.get(LAST_REPAIR);
-      // The checkpoint has taken its place.
+      // The pipeline has a checkpoint now, so the starting line is no longer needed.
       await removeSetup(lists, ledger, config.name);
     }
     await this.#start?.load();
@@ -200,7 +204,10 @@ export class OwnerRecovery implements RunnerRecovery {
     return work.flatMap((one) => one ?? []);
   }
 
-  /** Opening finds the gap and repairs it. A gap that only reading finds would recur. */
+  /**
+   * After a session has ended at a gap, the source is opened again, because opening finds the gap and repairs it. If
+   * the next session ends at the same watermark, only reading finds that gap, and another attempt would fail too.
+   */
   async reopensAfter(error: unknown, { executor }: Session): Promise<boolean> {
     if (!isOwn(error) || (await this.#onGap?.mayRepair(error)) !== true) return false;
     const recurs = this.#gapAt === executor.progress.watermark;
