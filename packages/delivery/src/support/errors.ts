@@ -137,7 +137,10 @@ export type PipelineErrorCode =
    * `strandline status` lists, or release the keys.
    */
   | 'REPLAY_BUSY'
-  /** `onReplayStart` threw. Nothing was replayed. Fix the hook, and start the replay again. */
+  /**
+   * `onReplayStart` threw, so the keys that it was called for were not replayed, and lack anything that it had already deleted. Fix the
+   * hook, and start the replay again.
+   */
   | 'REPLAY_HOOK'
   /** The inbox's database failed over or restarted during the replay. Start the replay again with `--restart`. */
   | 'REPLAY_EFFECTS_LOST'
