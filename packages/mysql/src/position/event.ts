@@ -68,8 +68,12 @@ export class MysqlEvent extends LazyEvent {
   get transaction(): Transaction {
     const { id, timestamp, committedAt = timestamp, recorded } = this.#context;
     if (recorded !== undefined) return { ...recorded };
-    const transaction = { id, ordinal: this.#ordinal, commitTime: commitTimeOf(committedAt) };
-    return committedAt === timestamp ? transaction : { ...transaction, statementTime: textOf(timestamp) };
+    const ordinal = this.#ordinal;
+    const commitTime = commitTimeOf(committedAt);
+    // Not a spread, whose results have several hidden classes. Each new one makes V8 compile the event's whole path again.
+    return committedAt === timestamp
+      ? { id, ordinal, commitTime }
+      : { id, ordinal, commitTime, statementTime: textOf(timestamp) };
   }
 }
 

@@ -91,20 +91,21 @@ export class EntryQueue {
     const tableEnd = this.#field(entry, FIELD.table);
     const transactionEnd = this.#field(entry, FIELD.transaction);
     const timeEnd = this.#field(entry, FIELD.commitTime);
-    const transaction = {
-      id: text.slice(tableEnd, transactionEnd),
-      // `Math.trunc` turns the array's double into a small integer. A double would change V8's hidden class of every
-      // transaction, and a source that is already optimized would go on creating the old class: 2 µs to convert each.
-      ordinal: Math.trunc(this.#field(entry, FIELD.ordinal)),
-      commitTime: text.slice(transactionEnd, timeEnd),
-    };
+    const id = text.slice(tableEnd, transactionEnd);
+    // `Math.trunc` turns the array's double into a small integer. A double would change V8's hidden class of every
+    // transaction, and a source that is already optimized would go on creating the old class: 2 µs to convert each.
+    const ordinal = Math.trunc(this.#field(entry, FIELD.ordinal));
+    const commitTime = text.slice(transactionEnd, timeEnd);
     const found = {
       id: text.slice(0, idEnd),
       key: text.slice(idEnd, keyEnd),
       position: text.slice(keyEnd, positionEnd),
       table: text.slice(positionEnd, tableEnd),
+      // Two literals, because the results of a spread would have further hidden classes.
       transaction:
-        timeEnd === text.length ? transaction : { ...transaction, statementTime: text.slice(timeEnd) },
+        timeEnd === text.length
+          ? { id, ordinal, commitTime }
+          : { id, ordinal, commitTime, statementTime: text.slice(timeEnd) },
       checksum: this.#field(entry, FIELD.checksum),
       content: this.#contents.size === 0 ? null : (this.#contents.get(entry) ?? null),
     };
