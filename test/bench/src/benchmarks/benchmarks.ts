@@ -55,8 +55,9 @@ const PARTS = {
   'relay-cpu': {
     about: 'the CPU time of the Kafka relay, beside versions 0.4.0 and 0.5.0',
     commits: 'durable',
-    rounds: 3,
-    seconds: 1_200,
+    // The rounds of one version differ by more than the limit allows between two.
+    rounds: 9,
+    seconds: 1_800,
     run: relayCpu,
   },
   'relay-nats': {
