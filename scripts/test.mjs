@@ -6,6 +6,7 @@
  *   npm run test:ci              the linter, and the most valuable of the other suites
  *   npm run test:full -- PART …  the long suite, which is everything else; it resumes on an unchanged tree
  *   npm test -- NAME …           the matching suites of any command and nothing else; the arguments go to vitest
+ *   npm run coverage             the suites of the first two commands, or the matching ones, and what they cover
  */
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -31,10 +32,11 @@ const [tier, ...words] = process.argv.slice(2);
 const isRecording = words.includes('--record-times');
 const isDryRun = words.includes('--dry-run');
 const args = words.filter((word) => word !== '--record-times' && word !== '--dry-run');
-const isSelection = tier === 'quick' && args.length > 0;
+const isSelection = ['quick', 'coverage'].includes(tier) && args.length > 0;
 
 Object.assign(process.env, turboEnvironment);
 if (tier === 'full') await runLongSuite();
+else if (tier === 'coverage') await runCoverage();
 else {
   const steps = isSelection ? selectedSteps() : { quick: quickSteps, ci: ciSteps }[tier]();
   if (isDryRun) steps.forEach(printStep);
@@ -62,6 +64,18 @@ function ciSteps() {
   // The build checks the types of the packages, and check:types those of the console page.
   const lint = turboStep('lint, and types of the tests', 'check:lint', 'check:test-types');
   return [{ ...lint, prepares: suites }, suites];
+}
+
+async function runCoverage() {
+  if (isRecording) refuse('--record-times cannot be combined with coverage, which slows the tests.');
+  const { measure, report } = await import('../test/kit/dist/harness/coverage.js');
+  if (!args.includes('--report-only')) {
+    const all = listTestFiles();
+    const steps = isSelection ? selectedSteps() : [...quickRuns(all), ciRun(all)].map(vitestStep);
+    if (isDryRun) return steps.forEach(printStep);
+    await runSteps(measure(steps));
+  }
+  print(...(await report()));
 }
 
 async function runLongSuite() {
