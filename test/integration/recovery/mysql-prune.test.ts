@@ -75,6 +75,30 @@ describe.each(['mysql', 'mariadb'] as const)('pruning on %s', (kind) => {
       await pruner.drop(detached ?? expect.fail());
     }
   });
+
+  // The values are from the years 2020 and 2100. Those that contain no time sort before both.
+  test.each([
+    ['milliseconds', 'bigint', 'id', '1577836800000', ['4102444800000']],
+    [
+      'a UUIDv7 as text',
+      'char(36)',
+      { id: 'uuidv7' },
+      '016f5e66-e800-7000-8000-000000000000',
+      ['03bb2cc3-d800-7000-8000-000000000000', '00000000-0000-4000-8000-000000000000', '00000000-0000-7'],
+    ],
+    [
+      'a ULID',
+      'char(26)',
+      { id: 'ulid' },
+      '01DXF6DT000000000000000000',
+      ['03QCPC7P000000000000000000', '00'],
+    ],
+  ] as const)('keeps a row that is new or of unknown age, by %s', async (_, type, createdAt, old, kept) => {
+    await using db = await testMysqlDatabase(kind);
+    await db.pool.query(`CREATE TABLE outbox (id ${type} primary key, \`key\` varchar(9), payload text)`);
+    await db.pool.query('INSERT INTO outbox VALUES ?', [[old, ...kept].map((id) => [id, 'k', '{}'])]);
+    expect(await oldRowsIn(db.url, { keep: 3_600_000, createdAt })).toEqual([old]);
+  });
 });
 
 test('pruning on MySQL pauses while a replica lags', async () => {
