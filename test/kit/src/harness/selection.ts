@@ -207,6 +207,56 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/recovery/erase',
     tests: ['on postgres, an erasure leaves rebuilds'],
   },
+  // Paths on which a fault loses events, and which no other case of CI runs.
+  'several tables on MySQL': {
+    file: 'integration/delivery/several-tables',
+    tests: ['several tables on mysql a pattern keeps commit order'],
+  },
+  'tables that MySQL hides': {
+    file: 'integration/cli/init-checks',
+    tests: ['tables that mysql hides from the user are not passed over'],
+  },
+  'XA transactions and rollbacks': {
+    file: 'integration/mysql/mysql-transactions',
+    tests: [
+      'XA: mysql rows come at XA COMMIT',
+      'XA: mysql one larger than what is held',
+      'transactions over two engines: mysql a transaction that is rolled back',
+      'transactions over two engines: mysql what a rollback to a savepoint',
+    ],
+  },
+  'a resumed snapshot': {
+    file: 'integration/delivery/snapshot',
+    tests: ['a start snapshot on mysql resumes after a crash, with rows'],
+  },
+  'pruning a partition': {
+    file: 'integration/recovery/prune',
+    tests: ['pruning on mysql drops a partition once'],
+  },
+  'the age of a pruned row': {
+    file: 'integration/recovery/mysql-prune',
+    tests: ['pruning on mysql finds old rows', 'pruning on mysql keeps a row'],
+  },
+  'dead letters by id': {
+    file: 'conformance/dead-letter-store',
+    tests: ['postgres as a dead-letter store resolve,', 'postgres as a dead-letter store erase,'],
+  },
+  "an ORM's transaction at a timeout": {
+    file: 'integration/orms/orm-inbox-abandoned',
+    tests: [
+      'postgres: an abandoned transaction on prisma keeps the spare connection',
+      'postgres: an abandoned transaction on prisma takes no second connection',
+    ],
+  },
+  'reading a topic again': {
+    file: 'conformance/source-kafka',
+    tests: [
+      "Kafka as a log reader a reader from 'earliest'",
+      'Kafka as a log reader a reader starts after any position',
+      'Kafka as a log reader a reader starts at the first transaction',
+      'Kafka as a log reader a position of another log',
+    ],
+  },
 };
 
 export interface Part {
