@@ -76,6 +76,27 @@ describe.each(['mysql', 'mariadb'] as const)('pruning on %s', (kind) => {
     }
   });
 
+  test('keeps the rows of a partition that is set aside, and a row that enters it before the drop', async () => {
+    await using db = await testMysqlDatabase(kind);
+    await db.pool
+      .query(`CREATE TABLE outbox (id int, \`key\` varchar(9), payload text, at date, primary key (id, at))
+      PARTITION BY RANGE COLUMNS (at) (PARTITION a VALUES LESS THAN ('2021-01-01'), PARTITION b VALUES LESS THAN (MAXVALUE))`);
+    const insert = (id: number): Promise<unknown> =>
+      db.pool.query("INSERT INTO outbox VALUES (?, 'k', '{}', '2020-01-01')", [id]);
+    const rowsIn = async (table: string): Promise<unknown> =>
+      (await db.pool.query(`SELECT id FROM ${table}`))[0];
+    await insert(1);
+    await using pruner = await prunerOf(db.url, { keep: 3_600_000, createdAt: 'at' });
+    expect(await pruner.setAside({ name: 'a', setAside: false })).toBe('done');
+    const [aside = expect.fail('No partition is set aside.')] = await pruner.partitions();
+    expect(await rowsIn(aside.name.replaceAll('"', '`'))).toEqual([{ id: 1 }]);
+
+    await insert(2);
+    expect(await pruner.drop(aside)).toBe('done');
+    expect(await rowsIn('outbox')).toEqual([{ id: 2 }]);
+    expect(await pruner.partitions()).toEqual([{ name: 'a', setAside: false }]);
+  });
+
   // The values are from the years 2020 and 2100. Those that contain no time sort before both.
   test.each([
     ['milliseconds', 'bigint', 'id', '1577836800000', ['4102444800000']],

@@ -221,21 +221,20 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     tests: [
       'XA: mysql rows come at XA COMMIT',
       'XA: mysql one larger than what is held',
-      'transactions over two engines: mysql a transaction that is rolled back',
-      'transactions over two engines: mysql what a rollback to a savepoint',
+      'transactions over two engines: mariadb what a rollback to a savepoint',
     ],
   },
   'a resumed snapshot': {
     file: 'integration/delivery/snapshot',
     tests: ['a start snapshot on mysql resumes after a crash, with rows'],
   },
-  'pruning a partition': {
-    file: 'integration/recovery/prune',
-    tests: ['pruning on mysql drops a partition once'],
-  },
-  'the age of a pruned row': {
+  'pruning on MySQL': {
     file: 'integration/recovery/mysql-prune',
-    tests: ['pruning on mysql finds old rows', 'pruning on mysql keeps a row'],
+    tests: [
+      'pruning on mysql finds old rows',
+      'pruning on mysql keeps a row',
+      'pruning on mysql keeps the rows of a partition',
+    ],
   },
   'dead letters by id': {
     file: 'conformance/dead-letter-store',
