@@ -20,8 +20,8 @@ import { readerOf, written, type Stage } from './stage.js';
 import { steadyRate } from './steady.js';
 import { inTurn } from './turns.js';
 
-/** Of `--rows`. A smaller backlog would understate Debezium's rate. */
-const SHARE = 0.75;
+/** Backlogs as shares of `--rows`. A rate needs some seconds after the warm-up, or one stall decides the round. */
+const SHARE = { rate: 2.5, cpu: 0.75 };
 const PARTITIONS = 12;
 /** The broker stamps each record, so that one clock times every lane. */
 const TOPIC_SETTINGS = { 'message.timestamp.type': 'LogAppendTime' };
@@ -55,7 +55,7 @@ export async function relayKafka(stage: Stage): Promise<Figure[]> {
   await using server = await startKafka({ exclusive: true });
   await using kafka = await testKafka(server.brokers);
   await using worker = jars === null ? null : await ConnectWorker.start(jars.classPath, server.brokers);
-  await using backlog = await relayBacklog(stage);
+  await using backlog = await relayBacklog(stage, SHARE.rate);
   const relay = ours(stage, kafka);
   const peer = worker === null ? null : debezium(`Debezium ${jars?.version ?? ''}`, worker, kafka);
   const lanes = peer === null ? [relay] : [relay, peer];
@@ -87,7 +87,7 @@ export async function relayCpu(stage: Stage): Promise<Figure[]> {
   stage.progress('relay: starting Kafka');
   await using server = await startKafka({ exclusive: true });
   await using kafka = await testKafka(server.brokers);
-  await using backlog = await relayBacklog(stage);
+  await using backlog = await relayBacklog(stage, SHARE.cpu);
   const relay = ours(stage, kafka);
   const releases = [...scripts].map(([name, script]) => ({ ...ours(stage, kafka, script), name }));
   await runRounds(stage, backlog, kafka, [relay, ...releases], ours(stage, kafka));
@@ -109,8 +109,8 @@ export async function relayCpu(stage: Stage): Promise<Figure[]> {
   ];
 }
 
-function relayBacklog(stage: Stage): Promise<Backlog> {
-  const rows = Math.round(stage.rows * SHARE);
+function relayBacklog(stage: Stage, share: number): Promise<Backlog> {
+  const rows = Math.round(stage.rows * share);
   const keys = Math.ceil(rows / EVENTS_PER_KEY);
   return written(stage, { name: 'relay', rows, keys, skew: 'own', perTransaction: 1, payload: 'json' });
 }
