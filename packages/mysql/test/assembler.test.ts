@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { Assembler, type AssemblerOptions, type PassedPoint } from '../src/protocol/assembler.js';
-import { BoundaryEvent, type BinlogEvent, type RotateEvent } from '../src/protocol/binlog-events.js';
+import {
+  BoundaryEvent,
+  InsertEvent,
+  type BinlogEvent,
+  type RotateEvent,
+} from '../src/protocol/binlog-events.js';
 import { WHOLE } from '../src/position/position.js';
 
 const SERVER = 'a-server';
@@ -24,35 +29,45 @@ const heartbeat = (nextPosition: number): BinlogEvent => ({
   getTypeName: () => 'Heartbeat',
 });
 
-/** An assembler without GTIDs, and the positions that it passes. */
-function assemble(): { assembler: Assembler; passed: string[]; read: (bytes: number) => void } {
+/** An insert of the row with this id, after its table map. */
+function insert(id: string, nextPosition: number): BinlogEvent[] {
+  const map = { ...heartbeat(0), tableId: 1, getTypeName: () => 'TableMap' };
+  return [map, new InsertEvent(0, nextPosition, 10, 1, [[id]], Buffer.of(1))];
+}
+
+/** An assembler without GTIDs, the positions that it passes, and the ids that it hands over. */
+function assemble(): {
+  assembler: Assembler;
+  passed: string[];
+  ids: string[];
+  read: (bytes: number) => void;
+} {
   let read = 0;
+  const ids: string[] = [];
   const passed: string[] = [];
   const options: AssemblerOptions = {
     flavour: 'mysql',
     server: SERVER,
-    outbox: { isOutbox: () => false, apply: () => null, renamed: false },
+    outbox: { isOutbox: () => true, apply: () => null, renamed: false },
     sequences: null,
     resumesAt: null,
     skipped: () => undefined,
     gtids: false,
     reading: { start: { at: { file: 'log.1', offset: 4 }, executed: '' }, proven: null, skipThrough: null },
     read: () => read,
-    mapperFor: () => {
-      throw new Error('There are no rows here.');
-    },
+    mapperFor: () => ({ needed: [0], toEvent: ([id]: [string]) => ({ id }) }) as never,
     isSettled: () => false,
     statement: () => undefined,
   };
   const assembler = new Assembler(options, {
-    event: () => undefined,
+    event: ({ id }) => ids.push(id),
     passed: (point: PassedPoint) => passed.push(point.position(WHOLE)),
     readAgain: () => undefined,
   });
   const account = (bytes: number): void => {
     read += bytes;
   };
-  return { assembler, passed, read: account };
+  return { assembler, passed, ids, read: account };
 }
 
 describe('without GTIDs', () => {
@@ -63,6 +78,19 @@ describe('without GTIDs', () => {
     read(800);
     assembler.event(new BoundaryEvent('Xid', 0, 1_004, 0));
     expect(passed).toEqual([`${SERVER};log.1:1004;0;;;`]);
+  });
+
+  it('a transaction that the log ends with ROLLBACK is passed without its rows, and the next one is delivered', () => {
+    const { assembler, passed, ids } = assemble();
+    const rollback = { ...heartbeat(400), query: 'ROLLBACK', getTypeName: () => 'Query' };
+    const log = [
+      rotate('log.1'),
+      ...[new BoundaryEvent('Begin', 0, 200, 0), ...insert('1', 300), rollback],
+      ...[new BoundaryEvent('Begin', 0, 500, 0), ...insert('2', 600), new BoundaryEvent('Xid', 0, 700, 0)],
+    ];
+    for (const event of log) assembler.event(event);
+    expect(ids).toEqual(['2']);
+    expect(passed).toEqual([`${SERVER};log.1:400;0;;;`, `${SERVER};log.1:700;0;;;`]);
   });
 
   it.each([6_000_000_000, 2 ** 32 + 100, 2 ** 32 - 100])(
