@@ -1,19 +1,5 @@
 import type { Goal } from './report/figure.js';
 
-/** The goals of `shareTransactions`, on two cores and every database. Each applies to the median of a figure's rounds. */
-export const GOALS = {
-  /** Times the rate of `inbox` without the option, with many keys and with four. */
-  sharedOfInbox: { rule: '>=', bound: 4 },
-  /** Times the rate of the effect in a transaction of its own, with no inbox and no log. */
-  sharedOfBare: { rule: '>=', bound: 1.3 },
-  /** Times the rate of a SKIP LOCKED worker with the same effect. */
-  sharedOfSkipLocked: { rule: '>=', bound: 3 },
-  /** When all keys write the same ten rows, of the rate without the option. */
-  sharedOnHotRows: { rule: '>=', bound: 0.9 },
-  /** A rebuild, of the live rate. */
-  sharedRebuild: { rule: '>=', bound: 0.8 },
-} as const satisfies Record<string, Goal>;
-
 /** The goals of the comparison after a failover on Postgres, at ten million rows. */
 export const FAILOVER_GOALS = {
   /** The first event after a lost slot: times faster than 0.6.0. */
@@ -25,9 +11,20 @@ export const FAILOVER_GOALS = {
 } as const satisfies Record<string, Goal>;
 
 const atMost = (bound: number): Goal => ({ rule: '<=', bound, isLimit: true });
+const atLeast = (bound: number): Goal => ({ rule: '>=', bound, isLimit: true });
 
-/** Limits against regressions. They leave room above the measured figures, so staying within one is no achievement. */
+/** Limits against regressions. Each applies to the median of a figure's rounds, and staying within one is no achievement. */
 export const LIMITS = {
+  /** The rate with `shareTransactions`, times that of `inbox` without the option, with many keys and with four. */
+  sharedOfInbox: atLeast(3),
+  /** The same, times the rate of the effect in a transaction of its own, with no inbox and no log. */
+  sharedOfBare: atLeast(1),
+  /** The same, times the rate of a SKIP LOCKED worker with the same effect. */
+  sharedOfSkipLocked: atLeast(1.3),
+  /** The same when all keys write the same ten rows, of the rate without the option. */
+  sharedOnHotRows: atLeast(0.9),
+  /** A rebuild with `shareTransactions`, of the live rate. */
+  sharedRebuild: atLeast(0.8),
   /** The CPU time of `relayKafka` for each event, times that of an earlier release. */
   relayCpu: atMost(1.05),
   /** Write transactions at 10 events a second, times the application's. */

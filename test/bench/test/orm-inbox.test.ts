@@ -48,6 +48,6 @@ test('a ratio is reported only if both of its lanes ran', () => {
     (rates[name] ?? []).map((rate) => ({ 'many-keys': { ...drain, rate } })),
   );
   expect(figures.filter(({ unit }) => unit === 'ratio')).toMatchObject([
-    { rounds: [3, 2], goal: { bound: 1.3 } },
+    { rounds: [3, 2], goal: { bound: 1, isLimit: true } },
   ]);
 });

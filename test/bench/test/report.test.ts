@@ -79,7 +79,7 @@ test('a limit is not reported as a goal, and a part with neither has no column f
   expect(toTable(withGoal({ rule: '<=', bound: 3, isLimit: true }))).toContain('within the limit');
   const markdown = toMarkdown(report(withGoal({ rule: '<=', bound: 1, isLimit: true })));
   expect(markdown).toContain('| Figure | MySQL | Limit |');
-  expect(markdown).toContain('| 2.000, **over the limit** | <= 1 |');
+  expect(markdown).toContain('| 2.000, **beyond the limit** | <= 1 |');
   expect(toMarkdown(report(withGoal()))).toContain('| Figure | MySQL |\n');
 });
 

@@ -1,4 +1,4 @@
-import { GOALS } from '../goals.js';
+import { LIMITS } from '../goals.js';
 import type { Figure, Goal } from '../report/figure.js';
 import { ratios } from '../report/statistics.js';
 import type { BacklogKind, ContestantName } from './lanes.js';
@@ -44,14 +44,15 @@ export function figuresOf(
     { name: '  p99', unit: 'ms', rounds: of(contestant, 'latency').map(({ p99 }) => p99) },
   ];
   const figures: Figure[] = [
-    ...compared('many keys', 'many-keys', GOALS.sharedOfInbox),
-    ...peer('bare', GOALS.sharedOfBare),
-    ...peer('skip-locked', GOALS.sharedOfSkipLocked),
+    ...compared('many keys', 'many-keys', LIMITS.sharedOfInbox),
+    ...peer('bare', LIMITS.sharedOfBare),
+    ...peer('skip-locked', LIMITS.sharedOfSkipLocked),
+    ratioOf('`inbox`, times that', of('inbox', 'many-keys'), of('skip-locked', 'many-keys')),
     ...peer('loop'),
-    ...compared('four hot keys', 'hot-keys', GOALS.sharedOfInbox),
-    ...compared('ten hot rows', 'hot-rows', GOALS.sharedOnHotRows),
+    ...compared('four hot keys', 'hot-keys', LIMITS.sharedOfInbox),
+    ...compared('ten hot rows', 'hot-rows', LIMITS.sharedOnHotRows),
     ...rateOf(`${orm}, a rebuild: ${TITLES.shared}`, rebuilds),
-    ratioOf('of the live rate', rebuilds, live, GOALS.sharedRebuild),
+    ratioOf('of the live rate', rebuilds, live, LIMITS.sharedRebuild),
     ratioOf(
       'the same with its planning and its end',
       rebuilds.map(({ wholeRate }) => ({ rate: wholeRate })),

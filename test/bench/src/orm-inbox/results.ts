@@ -15,7 +15,7 @@ export interface Drain {
 
 /** Of one process, by workload. */
 export interface Results extends Partial<Record<BacklogKind, Drain>> {
-  /** `wholeRate` includes the time before the first effect and after the last. */
+  /** `wholeRate` includes the warm-up, and the time before the first effect and after the last. */
   rebuild?: Drain & { readonly wholeRate: number };
   latency?: Tail;
 }

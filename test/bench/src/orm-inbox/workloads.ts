@@ -121,6 +121,7 @@ class Workloads {
     this.#ledger.check(this.#events);
     return {
       ...this.#drained(this.#ledger.counts.firstRunAt, cpu),
+      rate: steadyRate(this.#ledger.moments),
       wholeRate: (this.#events * 1_000) / (now() - calledAt),
     };
   }

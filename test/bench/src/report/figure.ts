@@ -30,6 +30,6 @@ export function isMet({ rounds, goal }: Figure): boolean | null {
 /** For a figure that has a goal or a limit. */
 export function verdictOf(figure: Figure): string {
   const [good, bad] =
-    figure.goal?.isLimit === true ? ['within the limit', 'over the limit'] : ['met', 'missed'];
+    figure.goal?.isLimit === true ? ['within the limit', 'beyond the limit'] : ['met', 'missed'];
   return isMet(figure) === true ? good : bad;
 }
