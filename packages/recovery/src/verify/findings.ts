@@ -128,7 +128,7 @@ export function risksOf(
       missing > 0 &&
       `It may deliver rows before earlier ones of their keys, which it leaves out. ${unsureRows(check.unsure).problem}`,
     reused !== null &&
-      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated or reformatted. It delivers them as new events: a receiver that deduplicates will drop them, and an inbox will apply them. If the payload column's type has changed, first see docs/runbooks/schema-change.md#changing-the-payloads-type.`,
+      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated or reformatted. It delivers them as new events: a receiver that deduplicates will drop them, and an inbox will apply them. If they were reused, other rows may be missing too, so first see docs/guides/verify.md#reused-ids. If the payload column's type has changed, first see docs/runbooks/schema-change.md#changing-the-payloads-type.`,
     isRetyped &&
       missing > 0 &&
       'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',
