@@ -65,7 +65,9 @@ export function adviceText(report: VerifyReport): string {
   if (gap === null && missing === undeliverable) return doubtsText(report);
   // A pipeline of an older release gives no remedy.
   const { remedy: repair } = pasteable(asSentence(REPAIR_STEPS), undefined);
-  return `${doubts.map(({ problem }) => `${problem}\n`).join('')}${remedy ?? repair}\n`;
+  // The risks come before the advice, because some of them need a step before the repair.
+  const risks = report.risks.length === 0 ? '' : risksText(report);
+  return `${doubts.map(({ problem }) => `${problem}\n`).join('')}${risks}${remedy ?? repair}\n`;
 }
 
 export function risksText({ risks }: VerifyReport): string {
