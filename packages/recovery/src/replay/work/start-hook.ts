@@ -98,7 +98,7 @@ export async function callStartHook(
     throw new PipelineError(
       'REPLAY_HOOK',
       `onReplayStart failed, so the replay ${name} did not start${keys === undefined ? '' : ' one of its keys'}.`,
-      'Fix the error in the hook, and start the replay again. Until then, anything that the hook has already deleted is missing, and live events may be applied without it.',
+      'Fix the error in the hook, which --verbose prints, and start the replay again. Until then, anything that the hook has already deleted is missing, and live events may be applied without it.',
       { cause, ...(keys !== undefined && { key: call.key }) },
     );
   }
