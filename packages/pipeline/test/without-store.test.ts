@@ -167,6 +167,23 @@ test('an offset of an earlier release gets one warning, and one that never had a
   }
 });
 
+test.each([
+  ['orders/shop.3f9a1c0e', 1],
+  ['orders-2/shop.3f9a1c0e', 0],
+])('a first start beside the offset %s, whose keys are parked, gives %i warnings', async (name, count) => {
+  const { logs, storage, without, park } = shop();
+  await park();
+  const offsets = [...storage.values()];
+  storage.clear();
+  for (const offset of offsets) storage.set(name, offset);
+  const process = without();
+  const findings =
+    (await process.diagnoseStores?.({ signal: new AbortController().signal, log: logs.log })) ?? [];
+  expect(findings.filter(({ check }) => check === 'pipeline-checkpoint')).toHaveLength(count);
+  await process.start();
+  expect(logs.matching('has run with defaults')).toHaveLength(count);
+});
+
 test('a partition is refused too, and its offset has no field that an earlier release would refuse', async () => {
   const harness = new PartitionHarness(1);
   onTestFinished(() => harness.stop());

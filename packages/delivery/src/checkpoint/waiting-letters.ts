@@ -14,6 +14,8 @@ import { recordsOf, type Records } from '../support/progress.js';
  */
 
 const BOOKMARK = 'dead-letters';
+const CHECK_LETTERS =
+  'Run `strandline dead-letters list` with the config that has defaults or deadLetters. If any wait, go back to that config, and rebuild their keys.';
 
 type Config = Pick<PipelineConfig, 'name' | 'partition' | 'offsets' | 'deadLetters'>;
 
@@ -34,17 +36,40 @@ export async function refuseWithoutTable(config: Config, saved: Offset | null): 
   );
 }
 
-/** For a process without a dead-letter table, if the offset's owner had one and has not said whether events wait there. */
-export function unknownLetters(config: Config, saved: Offset | null): Hazard | null {
-  const { checkpoint, controls, lettersWait: known } = recordsOf(saved?.identity ?? {});
+/** For a process without a dead-letter table, if events may wait in one that the offset does not show. */
+export async function unknownLetters(config: Config, saved: Offset | null): Promise<Hazard | null> {
+  if (config.deadLetters !== undefined) return null;
+  if (saved === null) return lettersUnderDefaults(config);
+  const { checkpoint, controls, lettersWait: known } = recordsOf(saved.identity);
   // Only an owner with a SQL store writes these records. The second outlasts `offsets set`.
   const hadStore = (checkpoint ?? controls) !== undefined;
-  if (config.deadLetters !== undefined || known !== undefined || !hadStore) return null;
+  if (known !== undefined || !hadStore) return null;
   return {
     problem: `The pipeline ${config.name} last ran with a SQL store, and this config has none. If keys have events in its dead-letter table, their later events are delivered first.`,
-    remedy:
-      'Run `strandline dead-letters list` with the config that has defaults or deadLetters. If any wait, go back to that config, and rebuild their keys.',
+    remedy: CHECK_LETTERS,
   };
+}
+
+/**
+ * For a first start without a dead-letter table, after `defaults` was removed from the config. That option has saved the offset under
+ * another name, so `refuseWithoutTable` does not see it. The offset may also be another environment's, so this is only a warning.
+ * Never rejects.
+ */
+async function lettersUnderDefaults(config: Config): Promise<Hazard | null> {
+  try {
+    const scoped = (await config.offsets.list()).find(
+      ({ pipeline, offset }) =>
+        pipeline.startsWith(`${config.name}/`) && recordsOf(offset.identity).lettersWait === true,
+    );
+    if (scoped === undefined) return null;
+    return {
+      problem: `The pipeline ${config.name} has run with defaults, under the offset ${scoped.pipeline}, and keys have events in that dead-letter table. This config has no SQL store, so in the same database it delivers their later events first.`,
+      remedy: CHECK_LETTERS,
+    };
+  } catch {
+    // An offset store of an older release has no `list`, and the claim reports a store that is down.
+    return null;
+  }
 }
 
 /** Keeps the record of one session up to date. */

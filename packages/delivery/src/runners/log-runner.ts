@@ -224,10 +224,10 @@ export class LogRunner implements Runner {
       pipeline: config.name,
       load: loadChecked,
       hasRun: claim.hasRun,
-      claim: (seed, server) => {
+      claim: async (seed, server) => {
         claim.server = server;
         // The claim removes the records that show this.
-        const hazard = unknownLetters(config, claim.progress.saved);
+        const hazard = await unknownLetters(config, claim.progress.saved);
         if (hazard !== null) log.warn(warning('PIPELINE_CONFIG', hazard), hazard.problem);
         return claim.claim(seed);
       },

@@ -162,16 +162,15 @@ async function checkEnvironment(
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
   const { saved, offset, owner, behind, former } = await requireProgress(config);
-  if (offset === null) return null;
-  const repair = repairOf(offset.watermark);
+  const repair = repairOf(offset?.watermark);
   if (repair !== null) {
     const lists = config.deadLetters?.idLists?.();
     if (lists === undefined) throw planLost(repair);
     await new RepairPlan(lists, config.name, repair.plan).size(repair);
   }
-  const hazard = unknownLetters(config, saved);
+  const hazard = await unknownLetters(config, saved);
   if (hazard !== null) return warn(hazard.problem, hazard);
-  if (owner === null) return null;
+  if (offset === null || owner === null) return null;
   if (former?.isUnconfirmed === true)
     return warn(
       `the SQL store has the progress of another database, whose offset is ${former.place.name}`,
