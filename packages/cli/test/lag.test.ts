@@ -20,6 +20,10 @@ test.each([
 
 const AT_END = { identity: {}, watermark: '0:9' } as Offset;
 
+test('an offset that a start refuses is not reported as caught up', () => {
+  expect(lagOf(AT_END, log, null, false, true)).toMatchObject({ events: null, bytes: null, seconds: null });
+});
+
 test('the lag counts the events that an owner has on their way in the dead-letter table', () => {
   const owner = { unsettled: 2, storedEvents: 11_700, oldest: { age: 1_200 }, source: null, paused: null };
   expect(lagOf(AT_END, log, owner as unknown as InstanceDetails)).toMatchObject({

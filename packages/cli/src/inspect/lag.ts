@@ -15,12 +15,16 @@ export interface Lag {
   readonly seconds: number | null;
 }
 
-/** @param areReleased some keys in the dead-letter table are neither parked nor held. Only an owner counts their events. */
+/**
+ * @param areReleased some keys in the dead-letter table are neither parked nor held. Only an owner counts their events.
+ * @param isRefused a start would not continue from the offset
+ */
 export function lagOf(
   offset: Offset | null,
   state: LogState | null,
   owner: InstanceDetails | null,
   areReleased = false,
+  isRefused = false,
 ): Lag {
   // Positions of a recreated log say nothing about an offset of the former one.
   const log = offset !== null && state !== null && isOtherLog(offset.identity, state.identity) ? null : state;
@@ -29,6 +33,8 @@ export function lagOf(
   const unread = owner?.source?.lagEvents ?? null;
   const isRead = owner !== null && (owner.source?.lagBytes === 0 || unread === 0) && owner.paused === null;
   const isAtEnd = bytes === 0 || counted === 0;
+  // After a failover that has lost commits, the log can end before the offset, although it has undelivered events.
+  if (isRefused && isAtEnd) return { events: null, moreEvents: true, bytes: null, seconds: null };
   if (owner === null && areReleased) return { events: null, moreEvents: true, bytes, seconds: null };
   return {
     events:

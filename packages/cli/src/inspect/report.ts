@@ -95,7 +95,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     ...(former && {
       former: { name: former.name, hasCheckpoint: former.hasCheckpoint, ...remedyOf(former) },
     }),
-    lag: lagOf(own, log, details, hasReleasedKeys(snapshot)),
+    lag: lagOf(own, log, details, hasReleasedKeys(snapshot), Boolean(snapshot.refusal)),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: snapshot.letters && valueOf(snapshot.letters),
     parkedKeys: snapshot.parkedKeys ?? null,

@@ -23,7 +23,7 @@ const PAUSES: Readonly<Record<string, string>> = {
   handlers: 'the handlers are slower than the log',
   key: 'a key has reached its limit of queued events (maxPerKey)',
   offsets: 'too many settled events are unsaved: the offset store is unreachable',
-  operator: 'an operator has paused the pipeline: no handler starts',
+  operator: 'the pipeline is paused: no handler starts',
   replay: 'a replay holds all keys: no live handler starts',
 };
 
