@@ -72,7 +72,7 @@ export class OwnershipLostError extends StrandlineError<'OWNERSHIP_LOST'> {
     super(
       'OWNERSHIP_LOST',
       problem,
-      'This process stops delivering events and becomes a standby. No event is lost.',
+      'This process stops delivering events and becomes a standby. The change of owner loses no event.',
       details,
     );
   }

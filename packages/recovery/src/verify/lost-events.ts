@@ -123,11 +123,11 @@ function list({ opening }: LostEventsRequest, lost: readonly RecentEvent[], isCo
       isComplete,
       ...eventsLost('Review their effects, which Strandline cannot undo.'),
     },
-    'these events were delivered, and the database has lost their commits',
+    'these events were delivered or stored as dead letters, and the database has lost their commits',
   );
   const more =
     ids.length > IDS_IN_MESSAGE ? `, and ${String(ids.length - IDS_IN_MESSAGE)} more that the log lists` : '';
-  return `These events were delivered, and the database no longer has them: ${ids.slice(0, IDS_IN_MESSAGE).join(', ')}${more}.`;
+  return `These events were delivered or stored as dead letters, and the database no longer has them: ${ids.slice(0, IDS_IN_MESSAGE).join(', ')}${more}.`;
 }
 
 async function forkOf(
