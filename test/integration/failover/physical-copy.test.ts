@@ -214,6 +214,32 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     await promoted.delivers(2);
   });
 
+  test('a former primary that has come back is not advised to repair without a question', async () => {
+    const { live, owner, at, copyUrl } = await copied();
+    await stop(owner);
+    const promoted = at(copyUrl);
+    const successor = await promoted.run();
+    for (const n of [2, 3, 4]) await promoted.delivers(n);
+    await stop(successor);
+
+    const stale = await live.run();
+    expect(stale.child.exitCode, stale.stderr).toBe(1);
+    const asked =
+      /If this is the former primary: give[^]*If this server has replaced that one[^]*verify --repair/;
+    expect(stale.message).toMatch(asked);
+    const { stdout } = await live.ask('verify');
+    expect(stdout).toMatch(asked);
+    expect(stdout).toMatch(
+      /takes the offset from another server[^]*may deliver rows that were delivered before/,
+    );
+    const status = await live.ask('status', '--json');
+    expect(status.stdout).toMatch(/"lag":\s*{\s*"events":\s*null/);
+
+    await promoted.run();
+    await promoted.delivers(5);
+    expect([live.handled(), promoted.handled()]).toEqual([[1], [2, 3, 4, 5]]);
+  });
+
   test('a failover behind the same address fences an owner that still saves', async () => {
     const { live, owner, proxy, copyUrl } = await copied();
     proxy.redirect(copyUrl);

@@ -24,6 +24,7 @@ import { RowOrder } from '../coverage/row-order.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
+import { otherAddress } from './gap-remedy.js';
 import { CHANGED_IDS, gapDoubts, risksOf, unsureRows, type Findings } from './findings.js';
 import { NoShortcut, readSetting } from './horizon.js';
 import { IdTypes } from './id-types.js';
@@ -313,6 +314,7 @@ export class Comparison {
     const notes = await HistoryNotes.read(lists, pipeline);
     const hidden = await outbox.hiddenTables();
     const rows = this.#join.rows + (this.#recentRows?.older.rows ?? 0);
+    const isUnusable = gap?.kind === 'unusable';
     const findings: Findings = {
       gap,
       isKept: log.kept !== undefined,
@@ -323,6 +325,8 @@ export class Comparison {
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId()),
       reused,
+      hasGoneBack: isUnusable && log.offset.behind === 'SQL store',
+      savedFrom: isUnusable ? otherAddress(context.config, log.offset.saved) : null,
       hidden,
       check: this.#check,
       late: isUnknown ? null : late.example,

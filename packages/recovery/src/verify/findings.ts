@@ -35,6 +35,10 @@ export interface Findings {
   readonly late: string | null;
   /** The id of a missing row that was recorded with other content. */
   readonly reused: string | null;
+  /** The log does not continue the offset, and the SQL store has gone back in time, with the history. */
+  readonly hasGoneBack: boolean;
+  /** The address from which the offset was last saved, if the log does not continue it and the config has another. */
+  readonly savedFrom: string | null;
   /** Why whole tables may be missing from the scan. */
   readonly hidden: string | null;
 }
@@ -112,7 +116,7 @@ export function gapDoubts({
 }
 
 export function risksOf(
-  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart, check }: Findings,
+  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart, check, hasGoneBack, savedFrom }: Findings,
   missing: number,
 ): readonly string[] {
   const risks: readonly (string | false)[] = [
@@ -120,6 +124,10 @@ export function risksOf(
       (isKept
         ? `It moves the pipeline to this database for good (${gap.code}), and continues from the slot that is there.`
         : `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`),
+    savedFrom !== null &&
+      `It takes the offset from another server (${savedFrom}). If that one is the primary now, do not repair here, but correct the URL.`,
+    hasGoneBack &&
+      'A failover or restore has lost commits, so it may deliver rows that were delivered before. New rows may also have the ids of lost events, which verify cannot always see. If the application has written since, first see docs/guides/verify.md#reused-ids.',
     abandonsStart &&
       'It gives up the rest of the startFrom history, and with it the commit order and the events whose rows are gone. To keep both, clear the projection and start the pipeline under a new name instead.',
     hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,

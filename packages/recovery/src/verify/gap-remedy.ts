@@ -4,12 +4,21 @@ import {
   databaseOf,
   gapWaysOf,
   movedOrCopied,
+  question,
+  remedyOf,
   REPAIR_STEPS,
   strandline,
   StrandlineError,
+  type Offset,
   type Remedy,
 } from '@strandline/core';
-import { decodeProgress, loadProgress, type PipelineConfig, type SavedProgress } from '@strandline/delivery';
+import {
+  decodeProgress,
+  loadProgress,
+  recordsOf,
+  type PipelineConfig,
+  type SavedProgress,
+} from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { setRemedy } from '../support/add-to-problem.js';
 import { loadBaseline, loadOffset, PLACE_AND_REPAIR } from './context.js';
@@ -26,7 +35,7 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
   const ways = gapWaysOf(isStoreBehind ? error.cause : error);
   if (ways === undefined) return;
   const progress = await loadProgress(config);
-  const { offset, former, behind } = progress;
+  const { offset, behind } = progress;
   if (await isPlacedAfterMove(config, progress)) {
     setRemedy(error, UNDO_PLACING);
     return;
@@ -38,8 +47,8 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
   // The offset is of another database, so this one may be a copy, in which a repair would deliver production's events.
   // The remedy asks which it is, but only under `defaults`: otherwise a reset of the copy would change the original's
   // offset.
-  const isForeign = former?.isUnconfirmed === true || error.code.endsWith('_OFFSET_FOREIGN');
-  if (isForeign && config.environment !== undefined) setRemedy(error, movedOrCopied(config.name, steps));
+  if (isForeign(progress, error) && config.environment !== undefined)
+    setRemedy(error, movedOrCopied(config.name, steps));
   else if (repair !== REPAIR_STEPS) {
     // In these two cases the table must be read again. Any other remedy would skip the events that the SQL store has
     // lost, or the rest of a start snapshot.
@@ -47,6 +56,38 @@ export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineE
     const better = repair === null && !mustReread ? ways.withoutHistory : undefined;
     setRemedy(error, better ?? (ways.around ?? asSentence)(steps));
   }
+}
+
+function isForeign({ former }: SavedProgress, { code }: StrandlineError): boolean {
+  return former?.isUnconfirmed === true || code.endsWith('_OFFSET_FOREIGN');
+}
+
+/**
+ * Asks whether this is a former primary, if the offset was last saved from another address. Such a server lacks the
+ * later commits, just as a replica that was promoted too early does. A repair there would move the pipeline back to it.
+ */
+export async function askAboutFormerPrimary(config: PipelineConfig, error: StrandlineError): Promise<void> {
+  const progress = await loadProgress(config);
+  const address = otherAddress(config, progress.saved);
+  if (address === null || isForeign(progress, error)) return;
+  const steps = { ...remedyOf(error), remedy: error.remedy.charAt(0).toLowerCase() + error.remedy.slice(1) };
+  setRemedy(
+    error,
+    question(
+      `The offset was last saved from ${address}. Which server is the primary now?`,
+      ['this is the former primary', "give the process the new one's URL."],
+      ['this server has replaced that one, as in a failover', steps],
+    ),
+  );
+}
+
+/** Null if the offset was saved from the config's address, or from an unknown one. */
+export function otherAddress(
+  { source }: Pick<PipelineConfig, 'source'>,
+  saved: Offset | null,
+): string | null {
+  const [own, { ownerAddress }] = [databaseOf(source)?.address, recordsOf(saved?.identity ?? {})];
+  return own === undefined || ownerAddress === undefined || ownerAddress === own ? null : ownerAddress;
 }
 
 /**

@@ -30,7 +30,7 @@ import {
 } from './lost-events.js';
 import { planRepair } from './plan-repair.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
-import { chooseGapRemedy } from './gap-remedy.js';
+import { askAboutFormerPrimary, chooseGapRemedy } from './gap-remedy.js';
 
 /** The most consecutive attempts to repair a gap that changes during each attempt. */
 const ATTEMPTS = 3;
@@ -161,7 +161,7 @@ export class OnGap {
   /** Adds the known facts about a gap, and its remedy, to the error that stops the pipeline. Never rejects. */
   async explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
     // If the stores cannot be read, the error keeps the source's remedy.
-    await chooseGapRemedy(this.#config, error).catch(() => undefined);
+    await this.#chooseRemedy(error).catch(() => undefined);
     await this.#withHistory(async (request) => {
       if ((await this.#kindOf(error)) !== 'unusable') return;
       if (request.onGap === 'repair') {
@@ -180,6 +180,11 @@ export class OnGap {
    */
   continued(read: ReadEvents): Promise<void> {
     return this.#withHistory((request) => reportUnnoticedLoss(request, read));
+  }
+
+  async #chooseRemedy(error: StrandlineError): Promise<void> {
+    await chooseGapRemedy(this.#config, error);
+    if ((await this.#kindOf(error)) === 'unusable') await askAboutFormerPrimary(this.#config, error);
   }
 
   async #isUnproven(progress: SavedProgress): Promise<boolean> {

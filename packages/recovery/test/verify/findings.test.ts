@@ -26,6 +26,8 @@ const NOTHING: Findings = {
   hasRowsWithoutId: false,
   late: null,
   reused: null,
+  hasGoneBack: false,
+  savedFrom: null,
   hidden: null,
 };
 
@@ -46,6 +48,8 @@ test.each<[string, string[], Partial<Findings>]>([
 test.each<[risk: string, needsMissingRows: boolean, Partial<Findings>]>([
   ['gives up the unread log', false, { gap }],
   ['moves the pipeline', false, { gap, isKept: true }],
+  ['takes the offset from another server (db2)', false, { savedFrom: 'db2' }],
+  ['may deliver rows that were delivered before', false, { hasGoneBack: true }],
   ['gives up the rest of the startFrom', false, { abandonsStart: true }],
   ['may leave out whole tables', true, { hidden: 'A grant is missing.' }],
   ['may deliver rows before earlier ones', true, { check: check({}, { unsure: '1' }) }],
