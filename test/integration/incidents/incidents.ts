@@ -17,6 +17,8 @@ export interface Incident {
   readonly course: 'lasts' | 'passes' | 'restarts' | 'kills';
   /** The standby must name the cause in its own health and log too. */
   readonly reachesStandby?: true;
+  /** Only the standby has the problem, so only its console names the cause. */
+  readonly sparesOwner?: true;
   /** How the log names the cause. */
   readonly logs?: RegExp;
   /** What the action says, where the code of the cause does not tell it. */
@@ -176,6 +178,7 @@ export const INCIDENTS: readonly Incident[] = [
   {
     name: 'The connection limit is reached',
     course: 'lasts',
+    sparesOwner: true,
     logs: /"code":"LOGIN_REFUSED".*allow more connections/,
     advises: /allow more connections/,
     cause: (production) => limitConnections(production, 1),

@@ -91,7 +91,7 @@ function namesOf(firings: readonly Firing[], pipeline: string, severity: string)
 }
 
 async function expectOneCause(production: Environment, incident: Incident, row: GuideRow): Promise<void> {
-  const { course, reachesStandby = false, logs, advises } = incident;
+  const { course, reachesStandby = false, sparesOwner = false, logs, advises } = incident;
   const names = (where: string, problems: readonly Problem[]): void => {
     const [causes, shown] = [causesOf(problems), `${where}: ${JSON.stringify(problems)}`];
     expect(
@@ -108,7 +108,7 @@ async function expectOneCause(production: Environment, incident: Incident, row: 
   if (course === 'lasts' || course === 'passes') {
     const [health, consoles] = [await healthOf(production), await consolesOf(production)];
     for (const problems of reachesStandby ? health : [health.flat()]) names('/healthz', problems);
-    for (const problems of consoles) names('the console', problems);
+    for (const problems of sparesOwner ? [consoles.flat()] : consoles) names('the console', problems);
     for (const problems of [...health, ...consoles]) expectOneAdvice(problems);
   }
   const { problemDetails, stuckKeys } = await statusOf(production);
