@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
@@ -92,4 +92,11 @@ test('the methods of strings stay optimized after ioredis has loaded', async () 
     }).listen(0, '127.0.0.1', () => redisOffsets({ url: 'redis://127.0.0.1:' + server.address().port }).load('orders'));`;
   const args = ['--allow-natives-syntax', '--input-type=module', '--eval', program];
   expect((await promisify(execFile)(process.execPath, args, { cwd: root })).stdout).toContain('true');
+});
+
+test('importing strandline does not declare createRequire, as the banner of many bundles does', async () => {
+  const own = (await loadedBy(['program.mjs'])).filter((url) => url.includes('/packages/strandline/'));
+  const declares = /^import [^;]*\bcreateRequire\b[^;]*from ["']node:module["']/m;
+  expect(own.length).toBeGreaterThan(0);
+  expect(own.filter((url) => declares.test(readFileSync(new URL(url), 'utf8')))).toEqual([]);
 });

@@ -1,4 +1,4 @@
-import { createRequire } from 'node:module';
+import nodeModule from 'node:module';
 import { beforeCall } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
 import { offers } from '../../common/members.js';
@@ -66,7 +66,7 @@ function driverSite(owner: object): Site {
 
 /** Of every copy of mysql2, because the application may have its own. All paths share the cache, and a bundle may lack `import.meta`. */
 function loadedPrototypes(): object[] {
-  return Object.entries(createRequire(process.execPath).cache).flatMap(([file, loaded]) =>
+  return Object.entries(nodeModule.createRequire(process.execPath).cache).flatMap(([file, loaded]) =>
     CONNECTION_FILE.test(file) ? (ownerOfQuery(Reflect.get(Object(loaded?.exports), 'prototype')) ?? []) : [],
   );
 }
