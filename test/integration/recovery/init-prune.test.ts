@@ -64,7 +64,7 @@ describe.each(databaseKinds)('on %s', (kind) => {
     await app.deliver(range(1, 50));
     const { result, remedy } = await untilGrowth(app, /about \d+ rows, [\d.]+ KiB, and no sign/);
     expect([result, remedy]).toEqual(['warn', expect.stringContaining("prune: { keep: '7d' }")]);
-    expect(remedy).toMatch(/onReplayStart.*ends its rebuilds/);
+    expect(remedy).toMatch(/If you rebuild.*pruning ends rebuilds/);
 
     app.edit('// prune:', 'prune:');
     expect(await growth(app)).toMatchObject({
