@@ -60,8 +60,9 @@ export const FAULTS: readonly Fault[] = [
     name: "a physical copy takes production's offset",
     edits: [atStartOf('physicalCopy', 'return null;')],
     sequence: 'postgres 17: physical-copy(start)',
-    // The advised repair races with production's saves. It takes the offset, or fails each time.
-    caughtAs: /untouched environment never stops|no foreign or earlier event|within three commands/,
+    // A copy that is behind the offset is asked about a failover, and has no true answer. Any other one takes the offset.
+    caughtAs:
+      /0 answers are true after: copied|untouched environment never stops|no foreign or earlier event|within three commands/,
   },
 ];
 
