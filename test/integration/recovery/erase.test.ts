@@ -247,6 +247,10 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await owner.start();
     await shop.insert({ 1: 'a' });
     await owner.waitFor({ id: 1, key: 'a' });
+    // The check goes by the owner's status report, which is written in the background.
+    await waitUntil('the owner reports that it runs', async () =>
+      (await owner.offsets.instances.list(owner.name)).some(({ state }) => state === 'running'),
+    );
     // The offset as that release saves it.
     const offsets = (): strandline.PipelineOptions['offsets'] => {
       const storage = new Map(shop.storage);
