@@ -191,9 +191,11 @@ test('transaction ids wrap around between the horizon and the gap', async () => 
   await expectShortRepair(site);
 });
 
-test('generated histories plan the same rows and refuse alike', { timeout: RUNS * 15_000 }, async () => {
+describe('generated histories', () => {
   const seen = { same: 0, whole: 0, different: 0, refused: 0 };
-  for (let seed = testSeed; seed < testSeed + RUNS; seed += 1) {
+  const seeds = Array.from({ length: RUNS }, (_, index) => testSeed + index);
+
+  test.each(seeds)('plan the same rows and refuse alike, seed %i', async (seed) => {
     const random = new Random(seed);
     await using site = await Site.on(host, random.pick(['serial', 'uuid']), random.pick([0, 3]));
     const [story, attach] = [[`seed ${String(seed)}`], [await site.stage()]];
@@ -238,6 +240,9 @@ test('generated histories plan the same rows and refuse alike', { timeout: RUNS 
     else expect(stopped, story.join('; ')).toHaveProperty('remedy');
     for (const outcome of site.outcomes) seen[outcome] += 1;
     seen.refused += Number(stopped !== null);
-  }
-  expect(Math.min(seen.same, seen.whole, seen.refused)).toBeGreaterThan(RUNS / 10);
+  });
+
+  test('have had each outcome', () => {
+    expect(Math.min(seen.same, seen.whole, seen.refused)).toBeGreaterThan(RUNS / 10);
+  });
 });
