@@ -128,7 +128,7 @@ describe('a Galera node without log_slave_updates', { timeout: 120_000 }, () => 
   test('delivers its own writes, with a warning', async () => {
     await using app = await InitProject.create(nodes.b);
     await app.deliver(1);
-    expect(app.log.has('log_slave_updates')).toBe(true);
+    expect(app.log.has('other Galera nodes')).toBe(true);
     expect((await app.command('doctor')).stdout).toMatch(/other Galera nodes/);
   });
 
