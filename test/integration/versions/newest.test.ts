@@ -47,6 +47,14 @@ describe.each(['redis:8', 'valkey:9'])('%s', (version) => {
     await server.start();
     await insert(2);
     await arrives(2);
+    // The crash has restarted the SQL store too, which refuses to save progress until the process has claimed it again.
+    const [{ lsn }] = (await sql('select pg_current_wal_lsn() as lsn')) as [{ lsn: string }];
+    await waitUntil(
+      'step 2 is saved',
+      async () =>
+        (await sql(`select from pg_replication_slots where confirmed_flush_lsn >= '${lsn}'`)).length > 0,
+      { deadlineMs: 60_000 },
+    );
     first.child.kill('SIGTERM');
     expect(await first.exitCode(), first.stderr).toBe(0);
 

@@ -74,7 +74,7 @@ function refuseUnsaved(pipeline: Partial<Pipeline>): void {
   throw new CliError(
     'CLI_UNSAVED',
     `The final offset was not saved, so the next start can deliver up to ${amount(unsaved, 'event')} again.`,
-    'No event is lost. Fix the cause that the log names before you start again.',
+    'No event is lost. The log names the cause. If it persists, fix it before you start again.',
   );
 }
 

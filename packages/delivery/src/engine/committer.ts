@@ -95,8 +95,8 @@ export class Committer {
   #stopped = false;
   #isFinished = false;
   #hasGivenUp = false;
-  /** Why it is not `available`. */
-  #error: unknown;
+  /** Why the last commit has failed or was fenced. Null if it has succeeded. */
+  #error: unknown = null;
   #mustRewrite = false;
   #isPreparing = false;
   /** Something waits until this many settled events are saved. */
@@ -175,12 +175,17 @@ export class Committer {
     this.#awaited = Math.max(this.#awaited, settled);
   }
 
-  /** Stops the timer and makes a last commit. Never rejects. */
-  async finish(): Promise<void> {
+  /**
+   * Stops the timer and makes a last commit. Never rejects.
+   *
+   * @param isStop the session ends without an error, so only the log can say why that commit was refused
+   */
+  async finish(isStop = false): Promise<void> {
     this.#stopped = true;
     clearTimeout(this.#timer);
     await this.commit();
-    if (!this.available && !this.#hasGivenUp) this.#warnOfFinalOffset();
+    const hasFailed = isStop ? this.#error !== null : !this.available;
+    if (hasFailed && !this.#hasGivenUp) this.#warnOfFinalOffset();
     this.#isFinished = true;
     await this.#prerequisite?.close();
   }
@@ -361,27 +366,28 @@ export class Committer {
   }
 
   #onResult(result: CommitResult, watermark: Position): void {
-    const { log, signals } = this.#context;
+    const { log } = this.#context;
     this.available = true;
+    this.#error = null;
     if (result === 'fenced')
-      signals.lost(new OwnershipLostError('A newer owner has claimed the offset of this pipeline.'));
+      this.#onError(new OwnershipLostError('A newer owner has claimed the offset of this pipeline.'));
     if (result === 'restored')
       log.warn({ watermark }, 'the offset store had lost the offset; saved it again');
   }
 
   #onError(error: unknown): void {
     const { signals } = this.#context;
+    this.#error = error;
     if (!isRetryable(error)) {
       (error instanceof OwnershipLostError ? signals.lost : signals.failed)(error);
       return;
     }
-    this.#error = error;
     this.available = false;
   }
 
   #warnOfFinalOffset(): void {
     this.#context.log.warn(
-      this.available ? {} : errorWarning(this.#error),
+      this.#error === null ? {} : errorWarning(this.#error),
       'cannot save the final offset; events settled since the last save will be delivered again',
     );
   }

@@ -39,7 +39,7 @@ export class FailingStores {
     const committer = this.#committer;
     const isFailing = (): boolean =>
       committer.isFailing || (committer.awaited === 'SQL store' && this.#isSqlStoreFailing());
-    if (!(await this.#unlessFailing(committer.finish(), isFailing))) committer.giveUp();
+    if (!(await this.#unlessFailing(committer.finish(this.isStopped), isFailing))) committer.giveUp();
   }
 
   #isSqlStoreFailing(): boolean {

@@ -1,4 +1,4 @@
-import { StrandlineError, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { OwnershipLostError, StrandlineError, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { event, FakeStore, gate, keysOf, position, recordingLog } from '../helpers/fixtures.js';
@@ -175,6 +175,22 @@ describe('a stop with a store', () => {
     await pass(30_000);
     expect([offsets.commits.length, shop.session.committer.unsaved]).toEqual([sent, 1]);
     expect(shop.logs.matching('cannot save the final offset')).toHaveLength(1);
+  });
+
+  const damaged = new StrandlineError('OFFSETS_CORRUPT', 'The record is damaged.', 'Reset it.');
+  it.each<[string, FakeStore['answer'], string]>([
+    ['has a newer owner', () => 'fenced', 'OWNERSHIP_LOST'],
+    ['has restarted', () => Promise.reject(new OwnershipLostError('It has restarted.')), 'OWNERSHIP_LOST'],
+    ['fails for good', () => Promise.reject(damaged), 'OFFSETS_CORRUPT'],
+  ])('that %s names the reason why the final offset was not saved', async (_, answer, code) => {
+    const offsets = new FakeStore();
+    const shop = await new Shop().start({ offsets });
+    offsets.answer = answer;
+    shop.put(['a']);
+    await pass(100);
+    await shop.timeToStop();
+    expect(shop.session.committer.unsaved).toBe(1);
+    expect(shop.logs.matching('cannot save the final offset')).toMatchObject([{ fields: { code } }]);
   });
 
   it('that is only slow saves the final offset', async () => {
