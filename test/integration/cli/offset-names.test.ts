@@ -65,6 +65,24 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400
     expect([await live.names(), live.handled]).toEqual([names, [1, 2]]);
   });
 
+  test('a config that has lost its defaults is warned of the keys that were parked under them', async () => {
+    const live = await created('parked');
+    live.configure("defaults: '0.7', retry: { attempts: 1 }, handle() { throw new Error('refused'); }");
+    const parking = await live.run();
+    await server.pay('parked', 1);
+    await parking.says('KEYS_PARKED');
+    await live.stop(parking);
+    const warning = `has run with defaults, under the offset ${(await live.names()).join()}`;
+
+    live.configure('');
+    expect((await live.ask('doctor')).stdout.replaceAll(/\s+/g, ' ')).toContain(warning);
+    // The start is refused first. Its message also offers these ways to go on.
+    const refusal = await live.refusal();
+    if (kind === 'postgres') live.configure('', ['orders'], /slot: '\w+'/.exec(refusal)?.[0]);
+    else await live.does(`${/`strandline (offsets set \w+)`/.exec(refusal)?.[1] ?? ''} --yes`);
+    expect((await live.run()).stderr).toContain(warning);
+  });
+
   test.each([
     ['0.6', DERIVED],
     ['0.7', RANDOM],

@@ -35,7 +35,11 @@ export class Deployment {
     return this.server.url(this.database, 'strandline');
   }
 
-  configure(options = "defaults: '0.7'", pipelines: readonly string[] = ['orders']): void {
+  configure(
+    options = "defaults: '0.7'",
+    pipelines: readonly string[] = ['orders'],
+    sourceOptions = '',
+  ): void {
     const source = this.#kind === 'postgres' ? 'postgres' : 'mysql';
     writeFileSync(
       this.#folder.file(CONFIG),
@@ -46,6 +50,7 @@ export class Deployment {
         source: ${source}({
           url: env('STRANDLINE_DATABASE_URL'),
           outbox: { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' },
+          ${sourceOptions}
         }),
         offsets: ${this.#offsets},
         handle: ({ payload }) => appendFileSync(name + '.txt', payload.cents + ' '),

@@ -2,7 +2,7 @@ import type { Hazard, Offset, Position } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { LettersRecord } from '../engine/committer.js';
 import { isRetryable, PipelineError } from '../support/errors.js';
-import { recordsOf, type Records } from '../support/progress.js';
+import { decodeProgress, recordsOf, type Records } from '../support/progress.js';
 
 /*
  * An event in the dead-letter table is settled, so the offset moves past it. A process whose config has no such table cannot see that
@@ -39,7 +39,10 @@ export async function refuseWithoutTable(config: Config, saved: Offset | null): 
 /** For a process without a dead-letter table, if events may wait in one that the offset does not show. */
 export async function unknownLetters(config: Config, saved: Offset | null): Promise<Hazard | null> {
   if (config.deadLetters !== undefined) return null;
-  if (saved === null) return lettersUnderDefaults(config);
+  // On MySQL, a first start needs an offset from `offsets set` unless the source has `firstStart`.
+  const isFirstStart = saved === null || !decodeProgress(saved).isCommitted;
+  const hazard = isFirstStart ? await lettersUnderDefaults(config) : null;
+  if (saved === null || hazard !== null) return hazard;
   const { checkpoint, controls, lettersWait: known } = recordsOf(saved.identity);
   // Only an owner with a SQL store writes these records. The second outlasts `offsets set`.
   const hadStore = (checkpoint ?? controls) !== undefined;
