@@ -79,6 +79,7 @@ export {
 export {
   advise,
   AS_ADMINISTRATOR,
+  asAnswer,
   COPY,
   forPipeline,
   givingUp,

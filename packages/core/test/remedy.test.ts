@@ -4,8 +4,10 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { failWith, StrandlineError } from '../src/index.js';
 import {
   advise,
+  asAnswer,
   givingUp,
   makePasteable,
+  movedOrCopied,
   pasteable,
   question,
   resettingDatabase,
@@ -40,6 +42,17 @@ describe('a remedy', () => {
         { args: ['setup', '--reset'], when: 'it is a copy', givesUp: 12 },
       ],
     });
+  });
+
+  it('becomes one answer of another question, and never with the reset of a copy', () => {
+    const repair = advise`run ${strandline('verify', '--repair')}.`;
+    const asked = question('Is it to stay?', ['it lags', 'wait.'], ['it has moved', repair]);
+    for (const given of [advise`Run ${strandline('verify', '--repair')}.`, asked, movedOrCopied('a', repair)])
+      expect(asAnswer(given)).toMatchObject({
+        remedy: repair.remedy,
+        commands: [{ args: ['verify', '--repair'] }],
+      });
+    expect(asAnswer(movedOrCopied('a', 'restore it.'))).toEqual({ remedy: 'restore it.' });
   });
 
   it('says so in words if the number is unknown, and says nothing if it is 0', () => {

@@ -232,6 +232,7 @@ export { IdentityGuard } from './identity/guard.js';
 export type { Intent, Objection, TableChange } from './identity/facts.js';
 export { enforce, judge, type Readers } from './identity/judge.js';
 export { firstStartReaders } from './identity/read-first-start.js';
+export { separatingCopy } from './identity/rules/physical-copy.js';
 export { RETIRE } from './identity/rules/pruning.js';
 export { isGuarded, PROTECTIONS } from './config/defaults.js';
 export { payloadViewOf } from './commands/keys.js';

@@ -214,18 +214,59 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     await promoted.delivers(2);
   });
 
-  test('a former primary that has come back is not advised to repair without a question', async () => {
+  /** The second server has handled events 2 to 4, which the first one lacks. A process on the first one has ended. */
+  async function outdated() {
     const { live, owner, at, copyUrl } = await copied();
     await stop(owner);
     const promoted = at(copyUrl);
     const successor = await promoted.run();
     for (const n of [2, 3, 4]) await promoted.delivers(n);
     await stop(successor);
-
     const stale = await live.run();
     expect(stale.child.exitCode, stale.stderr).toBe(1);
+    return { live, promoted, stale };
+  }
+
+  /** The arguments of the last command in an answer. */
+  function commandAfter(answer: string, { message }: StrandlineCommand): string[] {
+    return new RegExp(`If ${answer}.*\`strandline ([^\`]+)\``).exec(message)?.[1]?.split(' ') ?? [];
+  }
+
+  test('an outdated copy follows its answer, and leaves production alone', async () => {
+    const { live: staging, promoted: production, stale } = await outdated();
+    await staging.write(10);
+    expect(stale.message).toMatch(/If this is a copy.*keyPrefix/);
+    staging.configure('staging');
+    const reset = await staging.ask(
+      ...commandAfter('this is a copy', stale),
+      '--yes',
+      '--url',
+      staging.admin,
+    );
+    expect(reset.code, reset.stdout + reset.stderr).toBe(0);
+    await Promise.all([staging.run(), production.run()]);
+    await staging.delivers(11);
+    await production.delivers(5);
+    expect([staging.handled(), production.handled()]).toEqual([
+      [1, 11],
+      [2, 3, 4, 5],
+    ]);
+  });
+
+  test('an outdated server that has replaced the primary follows its answer, and delivers its own rows', async () => {
+    const { live, stale } = await outdated();
+    await live.write(10);
+    const repair = await live.ask(...commandAfter('this server has replaced', stale), '--yes');
+    expect(repair.code, repair.stdout + repair.stderr).toBe(0);
+    await live.run();
+    await live.delivers(11);
+    expect(live.handled()).toEqual([1, 10, 11]);
+  });
+
+  test('a former primary that has come back is not advised to repair without a question', async () => {
+    const { live, promoted, stale } = await outdated();
     const asked =
-      /If this is the former primary: give[^]*If this server has replaced that one[^]*verify --repair/;
+      /If this is the former primary, .*: give[^]*If this server has replaced that one[^]*verify --repair/;
     expect(stale.message).toMatch(asked);
     const { stdout } = await live.ask('verify');
     expect(stdout).toMatch(asked);

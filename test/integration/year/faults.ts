@@ -58,11 +58,9 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "a physical copy takes production's offset",
-    edits: [atStartOf('physicalCopy', 'return null;')],
+    edits: [atStartOf('physicalCopy', 'return null;'), atStartOf('otherAddress', 'return null;')],
     sequence: 'postgres 17: physical-copy(start)',
-    // A copy that is behind the offset is asked about a failover, and has no true answer. Any other one takes the offset.
-    caughtAs:
-      /0 answers are true after: copied|untouched environment never stops|no foreign or earlier event|within three commands/,
+    caughtAs: /untouched environment never stops|no foreign or earlier event|within three commands/,
   },
 ];
 

@@ -22,6 +22,7 @@ export {
 } from './remedy.js';
 export {
   AS_ADMINISTRATOR,
+  asAnswer,
   COPY,
   MOVED_HERE,
   movedOrCopied,

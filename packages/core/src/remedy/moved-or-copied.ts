@@ -1,5 +1,14 @@
 import { currentInvocation } from './invocation.js';
-import { advise, givingUp, joined, question, strandline, type Remedy, type RemedyLike } from './remedy.js';
+import {
+  advise,
+  givingUp,
+  joined,
+  question,
+  remedyOf,
+  strandline,
+  type Remedy,
+  type RemedyLike,
+} from './remedy.js';
 
 /** Follows a `setup` command. The URL has a password, so it cannot be among the arguments. */
 export const AS_ADMINISTRATOR = 'with an administrator in --url or DATABASE_URL';
@@ -63,4 +72,18 @@ function resettingAll(names: readonly string[]): Remedy {
     'the undelivered events and dead letters that these pipelines have in this database',
   );
   return { remedy, commands: commands.map((one) => ({ ...one, givesUp: 'unknown' })) };
+}
+
+/**
+ * Turns a finished remedy into the steps for the pipeline's own database, in the answer to another question. Questions do not nest, so
+ * of a question it keeps one answer: the first that has a command and is not for a copy, or else the first.
+ */
+export function asAnswer(given: RemedyLike): Remedy {
+  const { remedy, commands = [] } = remedyOf(given);
+  const answers = [...remedy.matchAll(/^- If (.*?): (.*)$/gm)].map(([, when, steps = '']): Remedy => ({
+    remedy: steps,
+    commands: commands.filter((one) => one.when === when && when !== COPY),
+  }));
+  const whole = { remedy: remedy.charAt(0).toLowerCase() + remedy.slice(1), commands };
+  return remedyOf(answers.find((one) => one.commands?.length !== 0) ?? answers[0] ?? whole);
 }

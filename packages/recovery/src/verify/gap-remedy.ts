@@ -1,21 +1,26 @@
 import {
   advise,
+  asAnswer,
   asSentence,
+  COPY,
   databaseOf,
   gapWaysOf,
   movedOrCopied,
   question,
-  remedyOf,
   REPAIR_STEPS,
   strandline,
   StrandlineError,
+  type GapKind,
+  type GapWays,
   type Offset,
   type Remedy,
 } from '@strandline/core';
 import {
+  configFacts,
   decodeProgress,
   loadProgress,
   recordsOf,
+  separatingCopy,
   type PipelineConfig,
   type SavedProgress,
 } from '@strandline/delivery';
@@ -30,11 +35,25 @@ const UNDO_PLACING = advise`Run ${strandline('offsets', 'reset')}, because the p
  * because it does not know whether the history allows a repair. This makes the same checks as `verify`, so that it
  * never advises a repair which would be refused.
  */
-export async function chooseGapRemedy(config: PipelineConfig, error: StrandlineError): Promise<void> {
-  const isStoreBehind = error.code === 'PIPELINE_STORE_BEHIND';
-  const ways = gapWaysOf(isStoreBehind ? error.cause : error);
-  if (ways === undefined) return;
+export async function chooseGapRemedy(
+  config: PipelineConfig,
+  error: StrandlineError,
+  kind: GapKind | null,
+): Promise<void> {
+  const ways = gapWaysOf(error.code === 'PIPELINE_STORE_BEHIND' ? error.cause : error);
+  if (ways === undefined && kind !== 'unusable') return;
   const progress = await loadProgress(config);
+  if (ways !== undefined) await chooseAmong(ways, config, error, progress);
+  if (kind === 'unusable') askWhichServer(config, error, progress);
+}
+
+async function chooseAmong(
+  ways: GapWays,
+  config: PipelineConfig,
+  error: StrandlineError,
+  progress: SavedProgress,
+): Promise<void> {
+  const isStoreBehind = error.code === 'PIPELINE_STORE_BEHIND';
   const { offset, behind } = progress;
   if (await isPlacedAfterMove(config, progress)) {
     setRemedy(error, UNDO_PLACING);
@@ -63,20 +82,20 @@ function isForeign({ former }: SavedProgress, { code }: StrandlineError): boolea
 }
 
 /**
- * Asks whether this is a former primary, if the offset was last saved from another address. Such a server lacks the
- * later commits, just as a replica that was promoted too early does. A repair there would move the pipeline back to it.
+ * Asks which server this is, if the offset was last saved from another address. A former primary and an outdated copy
+ * lack the later commits, just as a replica that was promoted too early does. A repair in either would take the pipeline
+ * away from its primary.
  */
-export async function askAboutFormerPrimary(config: PipelineConfig, error: StrandlineError): Promise<void> {
-  const progress = await loadProgress(config);
+function askWhichServer(config: PipelineConfig, error: StrandlineError, progress: SavedProgress): void {
   const address = otherAddress(config, progress.saved);
   if (address === null || isForeign(progress, error)) return;
-  const steps = { ...remedyOf(error), remedy: error.remedy.charAt(0).toLowerCase() + error.remedy.slice(1) };
   setRemedy(
     error,
     question(
-      `The offset was last saved from ${address}. Which server is the primary now?`,
-      ['this is the former primary', "give the process the new one's URL."],
-      ['this server has replaced that one, as in a failover', steps],
+      `The offset was last saved from ${address}. Which server is this?`,
+      ['this is the former primary, or a replica that lags', "give the process the present primary's URL."],
+      ['this server has replaced that one, as in a failover', asAnswer(error)],
+      [COPY, separatingCopy(configFacts(config))],
     ),
   );
 }

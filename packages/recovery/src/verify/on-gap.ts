@@ -30,7 +30,7 @@ import {
 } from './lost-events.js';
 import { planRepair } from './plan-repair.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
-import { askAboutFormerPrimary, chooseGapRemedy } from './gap-remedy.js';
+import { chooseGapRemedy } from './gap-remedy.js';
 
 /** The most consecutive attempts to repair a gap that changes during each attempt. */
 const ATTEMPTS = 3;
@@ -183,8 +183,8 @@ export class OnGap {
   }
 
   async #chooseRemedy(error: StrandlineError): Promise<void> {
-    await chooseGapRemedy(this.#config, error);
-    if ((await this.#kindOf(error)) === 'unusable') await askAboutFormerPrimary(this.#config, error);
+    // The choice needs only the stores, so it is made even if the source does not answer.
+    await chooseGapRemedy(this.#config, error, await this.#kindOf(error).catch(() => null));
   }
 
   async #isUnproven(progress: SavedProgress): Promise<boolean> {

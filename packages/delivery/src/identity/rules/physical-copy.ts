@@ -6,8 +6,9 @@ import {
   resettingDatabase,
   strandline,
   StrandlineError,
+  type RemedyLike,
 } from '@strandline/core';
-import type { Facts, Intent, Objection, Owner } from '../facts.js';
+import type { ConfigFacts, Facts, Intent, Objection, Owner } from '../facts.js';
 
 /*
  * A physical copy of production has production's identity, checkpoint and status reports, and so has a promoted standby. Only the offset
@@ -102,14 +103,23 @@ function serverOf({ address }: Owner): string {
   return address === undefined ? 'another server' : `another server (${address})`;
 }
 
-function objection({ config, address }: Facts, state: string, cause?: 'declared'): Objection {
-  const { pipeline, offsetStore, offsetsVariable, isGuarded, hasOwnStore } = config;
+/** The steps that give a physical copy progress of its own. They begin in lower case. */
+export function separatingCopy({ pipeline, offsetsVariable, hasOwnStore }: ConfigFacts): RemedyLike {
   const store = hasOwnStore ? '' : ' It also needs its own SQL store, if deadLetters leads to the same one.';
   const where =
     offsetsVariable === null
       ? 'set another keyPrefix or directory for the offsets'
       : `set ${offsetsVariable} to another Redis server or an unused database number, or give the offsets another keyPrefix`;
   const separate = `${where}.${store}`;
+  // The copy's progress would otherwise deliver the events that production had yet to deliver.
+  // A supervisor must not start it between the two steps.
+  return hasOwnStore
+    ? joined(['stop all of its processes, and', separate, 'Then', resettingDatabase(pipeline)])
+    : separate;
+}
+
+function objection({ config, address }: Facts, state: string, cause?: 'declared'): Objection {
+  const { pipeline, offsetStore, isGuarded } = config;
   const replace = isGuarded
     ? advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`
     : 'stop the pipeline there.';
@@ -125,14 +135,7 @@ function objection({ config, address }: Facts, state: string, cause?: 'declared'
         ? [['this is the former primary', "give the process the new one's URL."] as const]
         : []),
       ['this server has replaced that one, as in a failover', replace],
-      // The copy's progress would otherwise deliver the events that production had yet to deliver.
-      // A supervisor must not start it between the two steps.
-      [
-        COPY,
-        hasOwnStore
-          ? joined(['stop all of its processes, and', separate, 'Then', resettingDatabase(pipeline)])
-          : separate,
-      ],
+      [COPY, separatingCopy(config)],
     ),
   };
 }
