@@ -267,7 +267,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)(
       shop.host = backup;
       const { code, commands } = await shop.refusal();
       expect(code).toMatch(/^(PG_RESTORED|MYSQL_POSITION_AHEAD)$/);
-      expect(commands).toEqual([REPAIR]);
+      // The backup has another address, so it may also be a copy.
+      expect(commands).toEqual([REPAIR, RESET, 'setup --reset --pipeline mails']);
       await shop.expectCause(code, commands);
     });
 
