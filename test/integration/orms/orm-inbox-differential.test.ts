@@ -3,7 +3,13 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { readPage } from '../../docs/pages.js';
 import { clientsOn, hasHooks } from './differential/clients.js';
 import { Stage, type Outcome } from './differential/stage.js';
-import { generate, plannedFailures, PROFILES, type ProfileName } from './differential/workloads.js';
+import {
+  generate,
+  NESTED_SAVEPOINTS,
+  plannedFailures,
+  PROFILES,
+  type ProfileName,
+} from './differential/workloads.js';
 
 /** Seeds of each kind of workload; `WORKLOADS=20` is the long run. */
 const WORKLOADS = Number(process.env['WORKLOADS'] ?? 1);
@@ -50,6 +56,17 @@ describe.each(sourceKinds.flatMap((kind) => clientsOn(kind).map((client) => [kin
       // MySQL has no lock timeout of ours, so the wait for a held row raises no error to catch.
       .filter((profile) => kind === 'postgres' || !profile.startsWith('a held row in'))
       .flatMap((profile) => Array.from({ length: WORKLOADS }, (_, n) => [profile, n] as const));
+
+    // On MySQL a savepoint replaces any of its name, so Sequelize fails in this workload also without sharing.
+    test.runIf(kind === 'postgres')(
+      "of a rollback that could reach an earlier effect's savepoint",
+      async () => {
+        for (const stage of stages) {
+          const { outcome, hasShared } = await stage.run(NESTED_SAVEPOINTS);
+          expect([outcome.lists['a'], hasShared]).toEqual(['a1 a2 a3 ', stage.shareTransactions]);
+        }
+      },
+    );
 
     test.each(cases)('of %s, workload %i', async (profile, n) => {
       const workload = generate(profile, testSeed + n);

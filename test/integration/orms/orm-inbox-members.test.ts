@@ -20,6 +20,7 @@ const CASES: [string, Orm, string, boolean][] = [
   ['drizzle-orm', 'drizzle', 'session', false],
   ['kysely', 'kysely', 'getExecutor', false],
   ['sequelize', 'sequelize', 'connection', false],
+  ['sequelize', 'sequelize', 'savepoints', false],
   ['typeorm', 'typeorm', 'queryRunner', true],
   ['@mikro-orm/core', 'mikro', 'getTransactionContext', true],
   ['@mikro-orm/core', 'mikro', 'getUnitOfWork', false],

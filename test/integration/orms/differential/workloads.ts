@@ -214,3 +214,21 @@ export function plannedFailures({ programs }: Workload): string[] {
   const isFinal = (step: Step): boolean => step.kind === 'fail' && FINAL_FAILURES.includes(step.when);
   return KEYS.flatMap((key) => programs.find((one) => one.key === key && one.steps.some(isFinal))?.id ?? []);
 }
+
+const undone = (by: Catcher, ...steps: Caught[]): Caught => ({ kind: 'caught', by, steps, ending: 'throw' });
+
+/** The first effect leaves a savepoint behind. In the third, Sequelize ends the outer block by the name of the inner one's savepoint. */
+export const NESTED_SAVEPOINTS: Workload = {
+  isParallel: false,
+  programs: [[undone('nested')], [], [undone('nested', undone('savepoint', undone('nested')))]].map(
+    (blocks, n) => {
+      const id = `a${String(n + 1)}`;
+      return {
+        id,
+        key: 'a',
+        after: n === 0 ? null : `a${String(n)}`,
+        steps: [{ kind: 'append', text: id }, ...blocks],
+      };
+    },
+  ),
+};

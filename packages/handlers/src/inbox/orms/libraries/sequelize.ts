@@ -8,6 +8,7 @@ import { BY_NAME } from './site.js';
 
 interface Transaction {
   readonly connection?: unknown;
+  readonly savepoints?: unknown;
   rollback(): Promise<unknown>;
 }
 
@@ -19,14 +20,21 @@ type Sequelize = Parameters<typeof sequelizeExecutor>[0] & {
 export const SEQUELIZE: Orm<Transaction> = {
   package: 'sequelize',
   tested: ['6.5.1', '6.37.8'],
-  privateMembers: { connection: "The transaction's socket shows whether an effect has sent anything." },
+  privateMembers: {
+    connection: "The transaction's socket shows whether an effect has sent anything.",
+    savepoints: 'Its length is the number in the name of the next savepoint.',
+  },
   open: (client) =>
     offers(client, 'transaction', 'getQueryInterface') ? open(client as object as Sequelize) : null,
   isTransaction: (tx) => offers(tx, 'commit', 'afterCommit'),
   siteOf: (owner) => ({ owner, methods: BY_NAME }),
   watchUse: ({ connection }) => watchSocket(connection),
-  // Sequelize skips all hooks behind one that throws.
   share: (tx) => async (effect, confine) => {
+    // Sequelize numbers the savepoints of each level from 1, and rolls a nested transaction back by the name of its latest child. If a
+    // raw ROLLBACK TO has removed that savepoint, the name must lead to this effect's own, as it does without sharing. An earlier
+    // effect's would undo all events in between, and leave their records.
+    if (Array.isArray(tx.savepoints)) tx.savepoints.length = 0;
+    // Sequelize skips all hooks behind one that throws.
     const restore = beforeCall(tx, 'afterCommit', (args) => {
       if (typeof args[0] === 'function') args[0] = confine(args[0] as Method);
       return null;
