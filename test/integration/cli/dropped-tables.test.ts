@@ -70,6 +70,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       );
       await as(
         undefined,
+        // A checkpoint locks the tables in another order than the DROP. It must be the one that gives way.
+        ...(isPostgres ? ["set deadlock_timeout = '1min'"] : []),
         what === 'schema'
           ? `drop schema ${store}${isPostgres ? ' cascade' : ''}`
           : `drop table ${tables.map((one) => `${store}.${String(one['name'])}`).join(', ')}`,
