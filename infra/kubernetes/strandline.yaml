@@ -49,7 +49,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: strandline }
       containers:
         - name: strandline
-          image: ghcr.io/OWNER/REPOSITORY:0.7.0
+          image: ghcr.io/OWNER/REPOSITORY:0.8.0
           ports: [{ name: admin, containerPort: 9464 }]
           # env('STRANDLINE_DATABASE_URL') in the config reads that variable, or the file named by STRANDLINE_DATABASE_URL_FILE.
           envFrom: [{ secretRef: { name: strandline } }]
@@ -137,7 +137,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: setup
-          image: ghcr.io/OWNER/REPOSITORY:0.7.0
+          image: ghcr.io/OWNER/REPOSITORY:0.8.0
           # Not as DATABASE_URL, which the config may read for its source or its handlers.
           args: [setup, --url, $(ADMINISTRATOR_URL)]
           envFrom: [{ secretRef: { name: strandline } }]
