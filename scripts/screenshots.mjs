@@ -42,15 +42,15 @@ await using(openShop(), async (shop) => {
     for (const { before, viewport = { width: 1280, height: 1000 }, ...picture } of PICTURES) {
       await before?.(shop);
       const options = { origin: shop.url, viewport };
-      await using(browser.open(options), (opened) => take(picture, opened));
+      await using(browser.open(options), (opened) => take(picture, opened, shop.token));
     }
   });
 });
 say(`Saved the screenshots in ${path.relative(root, FOLDER)}.`);
 
-async function take({ name, at, first }, { page, faults }) {
+async function take({ name, at, first }, { page, faults }, token) {
   await page.addInitScript(shiftClock, NIGHT - startedAt);
-  await page.goto(`/${at}`);
+  await page.goto(`/${at}${at.includes('?') ? '&' : '?'}token=${token}`);
   await page.locator('h1').waitFor();
   await first?.(page);
   // Charts and lists are filled by the second look.

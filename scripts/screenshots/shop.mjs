@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { startPostgres } from '@strandline/servers';
@@ -8,6 +9,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { HANDLER_TIMEOUT, HandlerFaults } from '../../examples/demo/dist/handler-faults.js';
 
+const TOKEN = randomUUID();
 const ORDERS = 400;
 const SHOPS = ['acme', 'globex', 'initech', 'umbrella'];
 const TYPES = ['OrderPlaced', 'OrderPaid', 'OrderPacked', 'OrderShipped'];
@@ -32,12 +34,13 @@ export async function openShop() {
   );
   const mailer = { hasTroubles: true, isDown: false };
   const pipeline = pipelineOn(url, directory, mailer);
-  const admin = await startAdmin({ pipelines: [pipeline], address: '0', log: SILENT, token: '' });
+  const admin = await startAdmin({ pipelines: [pipeline], address: '0', log: SILENT, token: TOKEN });
   await pipeline.start();
   const closing = new AbortController();
   let traffic = Promise.resolve();
   return {
     url: admin.url,
+    token: TOKEN,
     async run(until) {
       traffic = run({ pool, url: admin.url, until, closed: closing.signal });
       await Promise.race([traffic, delay(until - Date.now())]);
@@ -128,7 +131,7 @@ function poster(url) {
   return async (route, body) => {
     const answer = await fetch(`${url}/api/v1/pipelines/order-mails/${route}`, {
       method: 'POST',
-      headers: { 'content-type': 'application/json' },
+      headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' },
       body: JSON.stringify(body),
     });
     if (!answer.ok) throw new Error(await answer.text());

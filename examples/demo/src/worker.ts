@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { StrandlineError, type Pipeline, type PipelineStatus } from 'strandline';
 import type { Admin } from 'strandline/admin';
 import { KINDS } from './database/kinds.js';
@@ -13,6 +14,8 @@ import {
 /** The entry point of a worker process: one pipeline, and the messages to and from the parent. */
 const HANDLER_CONNECTIONS = 16;
 const STATUS_EVERY_MS = 100;
+/** The console's link includes it, so that one click opens the console. */
+const TOKEN = randomUUID();
 
 async function work(settings: WorkerSettings): Promise<void> {
   await using shop = KINDS[settings.database].open(settings.url, 'shop handler', HANDLER_CONNECTIONS);
@@ -24,7 +27,7 @@ async function work(settings: WorkerSettings): Promise<void> {
   await using admin = settings.stays ? await openConsole(pipeline) : null;
   await pipeline.start();
   const reporting = setInterval(() => {
-    report(pipeline, admin?.url ?? null);
+    report(pipeline, admin === null ? null : `${admin.url}/#/?token=${TOKEN}`);
   }, STATUS_EVERY_MS);
   try {
     await pipeline.finished;
@@ -39,9 +42,9 @@ async function openConsole(pipeline: Pipeline): Promise<Admin> {
   const { startAdmin } = await import('strandline/admin');
   const pipelines = [pipeline];
   try {
-    return await startAdmin({ pipelines, address: '9464' });
+    return await startAdmin({ pipelines, address: '9464', token: TOKEN });
   } catch {
-    return startAdmin({ pipelines, address: '0' });
+    return startAdmin({ pipelines, address: '0', token: TOKEN });
   }
 }
 

@@ -29,7 +29,3 @@ export function parseAddress(text: string): Address {
 export function urlOf({ host, port }: Address): string {
   return `http://${host.includes(':') ? `[${host}]` : host}:${String(port)}`;
 }
-
-export function isLoopback({ host }: Address): boolean {
-  return host === 'localhost' || host === '::1' || /^127(?:\.\d{1,3}){3}$/.test(host);
-}

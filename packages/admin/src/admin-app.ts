@@ -24,11 +24,11 @@ export interface AppOptions {
   readonly pipelines: readonly Pipeline[];
   readonly log: Logger;
   /**
-   * The bearer token that API requests must send. Without a token, a non-loopback address serves only health and
-   * metrics. It must be printable ASCII without spaces, or the constructor throws `ADMIN_CONFIG`.
+   * The bearer token that API requests must send. Without a token, only health and metrics are served.
+   * It must be printable ASCII without spaces, or the constructor throws `ADMIN_CONFIG`.
    */
   readonly token?: string | undefined;
-  /** A second token, which is valid only for waiting for an event. That route is then served on any address. */
+  /** A second token, which is valid only for waiting for an event. That route is then served even without `token`. */
   readonly waitToken?: string | undefined;
   /** Refuses all requests that change state. */
   readonly readOnly?: boolean;
@@ -50,7 +50,7 @@ const MAX_BODY_BYTES = 1_024 * 1_024;
 
 /** The routes that report on the pipelines of this process and let operators control them. */
 export class AdminApp {
-  /** False without a token, unless only this machine can connect. Only health and metrics are served then. */
+  /** False without a token. Only health and metrics are served then. */
   readonly hasApi: boolean;
   readonly listener: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
   readonly #log: Logger;
@@ -59,12 +59,12 @@ export class AdminApp {
   readonly #live: LiveStream;
   readonly #metrics: AppOptions['metrics'];
 
-  constructor(options: AppOptions, loopback: boolean) {
+  constructor(options: AppOptions) {
     const { pipelines, log, stalledAfter, examine = null } = options;
     this.#log = log;
     this.#metrics = options.metrics;
     checkTokens({ admin: options.token, wait: options.waitToken });
-    this.hasApi = loopback || options.token !== undefined;
+    this.hasApi = options.token !== undefined;
     this.#watch = new HealthWatch(pipelines, stalledAfter);
     const health: ApiDependencies['health'] = (pipeline) => this.#watch.health(pipeline);
     this.#history = new SampleHistory(pipelines, log);
@@ -86,7 +86,7 @@ export class AdminApp {
       log,
     );
     // The library would replace the global `Request` and `Response` of the application around it.
-    this.listener = getRequestListener(this.#app(options, deps, loopback).fetch, {
+    this.listener = getRequestListener(this.#app(options, deps).fetch, {
       overrideGlobalObjects: false,
     });
   }
@@ -105,13 +105,9 @@ export class AdminApp {
     this.#metrics?.close?.();
   }
 
-  #app(
-    { token, waitToken, readOnly = false, metrics, page }: AppOptions,
-    deps: ApiDependencies,
-    loopback: boolean,
-  ): Hono {
+  #app({ token, waitToken, readOnly = false, metrics, page }: AppOptions, deps: ApiDependencies): Hono {
     const app = new Hono();
-    app.notFound((context) => context.json(routeNotFound(), 404));
+    app.notFound((context) => context.json(routeNotFound(this.hasApi), 404));
     app.onError(errorHandler(this.#log));
     app.route(
       '/',
@@ -126,7 +122,7 @@ export class AdminApp {
     }
     if (!this.hasApi && waitToken === undefined) return app;
     if (this.hasApi && page !== undefined) app.route('/', pageRoutes(page));
-    const rules: AccessRules = { loopback, token: token ?? null, waitToken, readOnly };
+    const rules: AccessRules = { token: token ?? null, waitToken, readOnly };
     app.use('/api/*', guard(rules, this.#log));
     app.use(
       '/api/*',

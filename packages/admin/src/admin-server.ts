@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Logger } from '@strandline/core';
-import { isLoopback, urlOf, type Address } from './address.js';
+import { urlOf, type Address } from './address.js';
 import { AdminApp, type AppOptions } from './admin-app.js';
 import { AdminError } from './errors.js';
 
@@ -15,7 +15,7 @@ const MAX_HEADER_BYTES = 1_024 * 1_024;
 
 /** Serves the admin routes on an address of their own. */
 export class AdminServer implements AsyncDisposable {
-  /** False on a non-loopback address without a token, where only health and metrics are served. */
+  /** False without a token. Only health and metrics are served then. */
   readonly hasApi: boolean;
   readonly #address: Address;
   readonly #log: Logger;
@@ -25,7 +25,7 @@ export class AdminServer implements AsyncDisposable {
   constructor(options: AdminOptions) {
     this.#address = options.address;
     this.#log = options.log;
-    this.#app = new AdminApp(options, isLoopback(options.address));
+    this.#app = new AdminApp(options);
     this.hasApi = this.#app.hasApi;
     this.#server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
       void this.#app.listener(request, response);

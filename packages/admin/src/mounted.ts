@@ -29,9 +29,9 @@ export function checkPath(path: string): void {
     );
 }
 
-/** Any client of the host may connect, so the rules are those of a non-loopback address. Throws `ADMIN_CONFIG`. */
+/** Throws `ADMIN_CONFIG`. */
 export function mounted(options: AppOptions, path: string): MountedAdmin {
-  const app = new AdminApp(options, false);
+  const app = new AdminApp(options);
   app.start();
   let isStopped = false;
   const handle = (request: HostRequest, response: ServerResponse, next?: () => void): void => {

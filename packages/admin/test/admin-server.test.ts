@@ -24,6 +24,7 @@ async function serving(status: () => PipelineStatus, stalledAfter?: number): Pro
     pipelines: [pipelineWith(status)],
     address: parseAddress('0'),
     log,
+    token: 'a-token',
     ...(stalledAfter === undefined ? {} : { stalledAfter }),
   });
   servers.push(server);
@@ -31,7 +32,7 @@ async function serving(status: () => PipelineStatus, stalledAfter?: number): Pro
 }
 
 async function getJson(url: string): Promise<[number, unknown]> {
-  const response = await fetch(url);
+  const response = await fetch(url, { headers: { authorization: 'Bearer a-token' } });
   return [response.status, await response.json()];
 }
 
@@ -70,24 +71,31 @@ test('an address in use fails with ADMIN_LISTEN, and stop works in any state', a
   await expect(fetch(`${url}/livez`)).rejects.toThrow();
 });
 
-test('a non-loopback address serves the API only with a token, and health without one', async () => {
-  const address = parseAddress('0.0.0.0:0');
-  const [without, guarded] = [undefined, 'a-token'].map((token) => {
-    const server = new AdminServer({ pipelines: [pipelineWith(statusWith)], address, log, token });
-    servers.push(server);
-    return server;
-  });
-  const open = (await without?.start())?.replace('0.0.0.0', '127.0.0.1') ?? '';
-  expect((await fetch(`${open}/readyz`)).status).toBe(200);
-  expect((await fetch(`${open}/api/v1/audit`)).status).toBe(404);
-  const closed = (await guarded?.start())?.replace('0.0.0.0', '127.0.0.1') ?? '';
-  expect((await fetch(`${closed}/readyz`)).status).toBe(200);
-  expect(await getJson(`${closed}/api/v1/audit`)).toMatchObject([401, { code: 'ADMIN_TOKEN' }]);
-  const headers = { authorization: 'Bearer a-token' };
-  const response = await fetch(`${closed}/api/v1/audit`, { headers });
-  expect([response.status, await response.json()]).toEqual([200, { entries: [] }]);
-  expect(response.headers.get('cache-control')).toBe('no-store');
-});
+test.each(['0', '0.0.0.0:0'])(
+  'the address %s serves the API only with a token, and health without one',
+  async (text) => {
+    const address = parseAddress(text);
+    const [without, guarded] = [undefined, 'a-token'].map((token) => {
+      const server = new AdminServer({ pipelines: [pipelineWith(statusWith)], address, log, token });
+      servers.push(server);
+      return server;
+    });
+    const open = (await without?.start())?.replace('0.0.0.0', '127.0.0.1') ?? '';
+    expect((await fetch(`${open}/readyz`)).status).toBe(200);
+    expect(await getJson(`${open}/api/v1/audit`)).toMatchObject([
+      404,
+      { remedy: expect.stringContaining('STRANDLINE_ADMIN_TOKEN') as string },
+    ]);
+    const closed = (await guarded?.start())?.replace('0.0.0.0', '127.0.0.1') ?? '';
+    expect((await fetch(`${closed}/readyz`)).status).toBe(200);
+    const refused = await fetch(`${closed}/api/v1/audit`);
+    expect([refused.status, await refused.json()]).toMatchObject([401, { code: 'ADMIN_TOKEN' }]);
+    const headers = { authorization: 'Bearer a-token' };
+    const response = await fetch(`${closed}/api/v1/audit`, { headers });
+    expect([response.status, await response.json()]).toEqual([200, { entries: [] }]);
+    expect(response.headers.get('cache-control')).toBe('no-store');
+  },
+);
 
 test('the OpenAPI document keeps the schema names that generated clients use', async () => {
   const [, document] = await getJson(`${await serving(() => statusWith())}/api/v1/openapi.json`);

@@ -6,6 +6,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { AdminServer, parseAddress } from '../src/index.js';
 import { statusWith } from './statuses.js';
 
+const TOKEN = 'a-token';
 const READERS = 50;
 /** Exceeds Node's default limit for a URL, even before it is escaped. */
 const LONG_KEY = '\u{1F600}'.repeat(30_000);
@@ -42,7 +43,7 @@ function pipelineThat(overrides: object = {}): Pipeline {
 }
 
 async function serving(pipeline = pipelineThat()): Promise<string> {
-  const server = new AdminServer({ pipelines: [pipeline], address: parseAddress('0'), log });
+  const server = new AdminServer({ pipelines: [pipeline], address: parseAddress('0'), log, token: TOKEN });
   servers.push(server);
   return server.start();
 }
@@ -52,6 +53,10 @@ afterEach(async () => {
   lines.length = 0;
   held.length = 0;
 });
+
+function send(url: string, init: RequestInit & { headers?: Record<string, string> } = {}): Promise<Response> {
+  return fetch(url, { ...init, headers: { 'strandline-token': TOKEN, ...init.headers } });
+}
 
 /** Sends a raw HTTP request and returns the raw response. */
 async function rawRequest(url: string, text: string): Promise<string> {
@@ -63,7 +68,7 @@ async function rawRequest(url: string, text: string): Promise<string> {
 }
 
 async function post(url: string, path: string, body: string): Promise<[number, unknown]> {
-  const response = await fetch(`${url}/api/v1/pipelines/orders${path}`, {
+  const response = await send(`${url}/api/v1/pipelines/orders${path}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body,
@@ -94,7 +99,7 @@ describe('a body', () => {
     const chunked = await rawRequest(
       url,
       `POST /api/v1/pipelines/orders/pause HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n` +
-        `Content-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n` +
+        `Strandline-Token: ${TOKEN}\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n` +
         `${large.length.toString(16)}\r\n${large}\r\n0\r\n\r\n`,
     );
     expect(chunked).toMatch(/^HTTP\/1\.1 413 .*ADMIN_TOO_LARGE/s);
@@ -120,7 +125,7 @@ describe('a URL', () => {
   test.each(['\u0000', '__proto__', '../x', '%2f', LONG_KEY, '\u202Ertl', 'a&b=c#d?e+f g'])(
     'can carry any key',
     async (key) => {
-      const response = await fetch(
+      const response = await send(
         `${await serving()}/api/v1/pipelines/orders/key?key=${encodeURIComponent(key)}`,
       );
       expect(response.status).toBe(200);
@@ -135,7 +140,7 @@ describe('a URL', () => {
     '/pipelines/a%2fb',
     '/pipelines/..%2f..',
   ])('%s is not found', async (path) => {
-    const response = await fetch(`${await serving()}/api/v1${path}`);
+    const response = await send(`${await serving()}/api/v1${path}`);
     expect([response.status, await response.json()]).toMatchObject([404, { code: 'ADMIN_NOT_FOUND' }]);
   });
 
@@ -151,7 +156,7 @@ describe('a URL', () => {
     '/pipelines/orders/letters?olderThan=1e300',
     '/pipelines/orders/letters?olderThan=soon',
   ])('%s is rejected as invalid', async (path) => {
-    const response = await fetch(`${await serving()}/api/v1${path}`);
+    const response = await send(`${await serving()}/api/v1${path}`);
     expect([response.status, await response.json()]).toMatchObject([400, { code: 'ADMIN_REQUEST' }]);
   });
 
@@ -161,42 +166,29 @@ describe('a URL', () => {
       const url = await serving();
       const response = await rawRequest(
         url,
-        `GET ${path} HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n`,
+        `GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`,
       );
-      expect(response).toMatch(/^HTTP\/1\.1 40[04] /);
+      expect(response).toMatch(/^HTTP\/1\.1 40[14] /);
     },
   );
-
-  test.each([
-    ['GET http://evil.example/api/v1/audit HTTP/1.1\r\nHost: localhost'],
-    ['GET http://localhost/api/v1/audit HTTP/1.1\r\nHost: evil.example'],
-    ['GET /api/v1/audit HTTP/1.1\r\nHost: localhost\r\nHost: evil.example'],
-    ['GET /api/v1/audit HTTP/1.1\r\nHost: evil.example\r\nHost: localhost'],
-    ['GET /api/v1/audit HTTP/1.1\r\nHost: [::ffff:127.0.0.1]'],
-    ['GET /api/v1/audit HTTP/1.1\r\nHost: localhost.'],
-    ['GET /api/v1/audit HTTP/1.0'],
-  ])('%j is refused for its host', async (head) => {
-    const response = await rawRequest(await serving(), `${head}\r\nConnection: close\r\n\r\n`);
-    expect(response).toMatch(/^HTTP\/1\.1 400 /);
-  });
 });
 
 describe('a refused request', () => {
   test('is logged once for each code, and stays out of the audit log', async () => {
     const url = await serving();
     for (let n = 0; n < 3; n += 1) {
-      const response = await fetch(`${url}/api/v1/audit`, { headers: { origin: 'https://evil.example' } });
+      const response = await send(`${url}/api/v1/audit`, { headers: { origin: 'https://evil.example' } });
       expect(response.status).toBe(403);
       expect(response.headers.get('x-content-type-options')).toBe('nosniff');
     }
     expect(lines.filter(({ msg }) => msg.startsWith('audit:'))).toMatchObject([
       { code: 'ADMIN_ORIGIN', method: 'GET', from: '127.0.0.1', untold: 0 },
     ]);
-    expect(await (await fetch(`${url}/api/v1/audit`)).json()).toEqual({ entries: [] });
+    expect(await (await send(`${url}/api/v1/audit`)).json()).toEqual({ entries: [] });
   });
 
   test('without a token gets a WWW-Authenticate header', async () => {
-    const server = new AdminServer({ pipelines: [], address: parseAddress('0'), log, token: 'a-token' });
+    const server = new AdminServer({ pipelines: [], address: parseAddress('0'), log, token: TOKEN });
     servers.push(server);
     const response = await fetch(`${await server.start()}/api/v1/audit`);
     expect([response.status, response.headers.get('www-authenticate')]).toEqual([
@@ -210,7 +202,7 @@ describe('an audited change', () => {
   test('is kept with the abbreviation of a long key, and passed whole to the logger', async () => {
     const url = await serving();
     await post(url, '/keys/hold', JSON.stringify({ key: LONG_KEY }));
-    const { entries } = (await (await fetch(`${url}/api/v1/audit`)).json()) as {
+    const { entries } = (await (await send(`${url}/api/v1/audit`)).json()) as {
       entries: { about: { key: string } }[];
     };
     expect(entries[0]?.about.key).toBe(shortKey(LONG_KEY));
@@ -232,7 +224,7 @@ describe('an audited change', () => {
     const failed = new StrandlineError('OFFSETS_UNAVAILABLE', 'Away.', 'Wait.');
     const url = await serving(pipelineThat({ control: { pause: () => Promise.reject(failed) } }));
     expect(await post(url, '/pause', '{}')).toMatchObject([503, { code: 'OFFSETS_UNAVAILABLE' }]);
-    expect(await (await fetch(`${url}/api/v1/audit`)).json()).toMatchObject({
+    expect(await (await send(`${url}/api/v1/audit`)).json()).toMatchObject({
       entries: [{ action: 'pipeline.pause', outcome: 'OFFSETS_UNAVAILABLE' }],
     });
   });
@@ -241,7 +233,7 @@ describe('an audited change', () => {
     const bookmarks = { delete: () => Promise.resolve(false) };
     const url = await serving(pipelineThat({ bookmarks }));
     expect((await post(url, '/bookmarks/delete', '{"name":"x"}'))[0]).toBe(404);
-    expect(await (await fetch(`${url}/api/v1/audit`)).json()).toMatchObject({
+    expect(await (await send(`${url}/api/v1/audit`)).json()).toMatchObject({
       entries: [{ action: 'bookmark.delete', outcome: 'ADMIN_NOT_FOUND' }],
     });
   });
@@ -250,16 +242,16 @@ describe('an audited change', () => {
 describe('the live stream', () => {
   test('does not count HEAD requests or disconnected clients towards its limit', async () => {
     const url = `${await serving()}/api/v1/live`;
-    for (let n = 0; n < READERS; n += 1) await fetch(url, { method: 'HEAD' });
+    for (let n = 0; n < READERS; n += 1) await send(url, { method: 'HEAD' });
     const readers = Array.from({ length: READERS + 5 }, () => new AbortController());
     // Keep the responses: fetch closes the connection of one that is garbage-collected, which frees its slot.
-    const responses = await Promise.all(readers.map(({ signal }) => fetch(url, { signal })));
+    const responses = await Promise.all(readers.map(({ signal }) => send(url, { signal })));
     expect(responses.filter(({ status }) => status === 200)).toHaveLength(READERS);
     expect(responses.filter(({ status }) => status === 503)).toHaveLength(5);
     for (const reader of readers) reader.abort();
     await vi.waitFor(async () => {
       const last = new AbortController();
-      const { status } = await fetch(url, { signal: last.signal });
+      const { status } = await send(url, { signal: last.signal });
       last.abort();
       expect(status).toBe(200);
     }, 10_000);
@@ -272,7 +264,7 @@ describe('the live stream', () => {
       return {};
     };
     const url = await serving(pipelineThat({ details }));
-    const reader = (await fetch(`${url}/api/v1/live`)).body?.getReader();
+    const reader = (await send(`${url}/api/v1/live`)).body?.getReader();
     await reader?.read();
     fails = true;
     await vi.waitFor(() => {
@@ -299,7 +291,7 @@ test('a slow change times out, and is audited when it ends', async () => {
   expect(await response).toMatchObject([503, { code: 'ADMIN_LATE' }]);
   end({ changed: true, paused: { by: 'x', at: 'y', note: '' } });
   await vi.waitFor(async () => {
-    expect(await (await fetch(`${url}/api/v1/audit`)).json()).toMatchObject({
+    expect(await (await send(`${url}/api/v1/audit`)).json()).toMatchObject({
       entries: [{ outcome: 'done' }],
     });
   });
@@ -315,7 +307,7 @@ test('olderThan is milliseconds or a duration', async () => {
     pipelineThat({ deadLetters: { list: record, retry: record, counts: () => ({}) } }),
   );
   for (const olderThan of ['10m', 600_000]) {
-    await (await fetch(`${url}/api/v1/pipelines/orders/letters?olderThan=${String(olderThan)}`)).text();
+    await (await send(`${url}/api/v1/pipelines/orders/letters?olderThan=${String(olderThan)}`)).text();
     await post(url, '/letters/retry', JSON.stringify({ olderThan }));
   }
   expect(filters).toEqual(Array.from({ length: 4 }, () => ({ olderThan: 600_000 })));
@@ -325,19 +317,19 @@ test('a list of dead letters is filled from short pages, because the console tak
   const list = (_: unknown, { after }: { after: string | null }): Promise<object[]> =>
     Promise.resolve([{ id: String(Number(after) + 1), event: { transaction: {} }, failure: null }]);
   const url = await serving(pipelineThat({ deadLetters: { list, counts: () => ({}) } }));
-  const response = await fetch(`${url}/api/v1/pipelines/orders/letters?after=4&limit=3`);
+  const response = await send(`${url}/api/v1/pipelines/orders/letters?after=4&limit=3`);
   expect(await response.json()).toMatchObject({ letters: [{ id: '5' }, { id: '6' }, { id: '7' }] });
 });
 
 describe('behind a balancer', () => {
   const hold = (url: string, headers: Record<string, string>): Promise<Response> =>
-    fetch(`${url}/api/v1/pipelines/orders/keys/hold`, {
+    send(`${url}/api/v1/pipelines/orders/keys/hold`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', ...headers },
       body: '{"key":"a"}',
     });
   const actionFor = async (url: string): Promise<Record<string, string>> => {
-    const { headers } = await fetch(`${url}/api/v1/audit`);
+    const { headers } = await send(`${url}/api/v1/audit`);
     return { 'strandline-action': `${String(headers.get('strandline-process'))} 1` };
   };
 
@@ -357,19 +349,19 @@ describe('behind a balancer', () => {
     for (const response of responses)
       expect([response.status, await response.json()]).toMatchObject([200, { held: { key: 'a' } }]);
     expect((await hold(other, action)).status).toBe(204);
-    expect((await fetch(`${url}/api/v1/audit`, { headers: action })).status).toBe(204);
+    expect((await send(`${url}/api/v1/audit`, { headers: action })).status).toBe(204);
     expect(held).toEqual(['a']);
   });
 
   test('a withdrawn action is never carried out', async () => {
     const url = await serving();
     const action = await actionFor(url);
-    expect((await fetch(`${url}/api/v1/audit`, { headers: action })).status).toBe(200);
+    expect((await send(`${url}/api/v1/audit`, { headers: action })).status).toBe(200);
     expect([(await hold(url, action)).status, held]).toEqual([204, []]);
   });
 
   test('the live stream tells nginx not to buffer it', async () => {
-    const { headers, body } = await fetch(`${await serving()}/api/v1/live`);
+    const { headers, body } = await send(`${await serving()}/api/v1/live`);
     await body?.cancel();
     expect(headers.get('x-accel-buffering')).toBe('no');
   });

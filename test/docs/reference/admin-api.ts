@@ -9,10 +9,10 @@ const INTRODUCTION = `
 
 ## Access
 
-- A port alone means loopback, where the token is optional. Without it, only loopback host names are accepted, so set it behind a proxy. On any other address, the API and
-  console are served only if \`STRANDLINE_ADMIN_TOKEN\` is set. It must be printable ASCII without spaces. Send it as \`Authorization: Bearer <token>\`, or as
+- The API and console need the token in \`STRANDLINE_ADMIN_TOKEN\`, on loopback too. If it is not set, \`run\` generates one on a terminal, and otherwise does
+  not serve them. It must be printable ASCII without spaces. Send it as \`Authorization: Bearer <token>\`, or as
   \`Strandline-Token: <token>\` if your own login uses that header.
-- \`STRANDLINE_WAIT_TOKEN\` sets a second token, valid only for \`GET /wait\`. It does not lift the check of the host name.
+- \`STRANDLINE_WAIT_TOKEN\` sets a second token, valid only for \`GET /wait\`.
 - There is no TLS: use a proxy on untrusted networks.
 - Cross-site browser requests are rejected, even with a token, and changes must be sent as JSON. \`--admin-read-only\` rejects every change.
 - Health checks and \`/metrics\` are exempt. They contain no keys or payloads. Metrics name groups, unless \`logKeys\` hides names.

@@ -2,7 +2,14 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, request as forward } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { runSql, testBrowser, waitUntil, type TestBrowser, type TestPage } from '@strandline/test-kit';
+import {
+  ADMIN_TOKEN,
+  runSql,
+  testBrowser,
+  waitUntil,
+  type TestBrowser,
+  type TestPage,
+} from '@strandline/test-kit';
 import type { Locator } from 'playwright-core';
 import type { Pipeline } from 'strandline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -224,7 +231,7 @@ test("a group's dead letters are exported, discarded and retried, once each", as
 test('a process without a report of an owner shows no figures', async () => {
   const { url } = await stage.serve({ pipelines: [stage.pipeline] });
   await using opened = await browser.open({ origin: url });
-  await opened.page.goto('/');
+  await opened.page.goto(`/#/?token=${ADMIN_TOKEN}`);
   await panel(opened.page, 'Rate and lag')
     .getByText(/^Unknown/)
     .waitFor(SOON);

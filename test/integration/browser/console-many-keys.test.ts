@@ -1,4 +1,4 @@
-import { PostgresTestOutbox, TestLog, testBrowser, waitUntil } from '@strandline/test-kit';
+import { ADMIN_TOKEN, PostgresTestOutbox, TestLog, testBrowser, waitUntil } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets } from 'strandline';
 import { startAdmin } from 'strandline/admin';
 import { expect, test } from 'vitest';
@@ -33,7 +33,7 @@ test('the console sorts, searches and pages through more keys than it can show',
       await pipeline.stop();
     },
   };
-  await using admin = await startAdmin({ pipelines: [pipeline], address: '0', token: '', log });
+  await using admin = await startAdmin({ pipelines: [pipeline], address: '0', token: ADMIN_TOKEN, log });
   await pipeline.start();
   await outbox.db.pool.query(
     `INSERT INTO outbox (key, payload) SELECT 'order-' || n, '{}' FROM generate_series(1, ${String(KEYS)}) n`,

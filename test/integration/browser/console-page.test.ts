@@ -1,4 +1,4 @@
-import { axeViolations, testBrowser, type TestBrowser } from '@strandline/test-kit';
+import { ADMIN_TOKEN, axeViolations, testBrowser, type TestBrowser } from '@strandline/test-kit';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { button, dialog, fitsOnPhone, heading, openConsole, panel, SOON } from './console-page.js';
@@ -113,7 +113,7 @@ test('Escape leaves nothing of a dialog that the next key could press', async ()
 
 test('asks for the token, which stays in the tab alone', async () => {
   const guarded = await stage.serve({ token: 'open-sesame' });
-  await using opened = await openConsole(browser, guarded.url, '#/orders/overview');
+  await using opened = await openConsole(browser, guarded.url, '#/orders/overview', { signedOut: true });
   const { page, faults } = opened;
   const asked: string[] = [];
   page.on('request', (request) => asked.push(request.url()));
@@ -132,11 +132,21 @@ test('asks for the token, which stays in the tab alone', async () => {
   expect(await faults.all()).toEqual([]);
 });
 
+test('a link with the token signs in, also in a tab that asks for one, and leaves the address bar', async () => {
+  const { url } = await stage.serve();
+  await using opened = await openConsole(browser, url, '#/', { signedOut: true });
+  const { page } = opened;
+  await page.getByLabel('Token').waitFor(SOON);
+  await page.goto(`/#/?token=${ADMIN_TOKEN}`);
+  await heading(page, 'Overview').waitFor(SOON);
+  expect(page.url()).not.toContain(ADMIN_TOKEN);
+});
+
 test.each(['to\u200Bken', 'пароль', 'a\u0000b'])(
   'the token %j, stored or typed, leads back to the form',
   async (wrong) => {
     const guarded = await stage.serve({ token: 'open-sesame' });
-    await using opened = await openConsole(browser, guarded.url, '#/orders/overview');
+    await using opened = await openConsole(browser, guarded.url, '#/orders/overview', { signedOut: true });
     const { page } = opened;
     const enter = async (token: string): Promise<void> => {
       await page.getByLabel('Token').fill(token, SOON);
@@ -183,7 +193,7 @@ test('where nothing may be changed nothing can be pressed, and what is forced is
   expect(await dialog(page).count()).toBe(0);
   expect(await faults.all()).toEqual([]);
   const forced = `fetch('api/v1/pipelines/orders/keys/retry', {
-    method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"key":"only-seen"}' }).then((answer) => answer.json())`;
+    method: 'POST', headers: { 'content-type': 'application/json', 'strandline-token': '${ADMIN_TOKEN}' }, body: '{"key":"only-seen"}' }).then((answer) => answer.json())`;
   expect(await page.evaluate(forced)).toMatchObject({ code: 'ADMIN_READ_ONLY' });
   expect(stage.timesHandled('only-seen')).toBe(0);
 });

@@ -1,5 +1,5 @@
 import type { Locator, Page } from 'playwright-core';
-import type { TestBrowser, TestPage, TestPageOptions } from '@strandline/test-kit';
+import { ADMIN_TOKEN, type TestBrowser, type TestPage, type TestPageOptions } from '@strandline/test-kit';
 
 /** What an operator waits at most before they see what is wrong. */
 export const SOON = { timeout: 10_000 };
@@ -10,19 +10,23 @@ const DESK = { width: 1280, height: 720 };
 export interface ConsoleOptions extends Omit<TestPageOptions, 'origin'> {
   /** The page's time can be moved on. */
   readonly clock?: boolean;
+  /** The link has no token, so the page asks for one. */
+  readonly signedOut?: boolean;
 }
 
 /** Opens the console of a process in a window of its own. */
 export async function openConsole(
   browser: TestBrowser,
   origin: string,
-  hash = '',
-  { clock = false, ...options }: ConsoleOptions = {},
+  hash = '#/',
+  { clock = false, signedOut = false, ...options }: ConsoleOptions = {},
 ): Promise<TestPage> {
   const opened = await browser.open({ origin, ...options });
   if (clock) await opened.page.clock.install();
   await pollSteadily(opened.page);
-  await opened.page.goto(`/${hash}`);
+  await opened.page.goto(
+    signedOut ? `/${hash}` : `/${hash}${hash.includes('?') ? '&' : '?'}token=${ADMIN_TOKEN}`,
+  );
   return opened;
 }
 

@@ -40,7 +40,7 @@ async function threeProcesses(stage: ConsoleStage): Promise<[Process, Process, P
 }
 
 async function signIn(url: string, hash: string): Promise<TestPage> {
-  const opened = await openConsole(browser, url, hash);
+  const opened = await openConsole(browser, url, hash, { signedOut: true });
   await enterToken(opened.page, TOKEN);
   return opened;
 }

@@ -2,6 +2,7 @@ import { startAdmin, type Admin, type AdminSettings } from 'strandline/admin';
 import { deadLetters, definePipeline, mysql, PermanentError, postgres, redisOffsets } from 'strandline';
 import type { HandlerContext, OutboxEvent, Pipeline, PipelineOptions, Source } from 'strandline';
 import {
+  ADMIN_TOKEN,
   runSql,
   TestLog,
   testOutbox,
@@ -90,7 +91,7 @@ export class ConsoleStage implements AsyncDisposable {
   /** A console of its own; it goes with the stage, if it was not stopped before. */
   async serve(settings: Partial<AdminSettings> = {}): Promise<Admin> {
     const admin = await startAdmin({
-      ...{ pipelines: [this.pipeline], address: '0', token: '', log: this.log },
+      ...{ pipelines: [this.pipeline], address: '0', token: ADMIN_TOKEN, log: this.log },
       ...settings,
     });
     this.#opened.push(admin);

@@ -229,7 +229,7 @@ test('a mounted console shows the plan of a rebuild, and clears nothing until it
   await waitUntil('they are handled', () => own.handled.length === 3);
 
   const origin = `http://127.0.0.1:${String((server.address() as AddressInfo).port)}`;
-  await using opened = await openConsole(browser, origin, 'ops/events#/totals/replays');
+  await using opened = await openConsole(browser, origin, 'ops/events#/totals/replays', { signedOut: true });
   const { page } = opened;
   await page.getByLabel('Token').fill('secret');
   await page.keyboard.press('Enter');

@@ -4,6 +4,8 @@ import { AdminServer, parseAddress } from '@strandline/admin';
 import { startRedis } from '@strandline/servers';
 import type { DatabaseKind } from '@strandline/test-kit';
 import {
+  ADMIN_TOKEN,
+  adminFetch,
   TestLog,
   testOutbox,
   testRedis,
@@ -64,7 +66,12 @@ class Shop implements AsyncDisposable {
         this.handled.push(`${key}${id}`);
       },
     });
-    this.server = new AdminServer({ pipelines: [this.pipeline], address: parseAddress('0'), log: this.log });
+    this.server = new AdminServer({
+      pipelines: [this.pipeline],
+      address: parseAddress('0'),
+      token: ADMIN_TOKEN,
+      log: this.log,
+    });
   }
 
   async start(): Promise<void> {
@@ -73,12 +80,12 @@ class Shop implements AsyncDisposable {
   }
 
   async get(path: string): Promise<Answer> {
-    const response = await fetch(`${this.url}${path}`);
+    const response = await adminFetch(`${this.url}${path}`);
     return { status: response.status, body: await response.json() };
   }
 
   async post(path: string, body: object): Promise<Answer> {
-    const response = await fetch(`${this.url}${path}`, {
+    const response = await adminFetch(`${this.url}${path}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),
@@ -196,7 +203,7 @@ describe.each(['postgres', 'mysql'] as const)('the admin API on %s', (kind) => {
     await shop.start();
     await outbox.insert([{ key: 'a' }]);
     await waitUntil('it is handled', () => shop.handled.length === 1);
-    const live = await fetch(`${shop.url}/live`);
+    const live = await adminFetch(`${shop.url}/live`);
     const reader = live.body?.pipeThrough(new TextDecoderStream()).getReader();
     expect((await reader?.read())?.value).toMatch(
       /^event: look\ndata: \{"at":"[^"]+","pipelines":\[\{"name":"orders"/,
@@ -271,7 +278,7 @@ test('what is wrong is told with a code and a remedy, and every route is describ
   const { body: described } = await shop.get('/openapi.json');
   expect(described.openapi).toBe('3.1.0');
   expect(Object.keys(described.paths)).toHaveLength(34);
-  const form = await fetch(`${shop.url}/pipelines/orders/pause`, {
+  const form = await adminFetch(`${shop.url}/pipelines/orders/pause`, {
     method: 'POST',
     body: new URLSearchParams(),
   });

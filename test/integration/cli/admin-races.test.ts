@@ -1,6 +1,14 @@
 import { inspect } from 'node:util';
 import { AdminServer, parseAddress } from '@strandline/admin';
-import { Random, TestLog, testOutbox, testRedis, waitUntil } from '@strandline/test-kit';
+import {
+  ADMIN_TOKEN,
+  adminFetch,
+  Random,
+  TestLog,
+  testOutbox,
+  testRedis,
+  waitUntil,
+} from '@strandline/test-kit';
 import { deadLetters, definePipeline, postgres, redisOffsets, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 
@@ -46,7 +54,10 @@ test("operators who get in each other's way over two processes lose nothing and 
         handled.push({ key, id: Number(id) });
       },
     });
-    return { pipeline, server: new AdminServer({ pipelines: [pipeline], address: parseAddress('0'), log }) };
+    return {
+      pipeline,
+      server: new AdminServer({ pipelines: [pipeline], address: parseAddress('0'), token: ADMIN_TOKEN, log }),
+    };
   };
   const [first, second] = [process(), process()];
   await using _stopped = {
@@ -64,7 +75,7 @@ test("operators who get in each other's way over two processes lose nothing and 
   const unforeseen: string[] = [];
   const order = async (url: string, what: string, key: string): Promise<number> => {
     const body = what === 'pause' || what === 'resume' ? {} : { key };
-    const response = await fetch(`${url}/api/v1/pipelines/orders/${what}`, {
+    const response = await adminFetch(`${url}/api/v1/pipelines/orders/${what}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),

@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { waitUntil } from '@strandline/test-kit';
+import { ADMIN_TOKEN, adminFetch, waitUntil } from '@strandline/test-kit';
 import { startAdmin } from 'strandline/admin';
 import { afterAll, describe, expect, test } from 'vitest';
 import { shop } from '../shared/foreign-outbox.js';
@@ -76,18 +76,27 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
       "  onReplayStart({ key }) { appendFileSync(FOLDER + 'handled', key + ' 0\\n'); },\n$&",
     );
     const pipeline = await app.start();
-    await using admin = await startAdmin({ pipelines: [pipeline], address: '0', token: '', log: app.log });
+    await using admin = await startAdmin({
+      pipelines: [pipeline],
+      address: '0',
+      token: ADMIN_TOKEN,
+      log: app.log,
+    });
     await app.insert([1, 2], 'a');
     await app.insert([3], 'b');
     await app.untilHandled(1, 2, 3);
     const api = `${admin.url}/api/v1/pipelines/${app.name}`;
     const rebuild = async (body: object): Promise<unknown> => {
       const headers = { 'content-type': 'application/json' };
-      const started = await fetch(`${api}/rebuilds`, { method: 'POST', headers, body: JSON.stringify(body) });
+      const started = await adminFetch(`${api}/rebuilds`, {
+        method: 'POST',
+        headers,
+        body: JSON.stringify(body),
+      });
       expect(await started.json()).toMatchObject({ continues: false });
       let replays: { state: string }[] = [];
       await waitUntil('it has ended', async () => {
-        ({ replays } = (await (await fetch(`${api}/replays`)).json()) as { replays: typeof replays });
+        ({ replays } = (await (await adminFetch(`${api}/replays`)).json()) as { replays: typeof replays });
         return replays[0]?.state !== 'running';
       });
       return replays[0];

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { ADMIN_TOKEN, adminFetch, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { startAdmin } from 'strandline/admin';
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../../packages/cli/src/config/load-config.js';
@@ -38,10 +38,15 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     const [loaded] = await loadConfig(folder.file('owner.mjs'));
     if (loaded === undefined) throw new Error('The config has no pipeline.');
     await using pipeline = loaded;
-    const admin = await startAdmin({ pipelines: [pipeline], address: '0', stalledAfter: 1 });
+    const admin = await startAdmin({
+      pipelines: [pipeline],
+      address: '0',
+      token: ADMIN_TOKEN,
+      stalledAfter: 1,
+    });
     await using _ = { [Symbol.asyncDispose]: () => admin.stop() };
     const api = async (path: string): Promise<unknown> =>
-      (await fetch(`${admin.url}/api/v1/pipelines/${db.name}${path}`)).json();
+      (await adminFetch(`${admin.url}/api/v1/pipelines/${db.name}${path}`)).json();
     const healthz = async (): Promise<number> => (await fetch(`${admin.url}/healthz`)).status;
     await pipeline.start();
     await db.run(`insert into outbox values (1, '${HUGE}'), (2, 'ann'), (3, 'bob'), (4, 'bob')`);

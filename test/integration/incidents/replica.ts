@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { CommandProcess, ShopProject } from '@strandline/test-kit';
+import { adminFetch, type CommandProcess, type ShopProject } from '@strandline/test-kit';
 
 /** Milliseconds, as with `RestartSec=1` in systemd. */
 const RESTART_DELAY = 1_000;
@@ -44,7 +44,7 @@ export class Replica {
 
   /** The body of the response, whatever its status. Null while nothing listens. */
   get(path: string): Promise<string | null> {
-    return fetch(`http://127.0.0.1:${String(this.port)}${path}`)
+    return adminFetch(`http://127.0.0.1:${String(this.port)}${path}`)
       .then((response) => response.text())
       .catch(() => null);
   }

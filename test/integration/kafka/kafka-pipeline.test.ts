@@ -1,5 +1,14 @@
 import { AdminServer, parseAddress } from '@strandline/admin';
-import { createOutbox, insertRows, testDatabase, testRedis, waitUntil, watchFor } from '@strandline/test-kit';
+import {
+  ADMIN_TOKEN,
+  adminFetch,
+  createOutbox,
+  insertRows,
+  testDatabase,
+  testRedis,
+  waitUntil,
+  watchFor,
+} from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -334,12 +343,17 @@ describe('a pipeline on a topic of Kafka', () => {
     const two = await shop.start();
     await shop.untilHeld([one, 1], [two, 1]);
     const [far = -1, near = -1] = [held(one)[0], held(two)[0]];
-    await using server = new AdminServer({ pipelines: [two], address: parseAddress('0'), log: shop.log });
+    await using server = new AdminServer({
+      pipelines: [two],
+      address: parseAddress('0'),
+      token: ADMIN_TOKEN,
+      log: shop.log,
+    });
     const url = `${await server.start()}/api/v1/pipelines/${NAME}`;
-    const get = async (path = ''): Promise<unknown> => (await fetch(url + path)).json();
+    const get = async (path = ''): Promise<unknown> => (await adminFetch(url + path)).json();
     const post = async (path: string, body: object): Promise<unknown> => {
       const headers = { 'content-type': 'application/json' };
-      return (await fetch(url + path, { method: 'POST', headers, body: JSON.stringify(body) })).json();
+      return (await adminFetch(url + path, { method: 'POST', headers, body: JSON.stringify(body) })).json();
     };
 
     await shop.produce([near, 'slow'], [near, 'slow'], [near, 'fine']);

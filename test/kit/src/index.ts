@@ -1,3 +1,4 @@
+export { ADMIN_TOKEN, adminFetch } from './admin-token.js';
 export type { Committed } from './checker/commit-order.js';
 export { CommittedLog, type CommittedRow } from './checker/committed-log.js';
 export { judge } from './checker/judge.js';

@@ -35,14 +35,15 @@ interface OpenApi {
 }
 
 /** The routes of a running admin server, with their query parameters, request fields and response fields. */
-export async function routesOf(url: string): Promise<string[]> {
+export async function routesOf(url: string, token: string): Promise<string[]> {
+  const headers = { authorization: `Bearer ${token}` };
   const lines: string[] = [];
   for (const route of PLAIN_ROUTES) {
-    const response = await fetch(new URL(route, url));
+    const response = await fetch(new URL(route, url), { headers });
     await response.body?.cancel();
     if (response.status !== 404) lines.push(`GET ${route}`);
   }
-  const api = (await (await fetch(new URL('/api/v1/openapi.json', url))).json()) as OpenApi;
+  const api = (await (await fetch(new URL('/api/v1/openapi.json', url), { headers })).json()) as OpenApi;
   for (const [path, operations] of Object.entries(api.paths))
     for (const [method, operation] of Object.entries(operations))
       lines.push(

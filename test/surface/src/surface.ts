@@ -69,9 +69,9 @@ async function served(checkout: Checkout): Promise<Section[]> {
     `${name} ${type}`,
     ...labelNames.map((label) => `${name} {${label}}`),
   ]);
-  const admin = await startAdmin({ pipelines, address: { host: '127.0.0.1', port: 0 }, token: '' });
+  const admin = await startAdmin({ pipelines, address: { host: '127.0.0.1', port: 0 }, token: 'a-token' });
   try {
-    return [list('metrics', names), list('routes', await routesOf(admin.url))];
+    return [list('metrics', names), list('routes', await routesOf(admin.url, 'a-token'))];
   } finally {
     await admin.stop();
   }

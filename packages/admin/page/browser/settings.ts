@@ -32,6 +32,19 @@ effect(() => {
   write(localStorage, SHORTCUTS, shortcuts.value ? '' : 'off');
 });
 
+takeTokenFromLink();
+// A link that is pasted into an open tab changes only the fragment.
+window.addEventListener('hashchange', takeTokenFromLink);
+
+/** The link that `run` shows ends with its token. That is in the fragment, which browsers do not send, and is removed at once. */
+function takeTokenFromLink(): void {
+  const [, route, given] = /^(.*)[?&]token=([\w-]+)$/.exec(location.hash) ?? [];
+  if (given === undefined) return;
+  history.replaceState(null, '', route);
+  token.value = given;
+  tokenRequired.value = false;
+}
+
 /** The server refuses to start with any other token, and `fetch` throws on some of the other characters. */
 export function isSendable(text: string): boolean {
   return /^[\x21-\x7e]+$/.test(text);

@@ -8,7 +8,10 @@ export function TokenForm(): JSX.Element {
   return (
     <main class="token">
       <h1>Strandline</h1>
-      <p>Enter the admin token, the value of STRANDLINE_ADMIN_TOKEN. It is kept until you close this tab.</p>
+      <p>
+        Enter the admin token: the value of STRANDLINE_ADMIN_TOKEN, or the one that strandline run showed on
+        its terminal. It is kept until you close this tab.
+      </p>
       {token.value !== '' && (
         <p class="why">
           The token was not accepted.

@@ -33,7 +33,6 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
   addBookmarks(api, deps);
   addReplays(api, deps);
   addAudit(api, deps);
-  // The token is optional in the document, because only a non-loopback address requires one.
   api.openAPIRegistry.registerComponent('securitySchemes', 'token', { type: 'http', scheme: 'bearer' });
   api.openAPIRegistry.registerComponent('securitySchemes', 'tokenHeader', {
     type: 'apiKey',
@@ -48,7 +47,7 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
       description: 'Inspect and control the pipelines of a running Strandline process.',
     },
     servers: [{ url: '/api/v1' }],
-    security: [{ token: [] }, { tokenHeader: [] }, {}],
+    security: [{ token: [] }, { tokenHeader: [] }],
   });
   return api;
 }
@@ -62,9 +61,11 @@ export function errorHandler(log: Logger): ErrorHandler {
   };
 }
 
-export function routeNotFound(): Problem {
-  const error = new AdminError('ADMIN_NOT_FOUND', 'No such route.', 'See /api/v1/openapi.json.');
-  return problemOf(error).problem;
+export function routeNotFound(hasApi: boolean): Problem {
+  const remedy = hasApi
+    ? 'See /api/v1/openapi.json.'
+    : 'To enable the console and API, set STRANDLINE_ADMIN_TOKEN and restart the process.';
+  return problemOf(new AdminError('ADMIN_NOT_FOUND', 'No such route.', remedy)).problem;
 }
 
 /** Names the invalid fields and the rules they break, without echoing the values. */

@@ -6,8 +6,6 @@ export interface Caller {
   readonly method: string;
   /** The path by which the request is routed. */
   readonly path: string;
-  /** The host of the request's target: its `Host`, unless the request line names another one. */
-  readonly target: string;
   readonly host: string | null;
   readonly origin: string | null;
   /** `Strandline-Origin`, in which the console repeats its origin. */
@@ -21,8 +19,7 @@ export interface Caller {
 }
 
 export interface AccessRules {
-  readonly loopback: boolean;
-  /** Without one, the API is open on a loopback address and closed on any other. */
+  /** Without one, only the wait token is accepted. */
   readonly token: string | null;
   /** A token that is valid only for waiting for an event. */
   readonly waitToken?: string | undefined;
@@ -30,10 +27,8 @@ export interface AccessRules {
 }
 
 export interface Refusal {
-  readonly status: 400 | 401 | 403 | 415;
+  readonly status: 401 | 403 | 415;
   readonly code:
-    /** A loopback server without an admin token was addressed by another host name. Use `localhost`, `127.0.0.1` or `[::1]`, or behind a proxy set `STRANDLINE_ADMIN_TOKEN`. */
-    | 'ADMIN_HOST'
     /** The request lacks a valid token. Send `Authorization: Bearer <token>` or `Strandline-Token: <token>`. */
     | 'ADMIN_TOKEN'
     /** The wait token was sent to another route. Send the admin token. */
@@ -47,8 +42,6 @@ export interface Refusal {
   readonly problem: string;
   readonly remedy: string;
 }
-
-const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 
 /** A header cannot carry other characters unchanged, and clients may trim spaces. */
 const TOKEN = /^[\x21-\x7e]+$/;
@@ -79,27 +72,18 @@ export function checkTokens(tokens: {
 /**
  * Returns the reason to refuse a request, or null if it is allowed.
  *
- * - Without an admin token, a loopback server accepts only loopback host names, which defeats DNS rebinding. With one, any name
- *   will do, such as a proxy's: a rebound page does not have the token. The wait token alone leaves the other routes open.
+ * - Every request needs a token, because any local user can connect to a loopback address. Any host name will do, such as a
+ *   proxy's: a page that reaches the server by DNS rebinding does not have the token.
  * - Cross-site requests are refused, including reads. The other site could not see the response, but a read has a cost:
  *   the live stream has a limited number of clients, and the doctor opens database connections.
  * - A change must have a JSON body, which an HTML form on another site cannot send.
  */
-export function refusalOf(
-  caller: Caller,
-  { loopback, token, waitToken, readOnly }: AccessRules,
-): Refusal | null {
-  if (
-    loopback &&
-    token === null &&
-    !(LOOPBACK_HOST.test(caller.host ?? '') && LOOPBACK_HOST.test(caller.target))
-  )
-    return WRONG_HOST;
+export function refusalOf(caller: Caller, { token, waitToken, readOnly }: AccessRules): Refusal | null {
   if (waitToken !== undefined && isToken(caller, waitToken)) {
     if (caller.method !== 'GET' || !WAIT_PATH.test(caller.path)) return ONLY_WAIT;
-  } else if (token === null ? !loopback : !isToken(caller, token))
+  } else if (token === null || !isToken(caller, token))
     return hasHostLogin(caller) ? { ...NO_TOKEN, status: 403 } : NO_TOKEN;
-  if (isCrossSite(caller, token !== null)) return OTHER_ORIGIN;
+  if (isCrossSite(caller)) return OTHER_ORIGIN;
   if (caller.method === 'GET' || caller.method === 'HEAD') return null;
   if (readOnly) return READ_ONLY;
   return /^application\/json(?:;|$)/i.test(caller.contentType ?? '') ? null : NOT_JSON;
@@ -111,11 +95,11 @@ export function refusalOf(
  *
  * Over plain HTTP, browsers send `Sec-Fetch-Site` only to loopback addresses. If a proxy then rewrites the host or drops its port, the
  * console's changes are known by `Strandline-Origin`. Another origin's script cannot add a header, because no preflight request is
- * granted. A page that is rebound to the proxy can, so the header counts only where a token is required.
+ * granted.
  */
-function isCrossSite({ origin, pageOrigin, site, host }: Caller, needsToken: boolean): boolean {
+function isCrossSite({ origin, pageOrigin, site, host }: Caller): boolean {
   if (site !== null) return site !== 'same-origin' && site !== 'none';
-  return origin !== null && !isOwn(origin, host) && !(needsToken && origin === pageOrigin);
+  return origin !== null && !isOwn(origin, host) && origin !== pageOrigin;
 }
 
 /** A 401 would make the browser forget the host's password, and ask for it again. */
@@ -139,12 +123,6 @@ function isOwn(origin: string, host: string | null): boolean {
   }
 }
 
-const WRONG_HOST: Refusal = {
-  status: 400,
-  code: 'ADMIN_HOST',
-  problem: 'Without an admin token, this server accepts only the host names localhost, 127.0.0.1 and [::1].',
-  remedy: 'Use one of these names in the URL. Behind a proxy, set STRANDLINE_ADMIN_TOKEN.',
-};
 const NO_TOKEN: Refusal = {
   status: 401,
   code: 'ADMIN_TOKEN',

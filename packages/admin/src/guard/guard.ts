@@ -35,7 +35,6 @@ function callerOf({ req }: Context): Caller {
   return {
     method: req.method,
     path: req.path,
-    target: new URL(req.url).host,
     host: header('host'),
     origin: header('origin'),
     pageOrigin: header('strandline-origin'),

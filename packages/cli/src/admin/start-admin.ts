@@ -24,8 +24,8 @@ export interface AdminSettings {
   /** The server's logger. Default: JSON lines on stderr, as `strandline run` writes them. */
   readonly log?: Logger;
   /**
-   * The bearer token for the console and API: printable ASCII without spaces. Without one, they are served only on a loopback
-   * address. Default: the value of `STRANDLINE_ADMIN_TOKEN`, or the contents of the file named by
+   * The bearer token for the console and API: printable ASCII without spaces. Without one, they are not served.
+   * Default: the value of `STRANDLINE_ADMIN_TOKEN`, or the contents of the file named by
    * `STRANDLINE_ADMIN_TOKEN_FILE`.
    */
   readonly token?: string;
@@ -42,15 +42,15 @@ export interface AdminSettings {
 
 export interface Admin extends AsyncDisposable {
   readonly url: string;
-  /** Whether the console and API are served. On a non-loopback address they require a token. */
+  /** Whether the console and API are served. They require a token. */
   readonly hasConsole: boolean;
   /** Stops the server. Safe to call more than once. */
   stop(): Promise<void>;
 }
 
 /**
- * Serves the console, API, metrics and health checks for pipelines in this process. Call it before starting them, so
- * that all latencies are recorded. Throws `ADMIN_CONFIG` or `ADMIN_LISTEN`.
+ * Serves metrics and health checks for pipelines in this process, and with a token the console and API. Call it before
+ * starting them, so that all latencies are recorded. Throws `ADMIN_CONFIG` or `ADMIN_LISTEN`.
  */
 export async function startAdmin({ address, ...settings }: AdminSettings): Promise<Admin> {
   const parsed = typeof address === 'string' ? parseAddress(address) : address;
@@ -65,7 +65,7 @@ export interface MountSettings extends Omit<AdminSettings, 'address'> {
   readonly path?: string;
 }
 
-/** Like `startAdmin`, for the application's own HTTP server. The console and API need a token. Throws `ADMIN_CONFIG`. */
+/** Like `startAdmin`, for the application's own HTTP server. Throws `ADMIN_CONFIG`. */
 export async function mountAdmin({
   path = '/strandline',
   ...settings

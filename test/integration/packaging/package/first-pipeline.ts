@@ -1,3 +1,4 @@
+import { appendFileSync } from 'node:fs';
 import { testRedis, waitUntil } from '@strandline/test-kit';
 import { expect } from 'vitest';
 import { foreignTable, shop } from '../../shared/foreign-outbox.js';
@@ -25,6 +26,7 @@ export async function expectFirstPipeline(
     ...['init', '--apply', '--url', db.url, '--redis', redis.url],
     ...['--name', db.name, '--role', db.role, '--variables', '.env'],
   ]);
+  appendFileSync(project.file('.env'), '\nSTRANDLINE_ADMIN_TOKEN=a-token\n');
   const args = [...before, 'run', '--dotenv', '.env', '--admin', '127.0.0.1:0'];
 
   const first = project.start(program, args);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
+import { ADMIN_TOKEN } from '../admin-token.js';
 import { withOption } from '../generated-config.js';
 import { createProjectFolder, programFile } from '../programs.js';
 import { PARKED_KEY, SHOP, adminUrl, shopUrl } from './shop.js';
@@ -104,7 +105,10 @@ export class ShopProject implements AsyncDisposable {
   }
 
   start(...args: readonly string[]): CommandProcess {
-    const command = new CommandProcess(this.#folder, args, this.#env);
+    const command = new CommandProcess(this.#folder, args, {
+      STRANDLINE_ADMIN_TOKEN: ADMIN_TOKEN,
+      ...this.#env,
+    });
     this.#started.push(command);
     return command;
   }

@@ -10,8 +10,11 @@ these files is used:
   ${configNames.join('\n  ')}
 A config module must default-export the result of definePipeline({ … }), or a list of pipelines.
 
+The console and the API need the token in STRANDLINE_ADMIN_TOKEN. If it is not set, a token is generated and shown on the
+terminal. Without a terminal, they are not served.
+
 Ctrl-C or SIGTERM stops reading, waits for running handlers, saves the offsets and exits. A second signal exits
-immediately. Logs are JSON lines on stderr; nothing is written to stdout.
+immediately. Logs are JSON lines on stderr; nothing is logged to stdout.
 
 Exit codes:
   0    every pipeline stopped cleanly
@@ -43,8 +46,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
     .addOption(
       new Option(
         '--admin <address>',
-        'serve health, metrics, the console and the API: 9464 for loopback, 0.0.0.0:9464 for all interfaces (console ' +
-          'and API then require STRANDLINE_ADMIN_TOKEN)',
+        'serve health, metrics, the console and the API: 9464 for loopback, 0.0.0.0:9464 for all interfaces',
       ).env('STRANDLINE_ADMIN'),
     )
     .option('--watch', 'for development: drain and restart when the config or a file that it imports changes')

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { parseAddress, type Address } from '@strandline/admin/address';
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
@@ -47,8 +48,8 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   exitOnCrash();
 
   const log = createLog(level);
-  const drain = asWatchedChild();
-  if (options.watch === true && drain === null) return watch(untilStopped(), log);
+  const { drain = null, generatedToken = randomBytes(24).toString('hex') } = asWatchedChild() ?? {};
+  if (options.watch === true && drain === null) return watch(untilStopped(), log, generatedToken);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
   const loader = exitingAt(
@@ -72,7 +73,7 @@ export async function run(options: RunOptions): Promise<ExitCode> {
     const failures = await serve(
       pipelines,
       address,
-      { ...options, drain },
+      { ...options, drain, generatedToken },
       log,
       found.pipelines.map(({ name }) => name),
     );
@@ -108,7 +109,12 @@ function chosenOf(found: ReadConfig, names: readonly string[]): readonly Pipelin
 async function serve(
   pipelines: readonly Pipeline[],
   address: Address | undefined,
-  { stalledAfter, readOnly, drain }: RunOptions & { readonly drain: AbortSignal | null },
+  {
+    stalledAfter,
+    readOnly,
+    drain,
+    generatedToken,
+  }: RunOptions & { readonly drain: AbortSignal | null; readonly generatedToken: string },
   log: Logger,
   exported: readonly string[],
 ): Promise<readonly Failure[]> {
@@ -119,13 +125,7 @@ async function serve(
     return ended;
   };
   if (address === undefined) return start();
-  const { startAdmin } = await import('../../admin/start-admin.js');
-  await using admin = await startAdmin({ pipelines, address, log, stalledAfter, readOnly });
-  log.info(
-    { url: admin.url, console: admin.hasConsole },
-    admin.hasConsole
-      ? 'serving the console, API, metrics and health checks'
-      : 'serving metrics and health checks; set STRANDLINE_ADMIN_TOKEN to enable the console and API',
-  );
+  const { serveAdmin } = await import('./serve-admin.js');
+  await using _admin = await serveAdmin({ pipelines, address, log, stalledAfter, readOnly }, generatedToken);
   return await start();
 }

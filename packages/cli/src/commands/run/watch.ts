@@ -19,9 +19,17 @@ import { WATCHED, WATCHER_PIPE } from '../../process/watched.js';
 /** Milliseconds. Polling survives editors that replace a file, and mounts that send no events. */
 const POLL_INTERVAL = 200;
 
-/** In the child of a watcher: a signal that aborts when it should drain. Otherwise null. */
-export function asWatchedChild(): AbortSignal | null {
-  if (process.env[WATCHED] === undefined) return null;
+export interface WatchedChild {
+  /** Aborts when the child should drain. */
+  readonly drain: AbortSignal;
+  /** The same for every child, so that an open console outlasts a restart. */
+  readonly generatedToken: string;
+}
+
+/** Null unless this process is the child of a watcher. */
+export function asWatchedChild(): WatchedChild | null {
+  const generatedToken = process.env[WATCHED];
+  if (generatedToken === undefined) return null;
   Reflect.deleteProperty(process.env, WATCHED);
   reportLoadedFilesTo(WATCHER_PIPE);
   const drain = new AbortController();
@@ -30,16 +38,16 @@ export function asWatchedChild(): AbortSignal | null {
   };
   if (process.connected) process.once('disconnect', abort);
   else abort();
-  return drain.signal;
+  return { drain: drain.signal, generatedToken };
 }
 
 /** Runs one child after the other until `stop` aborts. Resolves with the exit code of the last. */
-export async function watch(stop: AbortSignal, log: Logger): Promise<ExitCode> {
+export async function watch(stop: AbortSignal, log: Logger, generatedToken: string): Promise<ExitCode> {
   const files = new Files();
   const [, command = '', ...args] = process.argv;
   for (;;) {
     files.begin();
-    const env = { ...process.env, [WATCHED]: '1' };
+    const env = { ...process.env, [WATCHED]: generatedToken };
     const child = fork(command, args, { env, stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe'] });
     // A second signal ends this process at once.
     const kill = (): void => void child.kill('SIGKILL');

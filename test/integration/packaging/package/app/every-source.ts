@@ -53,7 +53,7 @@ export async function deliver(servers: Servers): Promise<{ keys: string[]; hasCo
       handle,
     }),
   ];
-  const admin = await startAdmin({ pipelines, address: '127.0.0.1:0' });
+  const admin = await startAdmin({ pipelines, address: '127.0.0.1:0', token: 'a-token' });
   try {
     await Promise.all(pipelines.map((pipeline) => pipeline.start()));
     await Promise.race([delivered, ...pipelines.map(({ finished }) => finished)]);
