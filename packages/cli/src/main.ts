@@ -4,6 +4,7 @@ import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
 import { programOf } from './command-kit/invocation.js';
 import { mayLoadEnvFile } from './command-kit/merely-reads.js';
+import type { PipelineFlags } from './command-kit/options.js';
 import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
@@ -138,13 +139,16 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
       writeErr: (text) => streams.stderr.write(text),
     })
     .showHelpAfterError('(run with --help for usage)')
-    .option('--dotenv <file>', 'load environment variables from a file; existing variables take precedence');
+    .option(
+      '--dotenv <file>',
+      'load environment variables from a file; refuses if an exported address contradicts it',
+    );
   return warnOfIgnoredValues(program, streams)
     .hook('preAction', async (_, action) => {
       const { readDotenv } = await import('./config/dotenv.js');
-      const { config, dotenv } = action.optsWithGlobals<{ config?: string; dotenv?: string }>();
+      const { config, dotenv, json } = action.optsWithGlobals<PipelineFlags>();
       amendInvocation({ config, dotenv });
-      readDotenv(dotenv, streams);
+      if (dotenv !== undefined) readDotenv(dotenv, streams, json);
     })
     .addHelpText('after', ENV_FILES_HELP + exitCodesHelp);
 }

@@ -136,7 +136,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     ]);
   });
 
-  test("setup says when it takes an address from another database's file", async () => {
+  test("setup takes no address from another database's file, nor one that contradicts its own", async () => {
     const { folder, init } = await project('lender');
     await init();
     await project('borrower');
@@ -145,13 +145,20 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       folder.file('.env.strandline'),
       'HOOK_URL=http://127.0.0.1:1\nUNUSED_URL=http://127.0.0.1:1\n',
     );
-    const warnings = async (name: string, env = {}) =>
-      (await folder.ask(['setup', '--sql', '--url', server.url(name)], env)).stderr;
-    expect(await warnings('borrower')).toContain(
-      'using HOOK_URL of .env.strandline, which is for another database',
+    const setup = (name: string, env = {}) => folder.ask(['setup', '--sql', '--url', server.url(name)], env);
+    const refused = (text: string) => ({ code: 2, stderr: expect.stringContaining(text) as string });
+    const borrowing = refused('needs HOOK_URL, and .env.strandline is for another database');
+    const hook = { HOOK_URL: 'http://127.0.0.1:2' };
+    expect(await setup('borrower')).toMatchObject(borrowing);
+    expect(await folder.ask(['setup'], { STRANDLINE_DATABASE_URL: server.url('borrower') })).toMatchObject(
+      borrowing,
     );
-    expect(await warnings('borrower', { HOOK_URL: 'http://127.0.0.1:2' })).toBe('');
-    expect(await warnings('lender')).toBe('');
+    expect(await setup('borrower', hook)).toMatchObject({ code: 0, stderr: '' });
+    expect(await setup('lender')).toMatchObject({ code: 0, stderr: '' });
+    expect(await setup('lender', hook)).toMatchObject(refused('contradicts the exported HOOK_URL'));
+    // The config's text does not show this variable.
+    appendFileSync(folder.file(CONFIG), "env('UNUSED' + '_URL');");
+    expect(await setup('borrower', hook)).toMatchObject(refused('UNUSED_URL is not set'));
   });
 
   test("the outbox goes to the owner of the other tables, and the application's user may write", async () => {

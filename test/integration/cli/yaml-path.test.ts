@@ -147,7 +147,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s, with the YAML that init wr
     const elsewhere = new Receiver();
     const env = { WEBHOOK_URL: await elsewhere.listen() };
     const mixed = folder.start(['rebuild', '--key', 'a', '--yes', ...DOTENV], { env });
-    expect([await mixed.exitCode(), elsewhere.requests]).toEqual([1, []]);
+    expect([await mixed.exitCode(), elsewhere.requests]).toEqual([2, []]);
     expect(mixed.stderr).toContain('unset WEBHOOK_URL');
 
     receiver.status = 401;

@@ -43,7 +43,7 @@ It also draws the starting line of a new pipeline, whose first start delivers ev
 empty outbox, or defaults: '0.7'. A repeated set-up does not move the line.
 
 The role and its password are those in STRANDLINE_DATABASE_URL. If that is not set, they come from the env file, or are
-generated and saved there.
+generated and saved there. The file's other variables are used only if it is not another database's file.
 
 --reset is for a database that was recreated or copied for development or tests. It discards the progress, dead letters and
 history that the pipelines have in this database: all of them, or the one that --pipeline names. It first shows what each would
@@ -92,11 +92,6 @@ export function addSetup(program: Command, runner: CommandRunner): void {
           error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
         return;
       }
-      if (logins.borrowed.length > 0)
-        runner.streams.stderr.write(
-          `strandline: using ${logins.borrowed.join(', ')} of ${flags.variables}, which is for another database. ` +
-            'If this environment has its own, name its file with --variables.\n',
-        );
       // A command that changes something reads no env file unless it is told to.
       if (logins.isInFile) amendInvocation({ dotenv: flags.variables });
       const spec = { allPipelines: true, checksEnvironment: true } as const;

@@ -5,6 +5,7 @@ import { CliError } from '../errors.js';
 import { exitCodes } from '../process/exit-codes.js';
 import { describeError } from '../output/print-error.js';
 import type { Streams } from '../output/streams.js';
+import { refuseContradiction } from './env-files/refusals.js';
 
 /** An assignment, whose quoted value may span lines, or any other line that is neither blank nor a comment. */
 const ENTRY =
@@ -42,36 +43,36 @@ export function commentOut(text: string, names: readonly string[]): string {
 }
 
 /**
- * Sets the variables of an env file that the environment does not have. The flag is not called --env-file, because Node 20
- * intercepts that anywhere on the command line.
+ * Sets the variables of an env file that the environment does not have, and ends the command if an exported address contradicts it.
+ * The flag is not called --env-file, because Node 20 intercepts that anywhere on the command line.
  *
  * @param file as it was typed
  */
-export function readDotenv(file: string | undefined, { stderr }: Pick<Streams, 'stderr'>): void {
-  if (file === undefined) return;
-  let text: string;
+export function readDotenv(
+  file: string,
+  { stderr }: Pick<Streams, 'stderr'>,
+  json: boolean | undefined,
+): void {
   try {
-    text = readTextFile(file);
+    const { variables, ignoredLines } = parseEnvFile(textOf(file));
+    for (const line of ignoredLines) stderr.write(`strandline: ${ignoredLine(line, file)}\n`);
+    refuseContradiction(file, Object.fromEntries(variables), process.env);
+    for (const [name, value] of variables) process.env[name] ??= value;
+  } catch (error) {
+    stderr.write(describeError(error, { verbose: false, json }));
+    throw new CommanderError(exitCodes.usage, 'strandline.dotenv', 'The env file was refused.');
+  }
+}
+
+function textOf(file: string): string {
+  try {
+    return readTextFile(file);
   } catch (cause) {
-    const error = new CliError(
+    throw new CliError(
       'CLI_FILE',
       `${file} cannot be read.`,
       'Correct the path after --dotenv. In a new clone, strandline setup writes .env.strandline.',
-      {
-        cause,
-      },
+      { cause },
     );
-    stderr.write(describeError(error, { verbose: false }));
-    throw new CommanderError(exitCodes.usage, 'strandline.dotenv', error.message);
-  }
-  const { variables, ignoredLines } = parseEnvFile(text);
-  for (const line of ignoredLines) stderr.write(`strandline: ${ignoredLine(line, file)}\n`);
-  for (const [name, value] of variables) {
-    process.env[name] ??= value;
-    // A URL that is still exported for another environment would send this one's effects there.
-    if (process.env[name] !== value && value.includes('://'))
-      stderr.write(
-        `strandline: ignoring ${name} of ${file}, because the environment has another value. To use the file's, unset it.\n`,
-      );
   }
 }

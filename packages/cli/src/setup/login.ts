@@ -5,15 +5,16 @@ import { currentInvocation } from '@strandline/core/remedy';
 import { env } from '@strandline/pipeline';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { parseEnvFile } from '../config/dotenv.js';
-import { addressesOf } from '../config/env-files/addresses.js';
+import { addressesOf, isSameAddress, type Variables } from '../config/env-files/addresses.js';
 import { wordsOf } from '../config/env-files/env-file.js';
+import { refuseContradiction } from '../config/env-files/refusals.js';
 import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
 import { loginOf, parseTarget, relationTo, shownUrl, urlOf } from '../init/connection-url.js';
 import { loginAt, withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
-import { DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
+import { DEFAULT_ENV_FILE, DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
 import { newPassword, roleVariableOf, textOf } from '../init/variables.js';
 
 /** The longest user name of MySQL. */
@@ -31,12 +32,11 @@ export interface Logins {
   readonly maySave: boolean;
   /** The role's URL for this database is in the env file, or is about to be saved there. */
   readonly isInFile: boolean;
-  /** The config's addresses that have come from the env file, although that is another database's. They may be shared, or a mistake. */
-  readonly borrowed: readonly string[];
 }
 
 /**
- * Finds both URLs, and puts the role's and the env file's other variables into the environment, where the config reads them.
+ * Finds both URLs, and puts the role's into the environment, where the config reads it. So it does with the env file's other variables,
+ * unless the file is another database's.
  *
  * @param isScript no role will be created
  */
@@ -56,12 +56,19 @@ export async function findLogins(
   const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
   const { variables } = parseEnvFile(text);
   const saved = variables.get(variable);
-  const isOfOther = admin !== null && saved !== undefined && relationTo(admin, saved) !== 'same';
-  const borrowed = isOfOther ? suppliedBy(variables, configFile).filter((name) => name !== variable) : [];
-  for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
+  const own = Object.fromEntries(variables);
+  const place = addressesOf(own).get(variable);
+  const isOfOther =
+    place !== undefined &&
+    (isSet ? !isSameAddress(place, env(variable)) : admin !== null && relationTo(admin, place) !== 'same');
+  // Nobody has chosen the default file if the URLs lead elsewhere, or if the role's is exported. DATABASE_URL is the administrator here.
+  if (envFile !== DEFAULT_ENV_FILE || !(isSet || isOfOther))
+    refuseContradiction(envFile, { ...own, DATABASE_URL: undefined }, process.env);
+  if (isOfOther) refuseBorrowing(envFile, own, configFile, variable);
+  else for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
   // In any other config, DATABASE_URL may be the source's, and its user would become the pipeline's role.
   if (admin !== null && wordsOf(configFile).has(ROLE_VARIABLE)) await exportApplication(admin, envFile);
-  const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false, borrowed };
+  const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false };
   if (isSet) return logins;
   if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
     process.env[variable] = saved;
@@ -87,11 +94,20 @@ export async function findLogins(
   };
 }
 
-/** The addresses of an env file that the config names and the environment lacks. */
-function suppliedBy(variables: ReadonlyMap<string, string>, configFile: string): string[] {
+/**
+ * Throws `PIPELINE_CONFIG` if the config names an address that only another database's file has. With production's REDIS_URL,
+ * `setup --reset` on staging could discard production's offset.
+ */
+function refuseBorrowing(envFile: string, saved: Variables, configFile: string, variable: string): void {
   const [words, exported] = [wordsOf(configFile), addressesOf(process.env)];
-  return [...addressesOf(Object.fromEntries(variables)).keys()].filter(
-    (name) => words.has(name) && !exported.has(name),
+  const names = [...addressesOf(saved).keys()].filter(
+    (name) => name !== variable && words.has(name) && !exported.has(name),
+  );
+  if (names.length === 0) return;
+  throw new StrandlineError(
+    'PIPELINE_CONFIG',
+    `The config needs ${names.join(', ')}, and ${envFile} is for another database. Nothing was changed.`,
+    "Export the config's variables for this database, or put them in a file of its own, and name that with --variables.",
   );
 }
 

@@ -4,7 +4,6 @@ import { confirm } from '../../command-kit/confirm.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
 import { commandHint, json, visible } from '../../output/text.js';
-import { refuseOverriddenFile } from './one-environment.js';
 import {
   commandOf,
   selectionOf,
@@ -72,7 +71,6 @@ export async function rebuild(
 ): Promise<ReplayOutcome> {
   const asked = await selectionOf(pipeline, options, streams);
   if (options.dryRun !== true) {
-    refuseOverriddenFile(pipeline, options.dotenv);
     const dryRun = await start(pipeline, () => pipeline.rebuild({ ...asked, dryRun: true }), {
       streams,
       stop,

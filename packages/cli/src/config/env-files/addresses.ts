@@ -11,6 +11,8 @@ const ADDRESS_NAME = /(^|_)(URL|URI|DSN|ARN|TOPIC|BROKER|ENDPOINT)S?$|_(HOST|SER
 const URL_VALUE = /^(?!file:)[a-z][\w+:.-]*:\/\//i;
 /** `a:9092,b:9092`, and not the time `10:30`. */
 const HOSTS_VALUE = /^(?!\d+:)([\w.-]+|\[[\da-f:]+\]):\d{2,5}(,|$)/i;
+/** A driver or a config puts an address together from these, such as PGHOST and DB_NAME. */
+const PART_NAME = /(^|_)(PG|DB|DATABASE|POSTGRES|MYSQL|MARIADB|REDIS)(_?(HOST|PORT|NAME|DB|DATABASE))?$/i;
 /** These describe the machine or the process, whichever environment it works on. */
 const OF_MACHINE = /_proxy$|^(npm_|OTEL_|STRANDLINE_ADMIN$)/i;
 /** Bytes. A variable that ends in `_FILE` may also name a log or a device. */
@@ -28,6 +30,32 @@ export function addressesOf(variables: Variables): ReadonlyMap<string, string> {
   return addresses;
 }
 
+/**
+ * The addresses of an env file, and the parts of one, that exported variables would replace. If production's URL is still exported,
+ * `erase --dotenv .env.staging` would delete production's rows.
+ *
+ * It does not matter whether the config names the variable. A handler or a client library may read it long after the command has begun.
+ */
+export function contradicted(saved: Variables, exported: Variables): string[] {
+  const used = { ...saved, ...exported };
+  // The file's NAME would hide an exported NAME_FILE.
+  const addresses = new Map([...addressesOf(used), ...addressesOf(exported)]);
+  const whole = [...addressesOf(saved)].filter(
+    ([name, own]) => !isSameAddress(own, addresses.get(name) ?? ''),
+  );
+  const parts = Object.keys(saved).filter(
+    (name) => PART_NAME.test(name) && !addresses.has(name) && plain(saved[name]) !== plain(used[name]),
+  );
+  return [...new Set([...whole.map(([name]) => name), ...parts])];
+}
+
+/** Another login to the same database is the same address, unless a gateway routes by its suffix, as in `role.project`. */
+export function isSameAddress(one: string, other: string): boolean {
+  const [first, second] = [one, other].map((url) => /\/\/[^:/@]*?(?:\.|%40)([^:/@]+)[^/]*@/.exec(url)?.[1]);
+  const isRoutedApart = first !== undefined && second !== undefined && first !== second;
+  return (databaseIn(one) ?? one) === (databaseIn(other) ?? other) && !isRoutedApart;
+}
+
 export function isHostList(value: string): boolean {
   return HOSTS_VALUE.test(value);
 }
@@ -37,7 +65,9 @@ export function databaseIn(url: string): string | null {
   const [, kind, place, query = ''] =
     /^(postgres|mysql|mariadb)\w*:\/\/(?:[^/?]*@)?([^?#]*)(?:\?(.*))?$/.exec(url) ?? [];
   if (kind === undefined) return null;
-  const overrides = query.split('&').filter((one) => /^(host|port|db|dbname|database|socket\w*)=/.test(one));
+  const overrides = query
+    .split('&')
+    .filter((one) => /^(host|port|db|dbname|database|options|socket\w*)=/.test(one));
   return [kind, place, ...overrides].join(' ');
 }
 

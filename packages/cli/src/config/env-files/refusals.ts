@@ -1,8 +1,8 @@
-/* The errors of a command that could have loaded an env file. They name variables, and never their values. */
+/* The errors of a command that loads an env file, or could have. They name variables, and never their values. */
 import { StrandlineError } from '@strandline/core';
 import { currentInvocation, shellWord } from '@strandline/core/remedy';
 import { isStrandlineError } from '../../output/print-error.js';
-import type { Variables } from './addresses.js';
+import { contradicted, type Variables } from './addresses.js';
 import type { EnvFile } from './env-file.js';
 
 /** The command as it was started. */
@@ -30,9 +30,9 @@ export function mixed(
 ): Error {
   const wanted = unset.join(', ');
   const lacking = names.filter((name) => !file.addresses.has(name));
-  const contradicted = names.filter((name) => file.addresses.has(name));
+  const differing = names.filter((name) => file.addresses.has(name));
   const differences = [
-    ...(contradicted.length > 0 ? [`contradicts the exported ${contradicted.join(', ')}`] : []),
+    ...(differing.length > 0 ? [`contradicts the exported ${differing.join(', ')}`] : []),
     ...(lacking.length > 0 ? [`lacks the exported ${lacking.join(', ')}`] : []),
   ];
   const add =
@@ -41,8 +41,22 @@ export function mixed(
     'PIPELINE_CONFIG',
     `${wanted} ${unset.length > 1 ? 'are' : 'is'} not set, and ${file.name} ${differences.join(' and ')}. Loading the file could mix two environments.`,
     `To keep the exported values, set ${wanted} too. ` +
-      `To use ${file.name} alone, run ${unsetCommand(names, started)}${add}. ` +
-      `If the exported values belong to the same environment, run ${withDotenv(file, started)}.`,
+      `To use ${file.name} alone, run ${unsetCommand(names, started.exported)}${add}.` +
+      (differing.length === 0
+        ? ` If the exported values belong to the same environment, run ${withDotenv(file, started)}.`
+        : ''),
+  );
+}
+
+/** Throws `PIPELINE_CONFIG` if the exported variables would replace an address of the file. */
+export function refuseContradiction(file: string, saved: Variables, exported: Variables): void {
+  const names = contradicted(saved, exported);
+  if (names.length === 0) return;
+  throw new StrandlineError(
+    'PIPELINE_CONFIG',
+    `${file} contradicts the exported ${names.join(', ')}, so the command could act on another environment. Nothing was changed.`,
+    `Run ${unsetCommand(names, exported)}, also for any secret that you exported with it, and repeat the command. ` +
+      "To use the exported values, export all of the config's variables, and use no env file.",
   );
 }
 
@@ -64,7 +78,7 @@ export function incomplete(file: EnvFile, names: readonly string[], holder: EnvF
 /**
  * The same error, whose remedy is the command with `--dotenv`.
  *
- * @param inTheWay the exported variables that would take precedence over the file
+ * @param inTheWay the exported variables that are in the file's way
  */
 export function notLoaded(
   { code, message, remedy, cause }: Error & { readonly code: string; readonly remedy: string },
@@ -72,7 +86,7 @@ export function notLoaded(
   inTheWay: readonly string[],
   started: Started,
 ): Error {
-  const unset = inTheWay.length > 0 ? `${unsetCommand(inTheWay, started)}, and then ` : '';
+  const unset = inTheWay.length > 0 ? `${unsetCommand(inTheWay, started.exported)}, and then ` : '';
   return new StrandlineError(
     code,
     message.slice(0, -remedy.length).trimEnd(),
@@ -82,7 +96,7 @@ export function notLoaded(
   );
 }
 
-function unsetCommand(names: readonly string[], { exported }: Started): string {
+function unsetCommand(names: readonly string[], exported: Variables): string {
   const set = names.flatMap((name) => [name, `${name}_FILE`]).filter((name) => name in exported);
   return `\`unset ${set.join(' ')}\``;
 }
