@@ -36,7 +36,7 @@ export function refuseInvalidText(isRefused = INVALID.isRefused): void {
     const problem = existsSync(file) ? problemIn(file, readFileSync(file)) : null;
     if (problem === null) continue;
     throw new StrandlineError(
-      /** A config, or another file that it or the command names, is not UTF-8. Without `onMistake: 'fail'`, a warning. Save it as UTF-8. */
+      /** A config, or another file that it or the command names, is not UTF-8. With `onMistake: 'warn'`, a warning. Save it as UTF-8. */
       'PIPELINE_ENCODING',
       problem,
       REMEDY,

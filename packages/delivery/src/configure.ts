@@ -23,7 +23,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
   const { retryable } = retry;
   const mistakes = new Mistakes(parsed.onMistake === 'fail');
-  mistakes.failsFollowUps = mistakes.fails && isGuarded(parsed);
+  mistakes.lacksTypes = 'keyMapping' in source && source.keyMapping?.lacksTypes === true;
   refuseInvalidText(mistakes.fails);
   const pool =
     threads &&

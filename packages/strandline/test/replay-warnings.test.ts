@@ -51,7 +51,6 @@ class Shop {
     const common = { name: 'shop', source: this.source, offsets: this.#offsets, log, commitInterval: 1 };
     this.pipeline = definePipeline({
       ...common,
-      onMistake: 'fail',
       ...(options as Pick<PipelineOptions, 'handle'>),
     });
     onTestFinished(() => this.pipeline.stop());
@@ -95,16 +94,12 @@ describe('events that are written in a replay', () => {
     ['emitEvent', { handle: () => outbox.emitEvent(EXECUTOR, EVENT, { prefix: 'shop' }) }],
     ['another copy of the package', { handle: () => copy.insertEvent(EXECUTOR, EVENT) }],
   ];
-  const guarded = (): object => ({
-    defaults: '0.7',
-    deadLetters: new MemorySqlStore().store({ state: true }),
-  });
 
   test.each([
     ...writers,
     ['a handler that catches the error', { handle: () => write().catch(() => undefined) }],
-  ])("%s: fails under defaults: '0.7', and writes nothing", async (_, options) => {
-    const shop = await Shop.after({ ...options, ...guarded() });
+  ])('%s: fails, and writes nothing', async (_, options) => {
+    const shop = await Shop.after(options);
     const run = vi.spyOn(EXECUTOR, 'run');
     onTestFinished(() => void vi.restoreAllMocks());
     await expect(shop.replay()).rejects.toThrow('Put the call under if (!ctx.replay)');
@@ -112,13 +107,8 @@ describe('events that are written in a replay', () => {
     expect(shop.pipeline.details().mistakes ?? []).toEqual([]);
   });
 
-  test.each([{ defaults: '0.6' }, { onMistake: 'warn' }])('with %j it only warns', async (options) => {
-    const shop = await Shop.after({ handle: write, ...guarded(), ...options });
-    expect(await shop.replay()).toMatchObject({ state: 'completed', warnings: [FOLLOW_UPS] });
-  });
-
-  test.each(writers)('%s: each replay warns once, and it is no mistake', async (_, options) => {
-    const shop = await Shop.after(options);
+  test.each(writers)("%s: with onMistake: 'warn', each replay warns once", async (_, options) => {
+    const shop = await Shop.after({ ...options, onMistake: 'warn' });
     expect(shop.logged).toEqual([]);
     for (const logged of [[FOLLOW_UPS], [FOLLOW_UPS, FOLLOW_UPS]]) {
       expect(await shop.replay()).toMatchObject({ state: 'completed', retries: 0, warnings: [FOLLOW_UPS] });

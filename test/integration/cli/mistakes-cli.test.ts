@@ -29,6 +29,7 @@ const ended = async (run) => ({ code: await run.exitCode(), stderr: run.stderr }
 
 test('status counts events by type, and notes a mistake without failing', async () => {
   const options = `
+    onMistake: 'warn',
     filter: ({ type }) => type !== ' Noise',
     handle: route({ OrderPaid: () => new Error('no'), orderPlaced() {} }, { unknown: 'ignore' }),`;
   await using folder = project({ [CONFIG]: config(options) });
@@ -101,8 +102,8 @@ describe.each([
 ])('Windows-1252 in %s', (_, file, filesOf) => {
   const message = new RegExp(`${file} is not valid UTF-8, in line \\d`);
 
-  test('gets a warning', async () => {
-    await using folder = project({ 'app.env': '', ...filesOf('') });
+  test('gets a warning with the option', async () => {
+    await using folder = project({ 'app.env': '', ...filesOf("onMistake: 'warn',") });
     const run = folder.start(['run', '--dotenv', 'app.env']);
     await run.says('ready: ');
     run.child.kill('SIGTERM');
@@ -110,8 +111,8 @@ describe.each([
     expect(run.stderr).toMatch(message);
   });
 
-  test('is refused with the option', async () => {
-    await using folder = project({ 'app.env': '', ...filesOf("onMistake: 'fail',") });
+  test('is refused', async () => {
+    await using folder = project({ 'app.env': '', ...filesOf('') });
     const { code, stderr } = await ended(folder.start(['run', '--dotenv', 'app.env']));
     expect(code).not.toBe(0);
     expect(stderr).toMatch(message);
@@ -122,8 +123,8 @@ describe.each([
 test.each([
   ['keys', ['rebuild', '--yes', '--keys-file', 'file']],
   ['an offset', ['offsets', 'import', '--yes', 'file']],
-])('a file of %s in Windows-1252 is refused with the option', async (_, args) => {
-  await using folder = project({ [CONFIG]: config("onMistake: 'fail',"), file: 'a\nRené' });
+])('a file of %s in Windows-1252 is refused', async (_, args) => {
+  await using folder = project({ [CONFIG]: config(''), file: 'a\nRené' });
   const { code, stderr } = await ended(folder.start(args));
   expect([code, stderr]).toEqual([1, expect.stringMatching(/^strandline: .*PIPELINE_ENCODING.*line 2/ms)]);
 });

@@ -9,6 +9,7 @@ import {
   inbox,
   memoryOffsets,
   PermanentError,
+  postgres,
   route,
   routeEffect,
   webhook,
@@ -92,8 +93,8 @@ describe.each(PLACES)('%s', (place, given, optionsOf) => {
 
   test.each(forms.filter(({ code }) => code !== null))('is flagged if it $name', async (form) => {
     const { code, remark } = form;
-    const warned = await run(optionsOf(form));
-    // Without the option, it depends on whether the router ends before the commit.
+    const warned = await run({ onMistake: 'warn', ...optionsOf(form) });
+    // With a mere warning, it depends on whether the router ends before the commit.
     if (place !== 'a wrapped inbox' || form.name !== 'does not await a router')
       expect([warned.handled.length, warned.codes, warned.warnings]).toEqual([
         remark === 'throws' ? 0 : 3,
@@ -102,14 +103,13 @@ describe.each(PLACES)('%s', (place, given, optionsOf) => {
       ]);
 
     const records = await db.records();
-    const { handled, failed, codes } = await run({ onMistake: 'fail', ...optionsOf(form) });
+    const { handled, failed, codes } = await run(optionsOf(form));
     expect(codes).toEqual([code]);
-    expect(handled).toHaveLength(code === 'HANDLER_RETRY_AFTER' ? 3 : 0);
-    if (code === 'HANDLER_RETRY_AFTER') return;
+    expect(handled).toEqual([]);
     const errors = failed.map(({ error }) => [error.code ?? error.message, error instanceof PermanentError]);
     const expected = [
       form.name === 'returns an error' ? 'no stock' : code,
-      code !== 'HANDLER_RETURNED_FAILURE',
+      !['HANDLER_RETURNED_FAILURE', 'HANDLER_ERROR_RESULT', 'HANDLER_RETRY_AFTER'].includes(code),
     ];
     expect(errors).toEqual([expected, expected]);
     // A record would make the retry skip the corrected effect.
@@ -151,10 +151,48 @@ describe.each(databaseKinds.filter((kind) => kind !== 'mariadb'))('%s: an effect
   });
 });
 
-test('a batch that is logged before it is taken for an event gets a warning', async () => {
-  const handle = (event) => JSON.stringify({ event }) && event.type;
-  const { handled, codes } = await run({ onMistake: 'fail', batch: BATCH, handle });
-  expect([handled.length, codes]).toEqual([3, ['HANDLER_GOT_BATCH']]);
+describe('a delay', () => {
+  const ACROSS = { batch: { across: 'keys' } };
+
+  test("of a webhook is no mistake of the wrapper that catches the webhook's error", async () => {
+    const server = createServer((_request, response) =>
+      response.writeHead(429, { 'retry-after': '1' }).end(),
+    );
+    onTestFinished(() => void server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const send = webhook({ url: `http://127.0.0.1:${server.address().port}`, secret: null });
+    const { handled, codes } = await run(
+      { handle: (event, ctx) => send(event, ctx).catch(turn) },
+      EVENTS.slice(0, 1),
+    );
+    expect([handled.length, codes]).toEqual([1, []]);
+  });
+
+  test('for an event that a batch has failed is no mistake of the route that gets the others', async () => {
+    const send = route({ OrderPaid: () => turn() }, FAIL);
+    const handle = (events, ctx) => {
+      for (const event of events.filter(({ key }) => key === 'a')) {
+        ctx.fail(event, new Error('busy'));
+        ctx.retryAfter(1);
+      }
+      return send(
+        events.filter(({ key }) => key === 'b'),
+        ctx,
+      );
+    };
+    const { handled, codes } = await run({ ...ACROSS, handle });
+    expect([handled.map(({ key }) => key), codes]).toEqual([['b'], []]);
+  });
+
+  test('of one route in a batch fails only its key, also after the failure of another', async () => {
+    const OrderPaid = ({ key }, ctx) => {
+      if (key === 'a') throw new PermanentError('no');
+      if (key === 'b') ctx.retryAfter(1);
+    };
+    const events = ['a', 'b', 'c'].map((key) => ({ key, type: 'OrderPaid' }));
+    const { handled } = await run({ ...ACROSS, handle: route({ OrderPaid }, FAIL) }, events);
+    expect(handled.map(({ key }) => key)).toEqual(['c']);
+  });
 });
 
 test.each([
@@ -260,26 +298,74 @@ describe.each([
       handle: route(Object.fromEntries(names.map((name) => [name, () => undefined])), { unknown: 'ignore' }),
     }),
   ],
+  [
+    'a route with a function for other types, in a batch',
+    (names) => ({
+      batch: { across: 'keys' },
+      handle: route(Object.fromEntries(names.map((name) => [name, () => undefined])), {
+        unknown: () => undefined,
+      }),
+    }),
+  ],
 ])('%s', (_, optionsOf) => {
   test.each([
-    [['orderPaid'], ['OrderPaid', 'OrderPaid'], 1],
-    [['order.paid', 'order_placed '], ['OrderPaid', 'OrderPlaced'], 2],
-    [['Order*'], ['OrderPaid', 'OrderPlaced'], 1],
-    [['*'], ['OrderPaid'], 1],
-    [['OrderPaid, OrderPlaced'], ['OrderPlaced'], 1],
-    [['Pay\uFFFDe'], ['Payée'], 1],
-    [['OrderPaid'], [null, null], 1],
-    [['OrderPaid'], ['OrderPlaced', null], 0],
-    [['OrderPaid', 'Order(.+'], ['OrderPlaced', 'OrderPaid2'], 0],
-    [['OrderPaid'], ['OrderPaid', 'orderPaid'], 0],
-    [['Order*'], ['Order*', 'InvoiceSent'], 0],
-  ])('that names %j, with events of %j, has %i warnings', async (names, types, count) => {
-    const events = types.map((type) => ({ key: 'a', type }));
-    const { failed, codes, warnings } = await run({ onMistake: 'fail', ...optionsOf(names) }, events);
-    expect([failed, codes]).toEqual([[], Array(count).fill('EVENT_TYPE_UNMATCHED')]);
-    expect(warnings).toEqual(codes);
+    [['orderPaid'], ['OrderPaid', 'OrderPlaced'], ['OrderPaid']],
+    [['OrderPaid'], ['OrderPaid', 'orderPaid'], ['orderPaid']],
+    [['Order*'], ['OrderPaid', 'InvoiceSent'], ['OrderPaid']],
+    [
+      ['order.#', 'invoice.%'],
+      ['order.paid', 'invoice.sent', 'orders'],
+      ['order.paid', 'invoice.sent'],
+    ],
+    [['*'], ['OrderPaid'], ['OrderPaid']],
+    [['OrderPaid, OrderPlaced'], ['OrderPlaced'], ['OrderPlaced']],
+    [['Pay\uFFFDe'], ['Payée'], ['Payée']],
+    [['order.paid'], ['order_paid', 'OrderPaid'], []],
+    [['OrderPaid'], [null, 'OrderPlaced', null], []],
+    [['OrderPaid', 'Order(.+'], ['OrderPlaced', 'OrderPaid2'], []],
+    [['Order*'], ['Order*', 'InvoiceSent'], []],
+  ])('that names %j, with events of %j, fails those of %j', async (names, types, missed) => {
+    const events = types.map((type, index) => ({ key: String(index), type }));
+    const codes = missed.map(() => 'EVENT_TYPE_UNMATCHED');
+    const { failed } = await run(optionsOf(names), events);
+    expect(failed.map(({ event }) => event.type)).toEqual(missed);
+    expect(failed.map(({ error }) => error instanceof PermanentError && error.code)).toEqual(codes);
+    expect(await run({ onMistake: 'warn', ...optionsOf(names) }, events)).toMatchObject({
+      failed: [],
+      codes,
+      warnings: codes,
+    });
+  });
+
+  test('fails the events of a source that maps no type', async () => {
+    const { keyMapping } = postgres({
+      url: 'postgres://localhost/shop',
+      outbox: { table: 'outbox', id: 'id', key: 'key' },
+    });
+    const source = Object.assign(memorySource([{ key: 'a', type: null }]), { keyMapping });
+    const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
+    await using pipeline = definePipeline({
+      name: 'untyped',
+      source,
+      offsets: memoryOffsets(),
+      log,
+      ...optionsOf(['OrderPaid']),
+    });
+    await pipeline.start();
+    await waitUntil('the key has halted', () => pipeline.status().halted === 1);
+    expect(pipeline.details().mistakes[0].message).toContain('maps no type');
   });
 });
+
+test.each([{ OrderPaid: turn, orderPaid: 'ignore' }, { 'order*': 'ignore' }])(
+  'the routes %j ignore orderPaid',
+  async (routes) => {
+    const { failed, codes } = await run({ handle: route(routes, { unknown: 'ignore' }) }, [
+      { type: 'orderPaid' },
+    ]);
+    expect([failed, codes]).toEqual([[], []]);
+  },
+);
 
 /** The event of a log has these two as getters as well. */
 const spread = ({ position: _position, transaction: _transaction, ...rest }) => rest;

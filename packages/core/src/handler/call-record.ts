@@ -41,12 +41,17 @@ export interface CallRecord {
   readonly hasHitRateLimit?: boolean;
   /** `ctx.fail` has been called. */
   readonly hasFailures?: boolean;
+  /** Whether the event has been given to `ctx.fail`. */
+  hasFailed?(event: OutboxEvent): boolean;
+  /** The calls of `ctx.retryAfter` by user code that has yet to return or throw. */
+  unusedDelays?: number;
   /** Whether an earlier event of its key has been given to `ctx.fail`, so that this one will be delivered again. */
   isBehindFailure?(event: OutboxEvent): boolean;
   /** `report` records a mistake, and warns of the first of its kind. `fails` is `onMistake: 'fail'`. */
   readonly mistakes?: {
     readonly fails: boolean;
-    readonly failsFollowUps?: boolean;
+    /** See `KeyMapping.lacksTypes`. */
+    readonly lacksTypes?: boolean;
     report(mistake: Mistake): void;
   };
   /** Set while `ctx.replay` is true. */

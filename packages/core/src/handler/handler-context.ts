@@ -60,8 +60,8 @@ export interface HandlerContext {
    */
   readonly settledBefore: string | null;
   /**
-   * If this attempt fails, delays the next one by at least `delay`, as a `Retry-After` header asks. The attempt counts, unless
-   * the second argument has `rateLimited`: `'key'`, `'group'` or `'pipeline'`.
+   * Delays the next attempt by at least `delay`, as a `Retry-After` header asks. Throw afterwards: returning is a mistake, which fails
+   * the event too. The attempt counts, unless the second argument has `rateLimited`: `'key'`, `'group'` or `'pipeline'`.
    */
   retryAfter(delay: Duration, options?: RetryAfterOptions): void;
 }

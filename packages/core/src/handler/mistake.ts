@@ -20,15 +20,15 @@ export type MistakeErrorCode =
   | 'HANDLER_NOT_AWAITED'
   /** A route, inbox, webhook or relay was called without its `ctx`, or with a spread event. Pass both on as they are. */
   | 'HANDLER_ARGUMENTS'
-  /** With `defaults: '0.7'`: a handler wrote an event during a replay, which would double it. Put the call under `if (!ctx.replay)`. */
+  /** A handler wrote an event during a replay, which would double it. Put the call under `if (!ctx.replay)`. */
   | 'HANDLER_FOLLOW_UP'
-  /** A warning: a handler called `ctx.retryAfter` and then succeeded, so there is no retry. Throw after the call. */
+  /** A handler called `ctx.retryAfter` and then returned. Retried after that delay. Throw after the call, and make it only for a failure. */
   | 'HANDLER_RETRY_AFTER'
-  /** A warning: a handler returned `{ data: null, error }`, as some clients do instead of throwing. The event settles. Throw the error. */
+  /** A handler returned `{ data: null, error }`, as some clients do instead of throwing. Retried. Throw the error. */
   | 'HANDLER_ERROR_RESULT'
   /** A warning: a schema or wrapper changed `event.payload`, but a webhook or relay sent the stored text. Assign `event.payloadText`. */
   | 'HANDLER_PAYLOAD_CHANGED'
-  /** A warning: an event was dropped because a filter or route spells its type differently, or it has none. Use the exact type. */
+  /** A filter or route misses the event's type only by letter case or a wildcard, or the source maps no type. Name the exact type, or map it. */
   | 'EVENT_TYPE_UNMATCHED'
   /** A warning: `groups.by` failed, or finds no group in the events. They are delivered as one unnamed group. Correct the option. */
   | 'EVENT_GROUP_UNKNOWN';

@@ -21,5 +21,5 @@ export function routeCheckOf(handler: object | undefined): RouteCheck | null {
 
 /** Whether a stored error is that of a route which did not accept its event's type or payload. */
 export function isRouteRefusal({ code }: { readonly code: string | null }): boolean {
-  return code === 'EVENT_TYPE' || code === 'EVENT_PAYLOAD';
+  return code === 'EVENT_TYPE' || code === 'EVENT_TYPE_UNMATCHED' || code === 'EVENT_PAYLOAD';
 }

@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import { callRecordOf } from '../handler/call-record.js';
+import type { OutboxEvent } from '../events/event.js';
 import type { HandlerContext } from '../handler/handler-context.js';
 import { followsFrom, isOfMissingValue, markAsUsers } from './blame.js';
 import { needsWriteWatch, watchingWrites } from './follow-ups.js';
@@ -40,13 +41,13 @@ export function checked<F extends (...args: never[]) => unknown>(given: F, input
     const reads = new Reads(args, inputAt, record);
     const end = (value: unknown, threw: boolean): unknown => {
       reads.end();
-      const { isUsed, isPrinted, misreads } = reads;
-      if (isUsed || misreads[0] === undefined) left = isUsed || isPrinted ? 0 : left - 1;
+      const { isUsed, misreads } = reads;
+      if (isUsed || misreads[0] === undefined) left = isUsed ? 0 : left - 1;
       else if (!threw || isOfMissingValue(value)) {
         const error = report(ctx, findingOf(misreads[0], Array.isArray(input), inputAt === 1));
         // Iterating over an event throws a TypeError that does not name the cause. Any other error is the user's own.
         const isCertain = !threw || misreads.some(({ name }) => followsFrom(value as TypeError, name));
-        if (error !== null && isCertain && !isPrinted) throw error;
+        if (error !== null && isCertain) throw error;
       }
       if (threw) throw value;
       return value;
@@ -72,15 +73,17 @@ export function checked<F extends (...args: never[]) => unknown>(given: F, input
 }
 
 /** `checked` for an inbox's effect. That must also be judged before the commit, after which its record would skip the retry. */
-export function checkedEffect<Tx, Input, Context extends HandlerContext>(
-  given: (tx: Tx, input: Input, ctx: Context) => unknown,
-): typeof given {
+export function checkedEffect<
+  Tx,
+  Input extends OutboxEvent | readonly OutboxEvent[],
+  Context extends HandlerContext,
+>(given: (tx: Tx, input: Input, ctx: Context) => unknown): typeof given {
   const effect = checked(given, 1);
   const isOwn = unwrapped(given) !== undefined;
   return (tx, input, ctx) => {
     const call = async (endsCall: boolean): Promise<unknown> => {
       try {
-        return await succeeded(effect(tx, input, ctx), ctx, endsCall);
+        return await succeeded(() => effect(tx, input, ctx), ctx, { input, endsCall });
       } catch (error) {
         throw isOwn ? error : markAsUsers(error);
       }

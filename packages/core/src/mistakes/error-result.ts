@@ -1,28 +1,46 @@
-import { callRecordOf } from '../handler/call-record.js';
-import type { HandlerContext } from '../handler/handler-context.js';
-import { report, type MistakeFinding } from './report.js';
+import type { MistakeFinding } from './report.js';
 
-const ERROR_RESULT: MistakeFinding = [
+export const ERROR_RESULT: MistakeFinding = [
   'HANDLER_ERROR_RESULT',
-  'A handler returned { data: null, error }, as some clients do instead of throwing. That counts as a success, and is not retried.',
+  'A handler returned { data: null, error }, as some clients do instead of throwing.',
   'Write const { error } = await …; if (error) throw error. If the value is no failure, return nothing.',
 ];
 
-/** Warns of a client's failure that was returned. It never fails the call, because a row can have the same two columns. */
-export function warnOfErrorResult(result: unknown, ctx: HandlerContext): void {
-  // A handler that calls `ctx.fail` has looked at its results.
-  const isFound = Array.isArray(result) ? result.some(isErrorResult) : isErrorResult(result);
-  if (isFound && callRecordOf(ctx)?.hasFailures !== true) report(ctx, ERROR_RESULT);
+/** The fields that Supabase, Resend, openapi-fetch and Hey API return beside `error`, with their types. Any of them may be null. */
+const FIELD_TYPES: ReadonlyMap<string, string> = new Map([
+  ['data', 'object'],
+  ['count', 'number'],
+  ['status', 'number'],
+  ['statusText', 'string'],
+  ['success', 'boolean'],
+  ['headers', 'object'],
+  ['request', 'object'],
+  ['response', 'object'],
+]);
+
+/** Whether a value is the failure of a client that does not throw. A row with the columns `data` and `error` has others too, such as its id. */
+export function isErrorResult(result: unknown): boolean {
+  if (!isObject(result) || !isObject(ownValue(result, 'error')) || !lacksData(result)) return false;
+  return Object.keys(result).every((name) => {
+    const value = ownValue(result, name) ?? null;
+    const type = FIELD_TYPES.get(name);
+    return name === 'error' || (type !== undefined && (value === null || typeof value === type));
+  });
 }
 
-function isErrorResult(result: unknown): boolean {
-  if (typeof result !== 'object' || result === null) return false;
-  if (!ownValue(result, 'error') || !Object.hasOwn(result, 'data')) return false;
+function lacksData(result: object): boolean {
+  // openapi-fetch leaves `data` out, and returns `{ error, response }`.
+  if (!Object.hasOwn(result, 'data'))
+    return Reflect.get(Object(ownValue(result, 'response')) as object, Symbol.toStringTag) === 'Response';
   const data = ownValue(result, 'data') ?? null;
   if (data === null) return true;
   // Some clients keep the shape of the data, as in `{ user: null, session: null }`.
   const names = Object.getPrototypeOf(data) === Object.prototype ? Object.keys(data) : [];
   return names.length > 0 && names.every((name) => ownValue(data, name) === null);
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
 }
 
 /** Calls no getter, which on an ORM's entity could start a query. */

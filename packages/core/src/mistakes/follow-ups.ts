@@ -47,7 +47,7 @@ export function needsWriteWatch(ctx: unknown): boolean {
 export function watchingWrites(ctx: unknown, run: () => unknown): unknown {
   const notes = notesOf(ctx);
   if (notes === undefined) return CURRENT.run(null, run);
-  const failsWrites = callRecordOf(ctx as HandlerContext)?.mistakes?.failsFollowUps === true;
+  const failsWrites = callRecordOf(ctx as HandlerContext)?.mistakes?.fails === true;
   const call: ReplayedCall = { notes, failsWrites };
   RUNNING.add(call);
   listeners().add(onWrite);

@@ -24,11 +24,10 @@ export interface Misread {
 export class Reads {
   /** The arguments for the call. */
   readonly args: readonly unknown[];
+  /** Printing or serializing the input counts, because that may be the call's work. */
   isUsed = false;
-  /** A batch was serialized, which may be the call's work or only a log line. `misreads` then covers what follows. */
-  isPrinted = false;
   /** Each name once, in the order of the reads. */
-  misreads: Misread[] = [];
+  readonly misreads: Misread[] = [];
   readonly #input: object;
   readonly #prototypes: (() => void)[] = [];
   readonly #fields: (() => void)[] = [];
@@ -60,8 +59,7 @@ export class Reads {
     const isBatch = isInput && Array.isArray(this.#input);
     return {
       get: (target, name, receiver: unknown): unknown => {
-        if (isInput && (name === 'toJSON' || name === inspect.custom)) this.#print();
-        else if (isInput && name in target) this.#use();
+        if (isInput && (name in target || name === 'toJSON' || name === inspect.custom)) this.#use();
         const value: unknown = Reflect.get(target, name, receiver);
         if (value !== undefined || name in target) return value;
         // Freezing has made the accessors permanent, and Node would print them without their values.
@@ -73,7 +71,7 @@ export class Reads {
       },
       // `console.dir` asks for no custom printer, but it looks for the class before it lists the fields.
       getOwnPropertyDescriptor: (target, name): PropertyDescriptor | undefined => {
-        if (isInput && name === 'constructor') this.#print();
+        if (isInput && name === 'constructor') this.#use();
         return Reflect.getOwnPropertyDescriptor(target, name);
       },
     };
@@ -91,14 +89,6 @@ export class Reads {
   #miss(misread: Misread): void {
     if (this.#prototypes.length === 0 || this.misreads.some(({ name }) => name === misread.name)) return;
     this.misreads.push(misread);
-    // A printed batch can still be read properly.
-    if (this.#fields.length === 0) this.#interceptFields();
-  }
-
-  #print(): void {
-    if (Array.isArray(this.#input)) [this.isPrinted, this.misreads] = [true, []];
-    else this.#use();
-    for (const undo of this.#fields.splice(0)) undo();
   }
 
   readonly #use = (): void => {

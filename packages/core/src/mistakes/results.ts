@@ -1,10 +1,21 @@
 import { inspect, types } from 'node:util';
+import type { OutboxEvent } from '../events/event.js';
+import { callRecordOf } from '../handler/call-record.js';
+import { eventsIn } from '../handler/events-in.js';
 import type { HandlerContext } from '../handler/handler-context.js';
-import { warnOfErrorResult } from './error-result.js';
+import { ERROR_RESULT, isErrorResult } from './error-result.js';
 import { NOT_AWAITED, unfinishedOf, unwrapped } from './own-handler.js';
 import { report, type MistakeFinding } from './report.js';
+import { UNUSED_DELAY } from './unused-delay.js';
 
 type Members = Readonly<Record<PropertyKey, unknown>>;
+
+/** A route, an effect or a part of a batch. It is judged by itself, because its caller may catch its failure. */
+interface Part {
+  readonly input: OutboxEvent | readonly OutboxEvent[];
+  /** False if other handlers may rightly be running beside it. */
+  readonly endsCall: boolean;
+}
 
 const FAILURE = 'HANDLER_RETURNED_FAILURE';
 
@@ -20,19 +31,31 @@ const UNSTARTED: readonly (readonly [string, string, MistakeFinding])[] = [
  * Judges a call of user code that has returned. If it is plainly no success and the pipeline fails such calls, the result is a promise
  * that rejects. It first waits for the work that the call has left running, which must not overlap the key's next call.
  *
- * @param endsCall false for a part of a call, beside which other handlers may rightly be running
+ * @param delaysBefore the `unusedDelays` with which the part began
  */
-export function failureOf(result: unknown, ctx: HandlerContext, endsCall = true): Promise<never> | null {
-  const unfinished = endsCall ? unfinishedOf(ctx) : null;
-  if (result === undefined && !unfinished?.size) return null;
+export function failureOf(
+  result: unknown,
+  ctx: HandlerContext,
+  part?: Part,
+  delaysBefore = 0,
+): Promise<never> | null {
+  const unfinished = part?.endsCall === false ? null : unfinishedOf(ctx);
+  const hasUnusedDelay = (callRecordOf(ctx)?.unusedDelays ?? 0) > delaysBefore;
+  if (result === undefined && !unfinished?.size && !hasUnusedDelay) return null;
   const running: unknown[] = [...(unfinished ?? [])];
   let finding: MistakeFinding | null = running.length > 0 ? NOT_AWAITED : null;
   try {
     if (Object(result) === result) finding = findingOf(result as Members) ?? finding;
-    if (finding === null) warnOfErrorResult(result, ctx);
+    if (
+      finding === null &&
+      (Array.isArray(result) ? result.some(isErrorResult) : isErrorResult(result)) &&
+      !hasReported(ctx, part)
+    )
+      finding = ERROR_RESULT;
   } catch {
     // A proxy may refuse to be examined.
   }
+  if (finding === null && hasUnusedDelay && !hasReported(ctx, part)) finding = UNUSED_DELAY;
   const error = finding && report(ctx, finding);
   if (error === null) return null;
   if (Array.isArray(result)) running.push(result.filter(types.isPromise));
@@ -43,10 +66,24 @@ export function failureOf(result: unknown, ctx: HandlerContext, endsCall = true)
   });
 }
 
-/** Awaits the result of user code, and rejects if `failureOf` does. */
-export async function succeeded(result: unknown, ctx: HandlerContext, endsCall = true): Promise<unknown> {
-  const value: unknown = await result;
-  return failureOf(value, ctx, endsCall) ?? value;
+/** Calls user code and awaits its result. Rejects if `failureOf` does. */
+export async function succeeded(call: () => unknown, ctx: HandlerContext, part: Part): Promise<unknown> {
+  const record = callRecordOf(ctx);
+  const delaysBefore = record?.unusedDelays ?? 0;
+  try {
+    const value: unknown = await call();
+    return failureOf(value, ctx, part, delaysBefore) ?? value;
+  } finally {
+    // The part's delays have been judged, or belong to its error.
+    if (record?.unusedDelays) record.unusedDelays = Math.min(record.unusedDelays, delaysBefore);
+  }
+}
+
+/** Code that has called `ctx.fail` has looked at its results, and its delay has a failure to apply to. */
+function hasReported(ctx: HandlerContext, part: Part | undefined): boolean {
+  const record = callRecordOf(ctx);
+  if (record?.hasFailures !== true) return false;
+  return part === undefined || eventsIn(part.input).some((event) => record.hasFailed?.(event));
 }
 
 export function isThenable(value: unknown): value is PromiseLike<unknown> {

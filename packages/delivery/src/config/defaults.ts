@@ -14,7 +14,6 @@ export function isGuarded({ defaults }: { readonly defaults?: Options['defaults'
 /** The part of `defaults` that needs no SQL store. */
 export const PROTECTIONS = Object.freeze({
   handlerTimeout: 60_000,
-  onMistake: 'fail',
   onPartialReplay: 'refuse',
 } as const);
 

@@ -33,8 +33,15 @@ export const filterSchema: z.ZodType<Predicate> = z
   .transform((given): Predicate => {
     if (typeof given === 'function')
       return (event, view, origin) => origin.run(() => given(view(copyEvent(event))));
-    const wanted = new TypeList('filter.types', given.types);
-    return (event, view, _, mistakes) => wanted.has(view(event).type, mistakes);
+    const wanted = new Set<string | null>(given.types);
+    const list = new TypeList('filter.types', given.types);
+    return (event, view, _, mistakes) => {
+      const { type } = view(event);
+      if (wanted.has(type)) return true;
+      const error = list.errorFor(type, mistakes);
+      if (error !== null) throw error;
+      return false;
+    };
   });
 
 /**

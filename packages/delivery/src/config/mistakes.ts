@@ -7,8 +7,8 @@ const MAX_MISTAKES = 16;
 /** The mistakes that were found in a pipeline's handlers and filters. They last as long as the process, and so as its code. */
 export class Mistakes {
   log: Logger | null = null;
-  /** A call fails if it writes events during a replay. Otherwise the replay warns. */
-  failsFollowUps = false;
+  /** See `KeyMapping.lacksTypes`. */
+  lacksTypes = false;
   readonly #found = new Map<string, Mistake>();
   readonly #forward: ((mistake: Mistake) => void) | undefined;
 

@@ -101,10 +101,10 @@ interface CommonOptions {
   readonly name: string;
   /**
    * Names a set of defaults that never changes. `'0.6'` stands for a SQL store on the source's server, `history: {}`,
-   * `onUndeliverable: 'park'`, `onPartialReplay: 'refuse'`, `onMistake: 'fail'` and `handlerTimeout: '60s'`. Each database then has its own
+   * `onUndeliverable: 'park'`, `onPartialReplay: 'refuse'` and `handlerTimeout: '60s'`. Each database then has its own
    * slot and offset, so one config serves every environment. An option that you give takes precedence. A source other than `postgres()` and
-   * `mysql()` needs `deadLetters`, and gets no history. `'0.7'`, which `init` writes, also delivers every event since `setup`, refuses a copy
-   * of a database whose pipeline is running, and fails an event that writes a follow-up event in a replay. A pipeline can switch between the two.
+   * `mysql()` needs `deadLetters`, and gets no history. `'0.7'`, which `init` writes, also delivers every event since `setup`, and refuses a copy
+   * of a database whose pipeline is running. A pipeline can switch between the two.
    */
   readonly defaults?: '0.6' | '0.7';
   /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */
@@ -153,8 +153,7 @@ interface CommonOptions {
   readonly onFailure?: FailurePolicy;
   /**
    * The response to a handler that has plainly not done its work, such as one that returns a failure or takes a batch for an event.
-   * `warn` settles the event and warns. `fail` fails it, and also refuses files that are not UTF-8. Default: `fail` with `defaults`,
-   * otherwise `warn`.
+   * `fail` fails the event, and also refuses files that are not UTF-8. `warn` settles the event and warns. Default: `fail`.
    */
   readonly onMistake?: 'warn' | 'fail';
   /**

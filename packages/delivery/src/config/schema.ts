@@ -144,7 +144,7 @@ const schema = z
     load: z.custom<LoadHandlers>((value) => typeof value === 'function', 'must be a function').optional(),
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionSchema.optional(),
-    onMistake: z.enum(['warn', 'fail']).default('warn'),
+    onMistake: z.enum(['warn', 'fail']).default('fail'),
     onPartialReplay: z.enum(['warn', 'refuse']).default('warn'),
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),

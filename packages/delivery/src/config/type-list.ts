@@ -1,66 +1,63 @@
 import { cut, type CallRecord } from '@strandline/core';
+import { reportTo, type MistakeFinding } from '@strandline/core/mistakes';
 
-/** The unlisted types that are remembered as harmless. Further ones are not examined. */
-const MAX_EXAMINED = 1_000;
 const MAX_TYPE_LENGTH = 100;
 
-/** The event types that a filter or router names. It warns when an event is dropped that one of them was meant to match. */
+/** The wildcards of shells, regular expressions, SQL, AMQP and NATS. A file in another encoding has U+FFFD for an accented letter. */
+const WILDCARD = /\.?\*+|[%\uFFFD]+|(?<=^|\.)[#>]$/;
+
+/**
+ * The event types that a filter or router is meant to handle. It recognizes a type that they miss only by letter case or a wildcard.
+ * The answer depends on no earlier event, so it is the same after a restart, in each thread and in a replay.
+ */
 export class TypeList {
   readonly #subject: string;
-  /** Whether an event has had the type. One that has is no misspelling of another. */
-  readonly #hasMatched: Map<string | null, boolean>;
-  /** By unlisted type: the listed ones that resemble it. */
-  readonly #resembling = new Map<string, readonly string[]>();
-  #hasSeenType = false;
+  readonly #patterns: readonly (readonly [name: string, pattern: RegExp])[];
 
   constructor(subject: string, names: readonly string[]) {
     this.#subject = subject;
-    this.#hasMatched = new Map(names.map((name) => [name, false]));
+    this.#patterns = names.map((name) => [name, patternOf(name)]);
   }
 
-  has(type: string | null, mistakes: CallRecord['mistakes']): boolean {
-    const hasMatched = this.#hasMatched.get(type);
-    if (hasMatched === false) this.#hasMatched.set(type, true);
-    this.#hasSeenType ||= type !== null;
-    const problem = hasMatched === undefined ? this.#problemOf(type) : null;
-    if (problem !== null) mistakes?.report({ code: 'EVENT_TYPE_UNMATCHED', message: problem });
-    return hasMatched !== undefined;
+  /** Judges a type that is not in the list. Returns the error that fails its event, or null if the event may be dropped. */
+  errorFor(type: string | null, mistakes: CallRecord['mistakes']): Error | null {
+    const isUnmapped = mistakes?.lacksTypes === true && this.#patterns.length > 0;
+    const finding = type === null ? isUnmapped && this.#unmapped() : this.#nearMiss(type);
+    return finding ? reportTo(mistakes, finding) : null;
   }
 
-  #problemOf(type: string | null): string | null {
-    if (type === null)
-      return this.#hasSeenType
-        ? null
-        : `No event has had a type so far, so ${this.#subject} matches none. Map it in the source's options: outbox: { type: 'type' }.`;
-    if (!this.#resembling.has(type) && this.#resembling.size < MAX_EXAMINED && type.length <= MAX_TYPE_LENGTH)
-      this.#resembling.set(
-        type,
-        [...this.#hasMatched.keys()].filter((name): name is string => resembles(name ?? '', type)),
-      );
-    const name = this.#resembling.get(type)?.find((one) => this.#hasMatched.get(one) === false);
+  #unmapped(): MistakeFinding {
+    return [
+      'EVENT_TYPE_UNMATCHED',
+      `The source maps no type, so ${this.#subject} matches no event.`,
+      "Map it in the source's options: outbox: { type: 'type' }.",
+    ];
+  }
+
+  #nearMiss(type: string): MistakeFinding | null {
+    const normal = type.normalize();
+    const name = this.#patterns.find(([, pattern]) => pattern.test(normal))?.[0];
     if (name === undefined) return null;
-    const advice = /[*%,|]/.test(name)
-      ? 'Name each type in full, without wildcards'
-      : `Write ${JSON.stringify(type)}`;
-    return `${this.#subject} names ${JSON.stringify(cut(name, MAX_TYPE_LENGTH))}, but types must match exactly, so its events are dropped. ${advice}.`;
+    const [named, meant] = [name, type].map((text) => JSON.stringify(cut(text, MAX_TYPE_LENGTH)));
+    return [
+      'EVENT_TYPE_UNMATCHED',
+      `${this.#subject} names ${String(named)}, but types must match exactly, and have no wildcards.`,
+      `Write ${String(meant)}. To drop that type, give it the route 'ignore', or filter with a function.`,
+    ];
   }
 }
 
-/** Whether the name would match if case and punctuation did not count, and if it could be a list or have wildcards. */
-function resembles(name: string, type: string): boolean {
-  // A file in another encoding has the replacement character for an accented letter.
-  const patterns = name.split(/[,|]/).map((part) =>
-    part
-      .split(/[*%\uFFFD]+/)
-      .map(lettersOf)
-      .join('.*'),
-  );
-  return patterns.some((pattern) => pattern !== '' && new RegExp(`^${pattern}$`).test(lettersOf(type)));
-}
-
-function lettersOf(text: string): string {
-  return text
-    .normalize('NFKC')
-    .toLowerCase()
-    .replaceAll(/[^\p{L}\p{N}]/gu, '');
+/** What the name would match if case did not count, and if it could be a list or have wildcards. */
+function patternOf(name: string): RegExp {
+  const alternatives = name
+    .normalize()
+    .split(/[,|]/)
+    .map((part) =>
+      part
+        .trim()
+        .split(WILDCARD)
+        .map((text) => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
+        .join('.*'),
+    );
+  return new RegExp(`^(?:${alternatives.join('|')})$`, 'isu');
 }

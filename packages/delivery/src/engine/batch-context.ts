@@ -97,6 +97,11 @@ export class BatchCallContext extends CallContext implements BatchContext {
     return this.#errors.size > 0;
   }
 
+  hasFailed(event: OutboxEvent): boolean {
+    const member = this.#memberFor(event);
+    return member !== undefined && this.#errors.has(member);
+  }
+
   isBehindFailure(event: OutboxEvent): boolean {
     const member = this.#memberFor(event);
     return member !== undefined && this.#indexOf(member) > (this.#firstFailures.get(member.key) ?? Infinity);
@@ -120,10 +125,6 @@ export class BatchCallContext extends CallContext implements BatchContext {
 
   get hasHitRateLimit(): boolean {
     return this.#hasHitRateLimit;
-  }
-
-  protected override get hasUnusedDelay(): boolean {
-    return !this.hasFailures && (super.hasUnusedDelay || this.#delays.size > 0);
   }
 
   override retryEventAfter(event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void {

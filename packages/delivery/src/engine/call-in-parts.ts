@@ -28,7 +28,9 @@ export async function callInParts<Kind>(
     begin(kind);
     let cause: unknown = null;
     try {
-      const result = inOwnContext(() => judged(handleOnly(handle, [...part], [input, ctx]), ctx));
+      const result = inOwnContext(() =>
+        judged(() => handleOnly(handle, [...part], [input, ctx]), ctx, { input: part, endsCall: true }),
+      );
       if ((await result) === NOT_CALLED) cause = NOT_CALLED;
     } catch (error) {
       if (isFirst) throw error;

@@ -8,7 +8,6 @@ import {
   type Duration,
   type HandlerContext,
   type Logger,
-  type Mistake,
   type OutboxEvent,
   type ReplayNotes,
   type ReplayRun,
@@ -55,12 +54,6 @@ export function retryDelayOf(delay: Duration, options?: RetryAfterOptions): Retr
     throw new RangeError("ctx.retryAfter: rateLimited must be 'key', 'group' or 'pipeline'.");
   return { notBefore, rateLimited, isPresumed: isPresumedLimit(options) };
 }
-
-const UNUSED_DELAY: Mistake = {
-  code: 'HANDLER_RETRY_AFTER',
-  message:
-    'A handler called ctx.retryAfter and then succeeded, so its event is not retried. Write ctx.retryAfter(delay); throw error.',
-};
 
 export interface HandlerScope {
   readonly pipeline: string;
@@ -138,9 +131,10 @@ export class CallContext implements HandlerContext, CallRecord {
   declare inGroup?: GroupCall;
   /** Set if a diagnostics channel has a subscriber for this call. */
   watched: WatchedCall | null = null;
-  // These two are private, so that they can be set on a context that the handler has frozen.
+  // These are private, so that they can be set on a context that the handler has frozen.
   #unfinished: Set<Promise<void>> | null = null;
   #hasEnded = false;
+  #unusedDelays = 0;
 
   /** @param head the event, or the first one of a batch */
   constructor(head: OutboxEvent, attempt: number, scope: HandlerScope) {
@@ -176,9 +170,12 @@ export class CallContext implements HandlerContext, CallRecord {
     return this.#mark === 'ignored' ? 1 : 0;
   }
 
-  /** Whether a delay was set for a failure that has not been reported. */
-  protected get hasUnusedDelay(): boolean {
-    return this.notBefore > 0 || this.rateLimited !== null;
+  get unusedDelays(): number {
+    return this.#unusedDelays;
+  }
+
+  set unusedDelays(count: number) {
+    this.#unusedDelays = count;
   }
 
   get mistakes(): HandlerScope['mistakes'] {
@@ -187,13 +184,8 @@ export class CallContext implements HandlerContext, CallRecord {
 
   /** To be called when the handler has returned. Null if that is a success, and otherwise a promise that rejects. */
   failureIn(result: unknown): Promise<never> | null {
-    const failure = result === undefined && this.unfinished === null ? null : failureOf(result, this);
-    if (failure === null) this.reportUnusedDelay();
-    return failure;
-  }
-
-  reportUnusedDelay(): void {
-    if (this.hasUnusedDelay) this.mistakes.report(UNUSED_DELAY);
+    const isPlain = result === undefined && this.#unfinished === null && this.#unusedDelays === 0;
+    return isPlain ? null : failureOf(result, this);
   }
 
   markIgnored(_event: OutboxEvent): void {
@@ -282,10 +274,11 @@ export class CallContext implements HandlerContext, CallRecord {
 
   retryAfter(delay: Duration, options?: RetryAfterOptions): void {
     this.setRetryDelay(retryDelayOf(delay, options));
+    this.unusedDelays += 1;
   }
 
   retryEventAfter(_event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void {
-    this.retryAfter(delay, options);
+    this.setRetryDelay(retryDelayOf(delay, options));
   }
 
   setRetryDelay({ notBefore, rateLimited, isPresumed }: RetryDelay): void {

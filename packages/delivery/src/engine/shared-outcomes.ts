@@ -65,7 +65,6 @@ export class SharedOutcomes {
     for (const event of applied) {
       // An event that was recorded before has had no effect.
       const own = ctx.contextOf(event) ?? ctx.begin(event);
-      own.reportUnusedDelay();
       own.watched?.end('settled', null);
     }
   }

@@ -5,6 +5,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import { delayRetry } from '@strandline/core/mistakes';
 import { BatchCallContext } from '../engine/batch-context.js';
 import { optionsOf, type RetryDelay } from '../engine/handler-context.js';
 import { NOT_CALLED } from '../engine/handlers.js';
@@ -59,7 +60,7 @@ export class ThreadCall {
   }
 
   fail(error: unknown, delay: RetryDelay = { notBefore: 0, rateLimited: null }): void {
-    this.ctx.retryAfter(delay.notBefore, optionsOf(delay));
+    delayRetry(this.ctx, delay.notBefore, optionsOf(delay));
     this.#reject(error);
   }
 
@@ -73,7 +74,7 @@ export class ThreadCall {
       ctx.fail(event, failure.error);
     }
     for (const index of ignored) ctx.markIgnored(this.#eventAt(index));
-    ctx.retryAfter(delay.notBefore, optionsOf(delay));
+    delayRetry(ctx, delay.notBefore, optionsOf(delay));
     if (threw) this.#reject(failures[0]?.error);
     else this.succeed();
   }

@@ -12,7 +12,7 @@ export interface ThreadData {
   readonly hasGroups: boolean;
   /** The pipeline has `onMistake: 'fail'`. */
   readonly failsMistakes: boolean;
-  readonly failsFollowUps: boolean;
+  readonly lacksTypes: boolean;
   /** Milliseconds between heartbeats; null without a `hangTimeout`. */
   readonly heartbeatInterval: number | null;
 }

@@ -80,7 +80,7 @@ export class Thread {
       acrossKeys,
       hasGroups,
       failsMistakes: mistakes.fails,
-      failsFollowUps: mistakes.failsFollowUps,
+      lacksTypes: mistakes.lacksTypes,
       heartbeatInterval,
     };
     const worker = new Worker(mainModule(), {

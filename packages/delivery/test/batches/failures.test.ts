@@ -143,8 +143,9 @@ describe('a batch that throws', () => {
 
   it('with retryAfter waits as asked, and then finds the poison event', async () => {
     const harness = await started((events, ctx) => {
+      if (!events.some(({ key }) => key === 'k3')) return;
       ctx.retryAfter('2s');
-      if (events.some(({ key }) => key === 'k3')) throw new Error('503');
+      throw new Error('503');
     });
     harness.put(keysOf('k', 10));
     await pass(1_999);

@@ -7,6 +7,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import { delayRetry } from '@strandline/core/mistakes';
 import { headsOf, itemOf, roundsOf, type BatchItem, type BatchRequest } from './batches.js';
 import { WebhookError, WebhookRefusedError } from './errors.js';
 import { batchMessage } from './message.js';
@@ -163,7 +164,7 @@ export class BatchDelivery {
       return;
     }
     const delay = this.#delays.get(url.href);
-    if (delay !== undefined && callRecordOf(ctx) !== undefined) ctx.retryAfter(...delay);
+    if (delay !== undefined && callRecordOf(ctx) !== undefined) delayRetry(ctx, ...delay);
     this.#thrown.push(error);
   }
 

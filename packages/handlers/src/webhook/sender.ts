@@ -7,6 +7,7 @@ import {
   type OutboxEvent,
   type RetryAfterOptions,
 } from '@strandline/core';
+import { delayRetry } from '@strandline/core/mistakes';
 import { headsOf, type BatchItem } from './batches.js';
 import { asRefusal, WebhookError, WebhookRefusedError } from './errors.js';
 import { exchange } from './exchange.js';
@@ -52,7 +53,7 @@ export class Sender {
     head: OutboxEvent,
     ctx: HandlerContext,
     retryAfter: RetryAfter = (...args) => {
-      ctx.retryAfter(...args);
+      delayRetry(ctx, ...args);
     },
     items?: readonly BatchItem[],
   ): Promise<Report | null> {

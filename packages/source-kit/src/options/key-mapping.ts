@@ -25,6 +25,7 @@ export function tableKeyMapping(
     description: `${describeKey(outbox)} of ${table}${fold === undefined ? '' : ', folded'}`,
     isComputed: typeof key === 'function',
     contents: { [table]: content.join(', ') },
+    lacksTypes: outbox.type === undefined,
     // `event.table` is qualified, and some servers ignore the case of table names.
     couldProduce: (event) =>
       `.${event.table}`.toLowerCase().endsWith(`.${table}`.toLowerCase()) && hasForm(event.key),

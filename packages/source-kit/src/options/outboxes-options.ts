@@ -77,6 +77,7 @@ export function anyKeyMapping(mappings: readonly KeyMapping[]): KeyMapping {
     description: mappings.map(({ description }) => description).join(' and '),
     isComputed: mappings.some(({ isComputed }) => isComputed),
     contents: Object.fromEntries(mappings.flatMap(({ contents = {} }) => Object.entries(contents))),
+    lacksTypes: mappings.every(({ lacksTypes }) => lacksTypes),
     couldProduce: (event) => mappings.some((mapping) => mapping.couldProduce(event)),
   };
 }

@@ -137,7 +137,12 @@ function resultOf(
     ranges.flatMap(({ first, last }) => log.slice(Math.max(0, Number(first) - 1), Number(last))),
   );
   const heads = new Map<string, OutboxEvent>();
-  for (const event of log) if (!settled.has(event) && !heads.has(event.key)) heads.set(event.key, event);
+  for (const event of log) {
+    if (settled.has(event) || heads.has(event.key)) continue;
+    // The offset has no range for filtered events alone.
+    if (calls.has(event.position)) heads.set(event.key, event);
+    else settled.add(event);
+  }
   return {
     handled: log.filter((event) => settled.has(event) && calls.has(event.position)),
     filtered: log.filter((event) => settled.has(event) && !calls.has(event.position)),

@@ -7,6 +7,7 @@ import { testEvent } from 'strandline/testing';
 
 const work = () => turn();
 const send = route({}, { unknown: () => work().then(work) });
+const limited = route({}, { unknown: (_, ctx) => (ctx.retryAfter(10), Promise.reject(new Error('busy'))) });
 const response = (status) => new Response('body', { status });
 
 /** Assigns a field of `viewOf(input)`, and checks whether the input has changed too. */
@@ -79,6 +80,18 @@ export const FORMS = [
   ['returns promises', 'any', 'HANDLER_NOT_AWAITED', () => [undefined, work()]],
   ['does not await a router', 'any', 'HANDLER_NOT_AWAITED', (input, ctx) => void send(input, ctx)],
   ['does not throw', 'any', 'HANDLER_RETRY_AFTER', (_, ctx) => ctx.retryAfter(10)],
+  [
+    'asks for no delay and does not throw',
+    'any',
+    'HANDLER_RETRY_AFTER',
+    async (_, ctx) => (await work(), ctx.retryAfter(0)),
+  ],
+  [
+    "returns a client's failure",
+    'any',
+    'HANDLER_ERROR_RESULT',
+    () => ({ data: null, error: { code: '503' } }),
+  ],
 
   [
     'tells a batch by length',
@@ -196,6 +209,13 @@ export const FORMS = [
     'batch',
     null,
     (input) => input.type ?? JSON.parse(JSON.stringify(input))[0].key.length,
+  ],
+  ['sends a batch as a whole', 'batch', null, (input) => [JSON.stringify(input), input.type]],
+  [
+    'catches the error of a route that has asked for a delay',
+    'event',
+    null,
+    (event, ctx) => limited(event, ctx).catch(work),
   ],
   ['returns false', 'any', null, () => false],
   ['awaits a router', 'any', null, async (input, ctx) => void (await send(input, ctx))],

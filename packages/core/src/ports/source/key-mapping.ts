@@ -8,6 +8,8 @@ export interface KeyMapping {
   readonly isComputed: boolean;
   /** By table, a text that changes with the mapping of the type or the payload. */
   readonly contents?: Readonly<Record<string, string>>;
+  /** No type is mapped, so that of every event is null. */
+  readonly lacksTypes?: boolean;
   /** False if the event's table, or the form of its key, shows that it came from another mapping. */
   couldProduce(event: Pick<OutboxEvent, 'table' | 'key'>): boolean;
 }

@@ -28,7 +28,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const mistakes = new Mistakes(data.failsMistakes, (mistake) => {
     post({ type: 'mistake', mistake });
   });
-  mistakes.failsFollowUps = data.failsFollowUps;
+  mistakes.lacksTypes = data.lacksTypes;
   const callable = handlers.map((handler) => checked(handler));
   const calls = new CallRunner({
     handlers: callable,

@@ -1,4 +1,5 @@
 import type { HandlerContext } from '@strandline/core';
+import { delayRetry } from '@strandline/core/mistakes';
 import { BrokerError, BrokerRefusedError, OutageError, unavailable } from '../shared/errors.js';
 import type { Message } from '../shared/message.js';
 import type { Publisher } from '../shared/relay.js';
@@ -118,6 +119,6 @@ function mayConcernOneEntry(error: unknown): boolean {
 }
 
 function fail({ ctx, reject }: Waiting, error: unknown): void {
-  if (error instanceof ThrottledError) ctx.retryAfter(THROTTLE_DELAY, { rateLimited: 'pipeline' });
+  if (error instanceof ThrottledError) delayRetry(ctx, THROTTLE_DELAY, { rateLimited: 'pipeline' });
   reject(error);
 }

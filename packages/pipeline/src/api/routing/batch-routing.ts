@@ -110,8 +110,12 @@ export class BatchRouting {
    */
   #contextOf(event: OutboxEvent): Context {
     const retryAfter: Context['retryAfter'] = (...delay) => {
-      if (this.#record === undefined) this.#ctx.retryAfter(...delay);
-      else this.#record.retryEventAfter(event, ...delay);
+      const record = this.#record;
+      if (record === undefined) this.#ctx.retryAfter(...delay);
+      else {
+        record.retryEventAfter(event, ...delay);
+        record.unusedDelays = (record.unusedDelays ?? 0) + 1;
+      }
       this.#delay = delay;
     };
     const fail: Context['fail'] = (failed, error) => {

@@ -9,7 +9,7 @@ import {
   type OutboxEvent,
   type RouteCheck,
 } from '@strandline/core';
-import { checked, failureOf, markAsUsers, notePayloadSource, unwrapped } from '@strandline/core/mistakes';
+import { checked, markAsUsers, succeeded, notePayloadSource, unwrapped } from '@strandline/core/mistakes';
 import { TypeList, validated } from '@strandline/delivery';
 import { describeIssues } from '@strandline/outbox';
 import { z } from 'zod';
@@ -79,7 +79,11 @@ export class RouteTable {
       ]),
     );
     this.#unknown = parsed.unknown;
-    this.#types = new TypeList(`${subject}()`, Object.keys(parsed.routes));
+    const handled = Object.entries(parsed.routes).filter(([, { handle }]) => handle !== 'ignore');
+    this.#types = new TypeList(
+      `${subject}()`,
+      handled.map(([type]) => type),
+    );
     for (const handle of [...Object.values(parsed.routes).map((route) => route.handle), parsed.unknown])
       if (typeof handle === 'function') this.#calls.set(handle, checked(handle, subject === 'route' ? 0 : 1));
   }
@@ -106,9 +110,9 @@ export class RouteTable {
 
   /** False for an event that is ignored, which is recorded on the context. */
   accepts(event: OutboxEvent, ctx: HandlerContext): boolean {
-    // With 'fail', the event itself fails. A function may ignore it too.
-    if (this.#unknown !== 'fail') this.#types.has(event.type, callRecordOf(ctx)?.mistakes);
     if ((this.#routes.get(event.type)?.handle ?? this.#unknown) !== 'ignore') return true;
+    // It fails in `dispatch`, where that stops only its own key of a batch.
+    if (this.#missOf(event, ctx) !== null) return true;
     callRecordOf(ctx)?.markIgnored(event);
     return false;
   }
@@ -124,18 +128,26 @@ export class RouteTable {
   ): Promise<void> {
     const route = this.#routes.get(event.type);
     const handle = route?.handle ?? this.#unknown;
+    const miss = this.#missOf(event, ctx);
+    if (miss !== null) throw miss;
     if (typeof handle !== 'function') throw unknownType(event);
     try {
       const result = route?.schema && (await route.schema['~standard'].validate(event.payload));
       if (result?.issues !== undefined) throw invalidPayload(event, result.issues);
       const typed = result === undefined ? event : withPayload(event, result.value);
-      const failure = failureOf(await call(this.#calls.get(handle) ?? handle, typed), ctx, false);
-      if (failure !== null) await failure;
+      const checkedHandle = this.#calls.get(handle) ?? handle;
+      await succeeded(() => call(checkedHandle, typed), ctx, { input: event, endsCall: false });
     } catch (error) {
       throw unwrapped(handle) === undefined ? markAsUsers(error) : error;
     }
     // A router reports for itself whether it has handled the event.
     if (routerKindOf(handle) === undefined) callRecordOf(ctx)?.markHandled(event);
+  }
+
+  /** The error for an event that a route was meant to match. With `unknown: 'fail'` it fails anyway. A function may ignore it too. */
+  #missOf({ type }: OutboxEvent, ctx: HandlerContext): Error | null {
+    if (this.#unknown === 'fail' || this.#routes.has(type)) return null;
+    return this.#types.errorFor(type, callRecordOf(ctx)?.mistakes);
   }
 }
 

@@ -122,11 +122,10 @@ describe.each<[string, (router: Handle) => Handle]>([
     const harness = new RouterHarness();
     harness.behave = ({ key }, ctx) => {
       if (key === 'limited' && ctx.attempt === 1) ctx.retryAfter(600_000, { rateLimited: 'key' });
-      if (key === 'recovered') ctx.retryAfter(600_000, { rateLimited: 'pipeline' });
-      else throw new Error('no');
+      throw new Error('no');
     };
     await harness.run(wrap(harness.router), { batch: ACROSS_KEYS });
-    harness.put(['before', 'limited', 'recovered', 'after']);
+    harness.put(['before', 'limited', 'after']);
     await pass(10_000);
     expect(harness.timesOf('limited')).toHaveLength(1);
     expect(Math.min(harness.timesOf('before').length, harness.timesOf('after').length)).toBeGreaterThan(1);

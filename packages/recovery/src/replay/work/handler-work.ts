@@ -174,7 +174,8 @@ export class HandlerWork implements ReplayWork {
       if (ctx.attempt > 1) tally.retries += 1;
       // A wrapper may pass on only a part of a batch.
       const given = 'key' in input ? null : new Set(input);
-      if ((await succeeded(handle(input, ctx), ctx)) === NOT_CALLED) return NOT_CALLED;
+      const result = await succeeded(() => handle(input, ctx), ctx, { input, endsCall: true });
+      if (result === NOT_CALLED) return NOT_CALLED;
       for (const event of succeededIn(input, ctx)) if (given?.has(event) !== false) tally.add(event);
       return undefined;
     };
