@@ -4,6 +4,7 @@ import { bytesOf, millisecondsOf } from './config/units.js';
 
 export { nearestName } from './config/nearest-name.js';
 export { invalidOptionsOf, parseConfig, safeParseConfig } from './config/parse-config.js';
+export { hasReference, REFERENCE_RULE } from './config/url-references.js';
 
 /** Lets a schema of milliseconds also accept text such as `'30s'`. Its limits apply to the converted number. */
 export function duration(milliseconds: z.ZodType<number>): z.ZodType<number> {

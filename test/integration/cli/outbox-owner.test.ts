@@ -161,6 +161,25 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     expect(await setup('borrower', hook)).toMatchObject(refused('UNUSED_URL is not set'));
   });
 
+  test("setup does not make an unexpanded reference a role's password", async () => {
+    const { folder, configure, as } = await project('unexpanded');
+    await configure();
+    const save = (database: string, password: string): void => {
+      const url = server.url(database).replace(/\/\/[^@]*@/, () => `//unexpanded:${password}@`);
+      writeFileSync(folder.file('.env.qa'), `STRANDLINE_DATABASE_URL=${url}\n`);
+    };
+    const setup = (flag: string) => folder.ask(['setup', '--url', server.url('unexpanded'), flag, '.env.qa']);
+    const refusal = { code: 2, stderr: expect.stringContaining('unexpanded reference') as string };
+    save('unexpanded', '${PASSWORD}');
+    expect(await setup('--dotenv')).toMatchObject(refusal);
+    // The password in the file of another database on this server is reused.
+    save('other', '${PASSWORD}');
+    expect(await setup('--variables')).toMatchObject(refusal);
+    expect(await as(undefined, "select 1 from pg_roles where rolname = 'unexpanded'")).toEqual([]);
+    save('unexpanded', '%24{PASSWORD}');
+    expect(await setup('--dotenv')).toMatchObject({ code: 0 });
+  });
+
   test("the outbox goes to the owner of the other tables, and the application's user may write", async () => {
     await server.run(
       "create role migrator login password 'secret' in role app",

@@ -1,3 +1,4 @@
+import { hasReference, REFERENCE_RULE } from '@strandline/core/schemas';
 import { SetupError, type ConnectionTarget } from '@strandline/source-kit/setup';
 import { canonicalUrl, parseUrl, withHosts } from '@strandline/sql';
 
@@ -16,6 +17,22 @@ const SHAPE =
  * @param password used if the string has none, such as the value of PGPASSWORD
  */
 export function parseTarget(text: string, password?: string): ConnectionTarget {
+  refuseReference(text, 'The connection string');
+  return targetOf(text, password);
+}
+
+/**
+ * Throws `SETUP_URL` for an unexpanded reference. Call it before a password is taken from the URL, or the URL is saved: both encode the
+ * dollar sign, so that the config would accept it.
+ *
+ * @param name what the message calls the URL
+ */
+export function refuseReference(url: string, name: string): void {
+  if (hasReference(url))
+    throw new SetupError('SETUP_URL', `${name} ${REFERENCE_RULE}.`, 'Correct it, and repeat the command.');
+}
+
+function targetOf(text: string, password?: string): ConnectionTarget {
   const { url, hosts } = parse(canonicalUrl(text));
   const protocol = PROTOCOLS[url.protocol];
   if (protocol === undefined)
@@ -60,7 +77,7 @@ export function urlOf(target: ConnectionTarget, role: string, password: string |
 export function relationTo(given: ConnectionTarget, text: string): 'same' | 'same server' | 'other server' {
   let other: ConnectionTarget;
   try {
-    other = parseTarget(text);
+    other = targetOf(text);
   } catch {
     return 'other server';
   }

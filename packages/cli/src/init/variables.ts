@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { decodeTextFile } from '@strandline/core';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
-import { loginOf, relationTo, shownUrl, urlOf } from './connection-url.js';
+import { loginOf, refuseReference, relationTo, shownUrl, urlOf } from './connection-url.js';
 import type { Decision } from './decide.js';
 import { contradicts, valueIn, type Variable } from './env-text.js';
 import { loginAt } from './login-suffix.js';
@@ -59,6 +59,7 @@ export function variablesOf(request: VariablesRequest): Variables {
     ...(decision.webhook === null ? [] : [{ name: 'WEBHOOK_URL', value: decision.webhook }]),
     ...relayVariables(decision, ({ address }) => address),
   ];
+  for (const { name, value } of services) refuseReference(value, `The value for ${name}`);
   const replaced = [
     ...(mustReplace ? [variable] : []),
     ...services.filter((one) => contradicts(file?.text ?? '', one)).map(({ name }) => name),
@@ -108,6 +109,7 @@ function databaseLogin({
   const login = loginAt(connection, role);
   const isConnectedAsRole = role === user || login === connection.user;
   const savedUrl = file === null ? null : valueIn(file.text, variable);
+  refuseReference(savedUrl ?? '', `${variable} in ${file?.name ?? ''}`);
   const loginsOfRole = [role, login, ...(isConnectedAsRole ? [connection.user] : [])];
   if (savedUrl !== null && !loginsOfRole.some((one) => isUrlOf(one, savedUrl)))
     throw new CliError(

@@ -11,7 +11,14 @@ import { refuseContradiction } from '../config/env-files/refusals.js';
 import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
-import { loginOf, parseTarget, relationTo, shownUrl, urlOf } from '../init/connection-url.js';
+import {
+  loginOf,
+  parseTarget,
+  refuseReference,
+  relationTo,
+  shownUrl,
+  urlOf,
+} from '../init/connection-url.js';
 import { loginAt, withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { DEFAULT_ENV_FILE, DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
@@ -70,6 +77,7 @@ export async function findLogins(
   if (admin !== null && wordsOf(configFile).has(ROLE_VARIABLE)) await exportApplication(admin, envFile);
   const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false };
   if (isSet) return logins;
+  refuseReference(saved ?? '', `${variable} in ${envFile}`);
   if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
     process.env[variable] = saved;
     return { ...logins, isInFile: true };

@@ -309,6 +309,17 @@ describe('environment variables', () => {
     expect((await of(options, { file, force: true })).replaced).toEqual([name]);
   });
 
+  test('a URL with an unexpanded reference is not saved, and gives no role its password', async () => {
+    const refusal = { code: 'SETUP_URL', message: expect.stringContaining('unexpanded reference') as string };
+    const file = saved('DATABASE_URL=postgres://strandline:${PASSWORD}@db/shop');
+    await expect(of({}, { file })).rejects.toMatchObject(refusal);
+    await expect(of({ redis: 'redis://:${PASSWORD}@r' })).rejects.toMatchObject(refusal);
+    await expect(of({ webhook: 'https://h.example/$TOKEN' })).rejects.toMatchObject(refusal);
+    expect(() => parseTarget('postgres://db/shop?user=a&password=${PASSWORD}')).toThrow(
+      'unexpanded reference',
+    );
+  });
+
   test('a saved password is used only on its own server', async () => {
     const rest = { file: saved('DATABASE_URL=postgres://strandline:pw@db/other'), force: true };
     expect((await of({}, { ...rest, roleExists: true })).known).toEqual([

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { invalidOptions, type InvalidOption } from './config-issues.js';
+import { referenceIssues } from './url-references.js';
 
 /** A list that repeats one mistake can have any number of issues. */
 const MAX_ISSUES = 20;
@@ -7,7 +8,7 @@ const MAX_ISSUES = 20;
 const INVALID_OPTIONS = new WeakMap<object, readonly InvalidOption[]>();
 
 /**
- * Validates the options of a factory.
+ * Validates the options of a factory. Whatever the schema, it refuses a URL with an unexpanded reference.
  *
  * @param root the name of the options in messages, such as `postgres`
  * @param errorOf creates the error to throw
@@ -19,8 +20,11 @@ export function parseConfig<T>(
   errorOf: (problem: string) => Error,
 ): T {
   const result = safeParseConfig(schema, config);
-  if (result.success) return result.data;
-  const invalid = invalidOptions(root, config, result.error.issues.slice(0, MAX_ISSUES));
+  const references = referenceIssues(config);
+  if (result.success && references.length === 0) return result.data;
+  // A reference is also the reason why its URL is malformed.
+  const issues = references.length > 0 ? references : (result.error?.issues ?? []);
+  const invalid = invalidOptions(root, config, issues.slice(0, MAX_ISSUES));
   const error = errorOf(invalid.map(({ message }) => message).join(' '));
   INVALID_OPTIONS.set(error, invalid);
   throw error;

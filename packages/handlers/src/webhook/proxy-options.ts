@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { hasReference, REFERENCE_RULE } from '@strandline/core/schemas';
 import ipaddr from 'ipaddr.js';
 import { z } from 'zod';
 import { WebhookError } from './errors.js';
@@ -104,10 +105,11 @@ function variable(lowerCaseName: string): Variable | undefined {
 function serverIn(given: Variable | undefined): ProxyServer | null {
   if (given === undefined) return null;
   const server = serverOf(given.value.includes('://') ? given.value : `http://${given.value}`);
-  if (server !== null) return server;
+  const isUnexpanded = hasReference(given.value);
+  if (server !== null && !isUnexpanded) return server;
   throw new WebhookError(
     'WEBHOOK_CONFIG',
-    `webhook.proxy is 'env', so the variable ${given.name} ${URL_RULE}.`,
+    `webhook.proxy is 'env', so the variable ${given.name} ${isUnexpanded ? REFERENCE_RULE : URL_RULE}.`,
     `Correct ${given.name}.`,
   );
 }

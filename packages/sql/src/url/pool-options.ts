@@ -1,3 +1,4 @@
+import { hasReference, REFERENCE_RULE } from '@strandline/core/schemas';
 import type { ConnectionOptions } from 'mysql2';
 import type { ClientConfig } from 'pg';
 import { quoteName } from '../quote.js';
@@ -45,6 +46,7 @@ export function mysqlPoolOptions(url: string): ConnectionOptions {
 function fromUrl<T>(url: string, kind: DatabaseKind, read: () => T): T {
   try {
     if (databaseKindOf(url) !== kind) throw urlError(`is not a ${kind} URL.`, `Start it with ${kind}://.`);
+    if (hasReference(url)) throw urlError(`${REFERENCE_RULE}.`, 'Correct the URL.');
     return read();
   } catch (error) {
     throw error instanceof ConnectionError
