@@ -162,6 +162,7 @@ export {
 export type { UrlDatabase, UrlDatabaseFacts } from './ports/source/url-database.js';
 export type { ControlRecord, MergePoint, StateStore } from './ports/sql-store/state-store.js';
 export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './ports/offsets/instances.js';
+export { parseJsonNumbers } from './events/json-numbers.js';
 export { integerText } from './events/integer-text.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './ports/source/log-reader.js';
 export type {

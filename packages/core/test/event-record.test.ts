@@ -18,7 +18,7 @@ describe('a record', () => {
     };
     const again = restoreEvent(record);
     expect(recordOf(again)).toEqual(record);
-    expect(again.payload).toEqual({ n: 9007199254740992 });
+    expect(again.payload).toEqual({ n: 9007199254740993n });
     expect(again.payload).toBe(again.payload);
     expect(again.headers).toEqual({ trace: Infinity });
   });

@@ -53,9 +53,9 @@ export async function emitEvent<Schemas extends EventSchemas | undefined = undef
     );
   const id = idText(event.id, key);
   const type = event.type === undefined ? null : typeText(event.type as string, limits, key);
-  const payload = payloadParam(event.payload, 'json', limits, key) as string | null;
+  const payload = payloadParam(event.payload, 'json', limits, key, 'postgres') as string | null;
   if (schemas !== undefined) await checkSchema(schemas, event, payload, true);
-  const headers = headersText(event.headers, await traceOf(trace ?? 'active'), limits, key);
+  const headers = headersText(event.headers, await traceOf(trace ?? 'active'), limits, key, 'postgres');
   const fields = [
     `"id":${JSON.stringify(id)}`,
     `"key":${JSON.stringify(key)}`,

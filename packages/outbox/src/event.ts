@@ -16,7 +16,7 @@ export interface NewEvent {
   readonly type?: string;
   /**
    * A JSON value, a string or bytes, according to `payloadFormat`. Null or undefined is stored as NULL. A property that is
-   * undefined is left out. Any other part that JSON would drop or change, such as NaN, a Map or a bigint, is refused.
+   * undefined is left out. A bigint is written as a number. Any other part that JSON would drop or change, such as NaN or a Map, is refused.
    */
   readonly payload?: Payload;
   /** Stored as a JSON object, without the properties that are undefined. */

@@ -1,3 +1,5 @@
+import { stringifyWithBigints } from './bigint-json.js';
+import type { Dialect } from './dialect.js';
 import { isWellFormed } from './text.js';
 
 const LONGEST_PATH = 120;
@@ -20,14 +22,15 @@ export class NotJson extends Error {
 
 /**
  * The JSON of a value, or an error where `JSON.stringify` would leave something out or put something else in its place:
- * functions, symbols, NaN, undefined and holes in arrays, bigints, cycles, halves of surrogate pairs, maps and other objects
+ * functions, symbols, NaN, undefined and holes in arrays, cycles, halves of surrogate pairs, maps and other objects
  * whose contents are not properties. What has a `toJSON`, such as a Date, is what that returns.
  * A property that is undefined is left out, because it also reads as undefined afterwards. In an array it would become null.
+ * A bigint is written as a number.
  *
  * @param root what the value is called in the path
  * @throws NotJson
  */
-export function exactJson(value: unknown, root: string): string {
+export function exactJson(value: unknown, root: string, dialect: Dialect): string {
   // The objects around the one that is looked at, and the names under which each lies in the one before it.
   const holders: object[] = [];
   const names: string[] = [];
@@ -41,7 +44,7 @@ export function exactJson(value: unknown, root: string): string {
     if (found === undefined && !Array.isArray(this) && Reflect.get(this, name) === undefined)
       return undefined;
     const reason =
-      reasonAgainst(found) ??
+      reasonAgainst(found, dialect) ??
       (holders.includes(found as object) ? 'contains itself' : null) ??
       (isWellFormed(name) ? null : `has a property name with ${HALF}`);
     if (reason !== null) throw new NotJson(pathOf([...names, name].with(0, root)), reason, typeOf(found));
@@ -54,9 +57,9 @@ export function exactJson(value: unknown, root: string): string {
 
   try {
     // The first call is for the value itself, under the name ''.
-    return JSON.stringify(value, look);
+    return stringifyWithBigints(value, look);
   } catch (error) {
-    // A bigint under a patched prototype, a toJSON that throws, a value that is nested too deep.
+    // A toJSON that throws, or a value that is nested too deep.
     if (error instanceof NotJson) throw error;
     throw new NotJson(
       root,
@@ -68,7 +71,7 @@ export function exactJson(value: unknown, root: string): string {
 /** Kinds of objects whose properties are all there is to them. */
 const PLAIN = new Set(['Object', 'Array']);
 
-function reasonAgainst(value: unknown): string | null {
+function reasonAgainst(value: unknown, dialect: Dialect): string | null {
   switch (typeof value) {
     case 'undefined':
       return 'is undefined';
@@ -76,7 +79,9 @@ function reasonAgainst(value: unknown): string | null {
     case 'symbol':
       return `is a ${typeof value}`;
     case 'bigint':
-      return 'is a bigint, which JSON cannot represent';
+      return dialect === 'mysql' && (value < -(2n ** 63n) || value >= 2n ** 64n)
+        ? 'has more than 64 bits, which MySQL would round'
+        : null;
     case 'number':
       return Number.isFinite(value) ? null : `is ${String(value)}`;
     case 'string':

@@ -1,3 +1,4 @@
+export { stringifyJson } from './bigint-json.js';
 export { createOutbox, outboxDdl } from './ddl.js';
 export type { DdlOptions } from './ddl-options.js';
 export type { Dialect } from './dialect.js';

@@ -6,6 +6,7 @@ const LISTED_ISSUES = 5;
 const FIELD_NAME = /^(?!.*\d{4})[\p{L}_$@][\p{L}\d_$ -]*$/u;
 const TYPE_NAME = /^(?:an? )?(string|number|int|boolean|object|array|date|bigint|null)$/i;
 const RULE_NAME = /^[a-z_]{1,32}$/;
+const BY_SIZE = ' (an integer is a bigint only beyond the safe range, and z.coerce.bigint() accepts both)';
 
 /**
  * Names the fields that a Standard Schema has rejected, and their rules. Validators quote values in their messages and keep
@@ -42,9 +43,15 @@ function describeIssue(payload: unknown, { path = [], code, type, expected, keys
   if (code === 'unrecognized_keys' && Array.isArray(keys))
     return keys.map((key: string) => `${fieldName([...segments, key])} is not allowed`);
   const field = fieldName(segments);
-  if (segments.reduce(memberOf, payload) === undefined) return [`${field} is missing`];
+  const value = segments.reduce(memberOf, payload);
+  if (value === undefined) return [`${field} is missing`];
   const typeName = typeof expected === 'string' ? TYPE_NAME.exec(expected)?.[1] : undefined;
-  if (typeName !== undefined) return [`${field} must be of type ${typeName.toLowerCase()}`];
+  if (typeName !== undefined) {
+    const name = typeName.toLowerCase();
+    const isOfSize =
+      name === 'bigint' || (typeof value === 'bigint' && (name === 'number' || name === 'int'));
+    return [`${field} must be of type ${name}${isOfSize ? BY_SIZE : ''}`];
+  }
   const rule = code ?? type;
   return [`${field} is invalid${typeof rule === 'string' && RULE_NAME.test(rule) ? ` (${rule})` : ''}`];
 }

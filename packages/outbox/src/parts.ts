@@ -1,3 +1,4 @@
+import type { Dialect } from './dialect.js';
 import { eventError, eventOf, OutboxError } from './errors.js';
 import type { NewEvent, Payload } from './event.js';
 import { exactJson, NotJson } from './exact-json.js';
@@ -30,9 +31,15 @@ export function typeText(type: string, limits: Limits, key: string): string {
  *
  * @throws OutboxError `OUTBOX_PAYLOAD`, `OUTBOX_PAYLOAD_TOO_LARGE`
  */
-export function payloadParam(payload: Payload, format: PayloadFormat, limits: Limits, key: string): Param {
+export function payloadParam(
+  payload: Payload,
+  format: PayloadFormat,
+  limits: Limits,
+  key: string,
+  dialect: Dialect,
+): Param {
   if (payload === undefined || payload === null) return null;
-  const param = payloadIn(payload, format, key);
+  const param = payloadIn(payload, format, key, dialect);
   const size = Buffer.byteLength(param);
   if (size <= limits.payload) return param;
   throw new OutboxError(
@@ -43,8 +50,13 @@ export function payloadParam(payload: Payload, format: PayloadFormat, limits: Li
   );
 }
 
-function payloadIn(payload: Payload, format: PayloadFormat, key: string): string | Uint8Array {
-  if (format === 'json') return jsonOf(payload, 'payload', 'OUTBOX_PAYLOAD', key);
+function payloadIn(
+  payload: Payload,
+  format: PayloadFormat,
+  key: string,
+  dialect: Dialect,
+): string | Uint8Array {
+  if (format === 'json') return jsonOf(payload, 'payload', 'OUTBOX_PAYLOAD', key, dialect);
   const wrong = (rule: string): OutboxError =>
     new OutboxError(
       'OUTBOX_PAYLOAD',
@@ -71,6 +83,7 @@ export function headersText(
   trace: TraceContext | null,
   limits: Limits,
   key: string,
+  dialect: Dialect,
 ): string | null {
   if (headers === undefined && trace === null) return null;
   if (headers !== undefined && !isObject(headers))
@@ -80,7 +93,7 @@ export function headersText(
       key,
     );
   const all = trace === null || headers?.['traceparent'] !== undefined ? headers : { ...headers, ...trace };
-  const text = jsonOf(all, 'headers', 'OUTBOX_EVENT', key);
+  const text = jsonOf(all, 'headers', 'OUTBOX_EVENT', key, dialect);
   const size = Buffer.byteLength(text);
   if (size <= limits.headers) return text;
   throw new OutboxError(
@@ -95,9 +108,15 @@ function isObject(value: unknown): boolean {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function jsonOf(value: unknown, root: string, code: 'OUTBOX_PAYLOAD' | 'OUTBOX_EVENT', key: string): string {
+function jsonOf(
+  value: unknown,
+  root: string,
+  code: 'OUTBOX_PAYLOAD' | 'OUTBOX_EVENT',
+  key: string,
+  dialect: Dialect,
+): string {
   try {
-    return exactJson(value, root);
+    return exactJson(value, root, dialect);
   } catch (error) {
     if (!(error instanceof NotJson)) throw error;
     throw new OutboxError(

@@ -44,8 +44,9 @@ export function rowOf(
     cells.set(columns.type, typeText(event.type, limits, key));
   }
   if (columns.payload !== null)
-    cells.set(columns.payload, payloadParam(event.payload, options.payloadFormat, limits, key));
-  if (columns.headers !== null) cells.set(columns.headers, headersText(event.headers, trace, limits, key));
+    cells.set(columns.payload, payloadParam(event.payload, options.payloadFormat, limits, key, dialect));
+  if (columns.headers !== null)
+    cells.set(columns.headers, headersText(event.headers, trace, limits, key, dialect));
   refuseUnwritten(event, options, key);
   for (const [column, value] of Object.entries(event.columns ?? {})) {
     if (cells.has(column) || /[\0?]/.test(column) || column === '')

@@ -1,5 +1,6 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { z } from 'zod';
+import { readBack } from './bigint-json.js';
 import { eventError, eventOf, OutboxError } from './errors.js';
 import type { NewEvent } from './event.js';
 import type { Param } from './executor.js';
@@ -73,7 +74,7 @@ export async function checkSchema(
       'Correct the type, or add it to options.schemas.',
       key,
     );
-  const payload: unknown = isJson && typeof written === 'string' ? JSON.parse(written) : written;
+  const payload: unknown = isJson && typeof written === 'string' ? readBack(written) : written;
   const { issues } = await schema['~standard'].validate(payload);
   if (issues === undefined) return;
   throw new OutboxError(

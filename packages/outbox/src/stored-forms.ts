@@ -1,7 +1,6 @@
 /** How to store each type that a schema can ask for and JSON lacks, by the name that validators give the type. */
 const FORMS: ReadonlyMap<string, string> = new Map([
   ['date', 'write date.toISOString(), with a schema such as z.iso.datetime().pipe(z.coerce.date())'],
-  ['bigint', 'write String(value), with a schema such as z.string().pipe(z.coerce.bigint())'],
   ['map', 'write Object.fromEntries(map), with a schema such as z.record(z.string(), …)'],
   ['set', 'write [...set], with a schema such as z.array(…)'],
   ['uint8array', "write Buffer.from(bytes).toString('base64'), with a schema such as z.base64()"],

@@ -63,8 +63,7 @@ test.each([
   ['a symbol', [Symbol('s')], 'payload.0 is a symbol'],
   ['NaN', { n: NaN }, 'payload.n is NaN'],
   ['Infinity', [[-Infinity]], 'payload.0.0 is -Infinity'],
-  ['a bigint', { n: 1n }, 'payload.n is a bigint, which JSON cannot represent'],
-  ['a bigint after others', { a: { b: [1] }, c: [{ n: 1n }] }, 'payload.c.0.n is a bigint'],
+  ['NaN after others', { a: { b: [1] }, c: [{ n: NaN }] }, 'payload.c.0.n is NaN'],
   ['a cycle', cycle, 'payload.list.0.again contains itself'],
   ['a map', { m: new Map([[1, 2]]) }, 'payload.m is of type Map, whose contents JSON would lose'],
   ['a set', new Set([1]), 'payload is of type Set'],
@@ -91,6 +90,27 @@ test.each([
   expect(error).toMatchObject({ code: 'OUTBOX_PAYLOAD', key: 'k' });
   expect(String(error)).toContain(`Cannot write the event with key "k": ${problem}`);
   expect(String(error)).not.toContain('secret');
+});
+
+describe('a bigint', () => {
+  test('is written as a number, in the payload and the headers', async () => {
+    const executor = recorded();
+    const payload = { id: 2n ** 64n + 1n, list: [-9007199254740993n, 1n], text: '9007199254740993' };
+    await insertEvent(executor, { key: 'k', type: 't', payload, headers: { tenant: 9007199254740993n } });
+    expect(executor.statements[0]?.params.slice(3)).toEqual([
+      '{"id":18446744073709551617,"list":[-9007199254740993,1],"text":"9007199254740993"}',
+      '{"tenant":9007199254740993}',
+    ]);
+    expect(await written(9007199254740993n)).toBe('9007199254740993');
+  });
+
+  test('is refused where MySQL would round it', async () => {
+    const insert = (n: bigint): Promise<unknown> =>
+      insertEvent({ ...recorded(), dialect: 'mysql' }, { key: 'k', type: 't', payload: { n } });
+    for (const n of [-(2n ** 63n), 2n ** 64n - 1n]) await expect(insert(n)).resolves.toBeTypeOf('string');
+    for (const n of [-(2n ** 63n) - 1n, 2n ** 64n])
+      await expect(insert(n)).rejects.toThrow('payload.n has more than 64 bits');
+  });
 });
 
 describe('size', () => {

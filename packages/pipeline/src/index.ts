@@ -177,6 +177,7 @@ export {
   type LetterRecord,
 } from '@strandline/delivery';
 export { recordSetup, type RecordedSetup } from '@strandline/recovery';
+export { stringifyJson } from '@strandline/outbox';
 export { isGuarded } from '@strandline/delivery';
 export { isRefusedLogin } from './operations/start-refusal.js';
 // For testPipeline. They are not public.

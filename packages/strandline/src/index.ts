@@ -91,6 +91,7 @@ export {
   PipelineError,
   route,
   routeEffect,
+  stringifyJson,
   type BatchContext,
   type BatchHandler,
   type BatchOptions,

@@ -38,14 +38,14 @@ export interface OutboxEvent {
   readonly type: string | null;
   /**
    * The payload, decoded at the first access: json and jsonb are parsed, bytea is a Buffer, anything else is
-   * its text. Numbers beyond 2^53 lose digits in `JSON.parse`; `payloadText` has them all.
+   * its text. An integer beyond `Number.MAX_SAFE_INTEGER`, or below its negative, is a bigint.
    */
   readonly payload: unknown;
   /** The payload exactly as the server printed it; null for NULL. Webhooks and relays send this text. */
   readonly payloadText: string | null;
   /** How `payload` is decoded from `payloadText`. */
   readonly payloadFormat: PayloadFormat;
-  /** The mapped headers column (a JSON object), parsed at the first access; empty when there is none. */
+  /** The mapped headers column (a JSON object), parsed like the payload at the first access; empty when there is none. */
   readonly headers: Readonly<Record<string, unknown>>;
   /** The headers exactly as the server printed them; null for NULL, or when there is no such column. */
   readonly headersText: string | null;

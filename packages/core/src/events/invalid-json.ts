@@ -1,6 +1,7 @@
 import { recognizeAcrossCopies } from '../errors/across-copies.js';
 import { PermanentError } from '../errors/errors.js';
 import type { OutboxEvent } from './event.js';
+import { parseWithBigints } from './json-bigints.js';
 import { readThrown } from '../errors/thrown.js';
 
 /**
@@ -31,7 +32,7 @@ export function isPermanent(error: unknown): boolean {
 /** @throws InvalidJsonError */
 export function parseEventJson(text: string, id: string, field: 'payload' | 'headers'): unknown {
   try {
-    return JSON.parse(text);
+    return parseWithBigints(text);
   } catch {
     throw new InvalidJsonError(id, field);
   }

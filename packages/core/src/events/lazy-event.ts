@@ -1,5 +1,6 @@
 import type { OutboxEvent, PayloadFormat, Transaction } from './event.js';
 import { parseEventJson } from './invalid-json.js';
+import { withoutBigints } from './json-bigints.js';
 import type { Position } from '../position.js';
 
 /** The texts of an event, as the server prints them. */
@@ -96,9 +97,11 @@ export abstract class LazyEvent implements OutboxEvent {
     return part === 'payload' ? decodePayload(this) : parseHeaders(this);
   }
 
-  /** Getters are not own properties: without this, JSON and loggers would miss them. */
+  /** Getters are not own properties: without this, JSON and loggers would miss them. `JSON.stringify` refuses bigints, so they become strings. */
   toJSON(): Omit<OutboxEvent, 'bytes' | 'payloadFormat' | 'headersText'> {
-    const { id, key, type, payload, payloadText, headers, columns, position, table, transaction } = this;
+    const { id, key, type, payloadText, columns, position, table, transaction } = this;
+    const payload = this.payloadFormat === 'json' ? withoutBigints(this.payload, payloadText) : this.payload;
+    const headers = withoutBigints(this.headers, this.headersText) as OutboxEvent['headers'];
     return { id, key, type, payload, payloadText, headers, columns, position, table, transaction };
   }
 }

@@ -1,4 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
+import { stringifyJson } from '@strandline/outbox';
 import { parse, stringify } from 'lossless-json';
 import { WebhookError, WebhookRefusedError } from './errors.js';
 import type { ForwardedField, ForwardedFields } from './forward-options.js';
@@ -56,8 +57,8 @@ function headerOf(event: OutboxEvent, name: string): string | null {
   const headers = parsedHeaders(event);
   const value = Object.hasOwn(headers, name) ? (headers[name] ?? null) : null;
   if (value === null || typeof value === 'string') return value;
-  if (event.headersText === null) return JSON.stringify(value);
-  // `event.headers` has rounded numbers above 2^53, and a rounded tenant id is another tenant's.
+  if (event.headersText === null) return stringifyJson(value);
+  // `event.headers` has rounded long fractions, and lost the spelling of numbers such as 1.10.
   const exact = parse(event.headersText, null, { onDuplicateKey: ({ newValue }) => newValue });
   return stringify((exact as Record<string, unknown>)[name]) ?? null;
 }

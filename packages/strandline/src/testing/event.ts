@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { EVENT_OVERHEAD, restoreEvent, type OutboxEvent, type PayloadFormat } from '@strandline/core';
+import { stringifyJson } from '@strandline/pipeline';
 
 /** Any fields of an event. `payload` and `headers` are serialized and parsed again, as they would be by a database. */
 export type TestEventOptions = Partial<OutboxEvent>;
@@ -44,5 +45,5 @@ export function testEvent(options: TestEventOptions = {}): OutboxEvent {
 function textOf(value: unknown, format: PayloadFormat): string | null {
   if (value === undefined || value === null) return null;
   if (format === 'bytes') return `\\x${Buffer.from(value as Uint8Array).toString('hex')}`;
-  return format === 'text' && typeof value === 'string' ? value : JSON.stringify(value);
+  return format === 'text' && typeof value === 'string' ? value : stringifyJson(value);
 }

@@ -116,7 +116,7 @@ function headerOf(event: OutboxEvent, name: string): string | null {
   const headers = headersOf(event);
   const value = Object.hasOwn(headers, name) ? (headers[name] ?? null) : null;
   if (value === null || typeof value === 'string') return value;
-  // `event.headers` has rounded numbers above 2^53.
+  // `event.headers` has rounded long fractions, and lost the spelling of numbers such as 1.10.
   const exact = parse(event.headersText ?? '{}', null, { onDuplicateKey: ({ newValue }) => newValue });
   return stringify((exact as Record<string, unknown>)[name]) ?? null;
 }
