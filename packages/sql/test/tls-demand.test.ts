@@ -37,7 +37,7 @@ describe('a login that is refused without TLS', () => {
     ['denied access', DENIED, false, false],
     ['denied access', DENIED, true, false],
   ])('%s (%#)', async (_, cause, hasConnected, transient) => {
-    const endpoint = new MysqlEndpoint('mysql://app:secret@db/shop');
+    const endpoint = new MysqlEndpoint('mysql://app:secret@db/shop?ssl-mode=DISABLED');
     if (hasConnected) await endpoint.connect(() => Promise.resolve());
     await expect(endpoint.connect(() => Promise.reject(cause))).rejects.toMatchObject({
       code: 'SQL_LOGIN',

@@ -216,10 +216,39 @@ describe('Postgres with TLS', () => {
   ])('refuses %s', (query, host, message) => expectRefused(url(query, host), message));
 
   test('a login without TLS is told of sslmode, and of pg_hba.conf', () =>
-    expectLoginRefused(url(''), /Add sslmode=verify-full.*pg_hba\.conf/));
+    expectLoginRefused(url('sslmode=disable'), /Add sslmode=verify-full.*pg_hba\.conf/));
 
-  test('a wrong password over TLS is not blamed on TLS', () =>
-    expectLoginRefused(url('sslmode=no-verify').replace(':one@', ':two@'), /^(?!.*sslmode).*password/));
+  test('without a TLS parameter, every connection is encrypted', () => expectAccepted(url(''), server.url));
+
+  test('PGSSLMODE decides where the URL does not', async () => {
+    vi.stubEnv('PGSSLMODE', 'disable');
+    await expectRefused(url(''), /no encryption/);
+    vi.stubEnv('PGSSLMODE', 'require');
+    await expectRefused(url(''), /certificate/);
+  });
+
+  test.each([
+    ['admits only plain text', 'hostnossl all app all scram-sha-256'],
+    ['asks for another proof over TLS', 'hostssl all app all ident\nhost all app all scram-sha-256'],
+  ])('without a TLS parameter, a pipeline follows a pg_hba.conf that %s, and back', async (_, rules) => {
+    const admit = async (text: string): Promise<void> => {
+      const hba = path.join(server.dataDirectory ?? '', 'pg_hba.conf');
+      writeFileSync(hba, `host all postgres all trust\n${text}\n`);
+      await server.restart();
+    };
+    await using running = await start(url(''));
+    try {
+      await admit(rules);
+      await running.deliver(server.url);
+    } finally {
+      await admit('hostssl all app all scram-sha-256');
+    }
+    await running.deliver(server.url);
+  });
+
+  test.each(['sslmode=no-verify', ''])('a wrong password over TLS is not blamed on TLS (%s)', (query) =>
+    expectLoginRefused(url(query).replace(':one@', ':two@'), /^(?!.*sslmode).*password/),
+  );
 
   test('channel_binding=require refuses a server that skips authentication', () =>
     expectRefused(`${server.url}?sslmode=no-verify&channel_binding=require`, /"none".*channel_binding/));
@@ -293,6 +322,7 @@ describe('MariaDB with TLS', () => {
   afterAll(() => server[Symbol.asyncDispose]());
 
   test.each([
+    ['', '127.0.0.1'],
     ['ssl-mode=PREFERRED', '127.0.0.1'],
     ['ssl-mode=VERIFY_IDENTITY&ssl-ca=CA', '127.0.0.1'],
     ['ssl-mode=VERIFY_CA&ssl-ca=CA', 'localhost'],
@@ -304,10 +334,11 @@ describe('MariaDB with TLS', () => {
   ])('refuses %s', (query, host, message) => expectRefused(url(query, host), message));
 
   test('a login without TLS to an account with REQUIRE SSL is told of ssl-mode', () =>
-    expectLoginRefused(url(''), /password.*ssl-mode=REQUIRED/));
+    expectLoginRefused(url('ssl-mode=DISABLED'), /password.*ssl-mode=REQUIRED/));
 
-  test('a wrong password over TLS is not blamed on TLS', () =>
-    expectLoginRefused(url('ssl-mode=REQUIRED').replace(':one@', ':two@'), /^(?!.*ssl-mode).*password/));
+  test.each(['ssl-mode=REQUIRED', ''])('a wrong password over TLS is not blamed on TLS (%s)', (query) =>
+    expectLoginRefused(url(query).replace(':one@', ':two@'), /^(?!.*ssl-mode).*password/),
+  );
 
   test('follows a rotated URL file', async () => {
     try {
@@ -323,11 +354,21 @@ describe('MariaDB with TLS', () => {
   });
 });
 
-test('a login without TLS under require_secure_transport is told of ssl-mode', async () => {
+test('require_secure_transport admits a URL without a TLS parameter, and one that disables TLS is told of ssl-mode', async () => {
   await using server = await startMysql({ exclusive: true, origin: 'local' });
   const url = await server.createDatabase('shop');
-  await run(url, 'set global require_secure_transport = ON');
-  await expectLoginRefused(url, /Add ssl-mode=REQUIRED/);
+  await run(url, TABLE, 'set global require_secure_transport = ON');
+  await expectAccepted(url, `${url}?ssl={"rejectUnauthorized":false}`);
+  await expectLoginRefused(`${url}?ssl-mode=DISABLED`, /Add ssl-mode=REQUIRED/);
+});
+
+test('a server whose TLS is too old for Node is used in plain text, unless the URL asks for TLS', async () => {
+  const settings = { ssl: 'ON', 'ssl-cert': file('cert'), 'ssl-key': file('key'), 'tls-version': 'TLSv1.1' };
+  await using server = await startMariadb({ exclusive: true, origin: 'local', settings });
+  const url = await server.createDatabase('shop');
+  await run(url, TABLE);
+  await expectAccepted(url, url);
+  await expectRefused(`${url}?ssl-mode=PREFERRED`, /TLS with .* failed/);
 });
 
 test.each(['postgres', 'mariadb'] as const)(
@@ -338,6 +379,8 @@ test.each(['postgres', 'mariadb'] as const)(
     await using db = await (server === null ? testDatabase() : testMysqlDatabase('mariadb', server.url));
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     await run(db.url, TABLE);
+    await expectAccepted(db.url, db.url);
+    expect(warn).not.toHaveBeenCalled();
     await expectRefused(`${db.url}?sslmode=require`, /does not support.*mode=disable/i);
     await expectAccepted(`${db.url}?sslmode=prefer`, db.url);
     expect(JSON.stringify(warn.mock.calls).includes('STRANDLINE_NO_TLS')).toBe(kind === 'postgres');

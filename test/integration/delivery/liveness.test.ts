@@ -161,7 +161,7 @@ describe('a half-open replication connection is replaced', () => {
 
   test.each(databaseKinds)('on %s, while the outbox is idle', async (kind) => {
     await using outbox = await testOutbox(kind);
-    await using proxy = await TcpProxy.start(outbox.url);
+    await using proxy = await TcpProxy.startPlain(outbox.url);
     await using run = await startRun(outbox.source({ ...timeouts, url: proxy.url }));
     await outbox.insert(rowsOf('k'));
     await run.history.untilSucceeded(1);
@@ -177,7 +177,7 @@ describe('a half-open replication connection is replaced', () => {
   test.each(sourceKinds)('on %s, after the window was full', async (kind) => {
     await using outbox = await testOutbox(kind);
     const witness = await outbox.witness();
-    await using proxy = await TcpProxy.start(outbox.url);
+    await using proxy = await TcpProxy.startPlain(outbox.url);
     await using run = await startRun(outbox.source({ ...timeouts, url: proxy.url }), {
       behaviour: { hold: ['*'] },
       window: { events: 100 },

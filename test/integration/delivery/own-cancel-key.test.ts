@@ -28,7 +28,7 @@ function withOwnId(chunk: Buffer): Buffer {
 
 test('behind a proxy with its own cancel key, Postgres confirms the owner after a stall', async () => {
   await using app = await App.create();
-  await using proxy = await TcpProxy.start(app.db.url, withOwnKey);
+  await using proxy = await TcpProxy.startPlain(app.db.url, withOwnKey);
   const owner = await app.start({ url: outboxSource(app.db, asReader(proxy.url)).url });
   // Blocks the event loop, as a long garbage collection does.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
@@ -49,7 +49,7 @@ test('behind a proxy with its own cancel key, Postgres confirms the owner after 
 
 test('behind a proxy with its own connection ids, a long MySQL query is not taken for a lost one', async () => {
   await using db = await testMysqlDatabase('mysql');
-  await using proxy = await TcpProxy.start(db.url, withOwnId);
+  await using proxy = await TcpProxy.startPlain(db.url, withOwnId);
   const timeouts = { connectTimeout: 10_000, silenceTimeout: 10_000 };
   const connector = createConnector(new MysqlEndpoint(proxy.url), timeouts, new AbortController().signal);
   const rows = await withSession(connector, (sql) =>

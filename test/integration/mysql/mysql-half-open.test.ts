@@ -31,7 +31,7 @@ class Victim implements AsyncDisposable {
   }
 
   static async start(db: TestMysqlDatabase, death: Death, options: FollowOptions): Promise<Victim> {
-    const proxy = await TcpProxy.start(db.url);
+    const proxy = await TcpProxy.startPlain(db.url);
     proxy.freezeLater(death);
     const name = `dies-${String(death.connection)}-${String(death.chunks)}`;
     const outcome = await Follower.start(proxy.url, { name, ...deadline, ...options }).catch(

@@ -41,7 +41,7 @@ describe.each(['mysql', 'mariadb'] as const)('a half-open connection to %s', (ki
     async (which) => {
       await using db = await testMysqlDatabase(kind);
       await createMysqlOutbox(db);
-      await using proxy = await TcpProxy.start(db.url);
+      await using proxy = await TcpProxy.startPlain(db.url);
       await using run = await startRun(through(proxy));
       await insertMysqlRows(db.pool, rowsOf('k'));
       await run.history.untilSucceeded(1);

@@ -123,7 +123,7 @@ test.each(['mysql', 'mariadb'] as const)(
   '%s: a former owner whose place as a reader was taken before it heard of its lock stands by',
   async (kind) => {
     await using outbox = await testOutbox(kind);
-    await using proxy = await TcpProxy.start(outbox.url);
+    await using proxy = await TcpProxy.startPlain(outbox.url);
     await using pipelines = new Pipelines(outbox, 'reader');
     const seen: string[][] = [[], []];
     const handle =
@@ -152,7 +152,7 @@ test.each(['mysql', 'mariadb'] as const)(
 
 test('a former owner whose dump breaks before it hears of its lock does not evict the new owner', async () => {
   await using outbox = await testOutbox('mysql');
-  await using proxy = await TcpProxy.start(outbox.url);
+  await using proxy = await TcpProxy.startPlain(outbox.url);
   await using pipelines = new Pipelines(outbox, 'evicting');
   const source = { url: proxy.url, silenceTimeout: 2_000, reconnect: { initialDelay: 10, maxDelay: 10 } };
   const former = await pipelines.start(() => undefined, { source });

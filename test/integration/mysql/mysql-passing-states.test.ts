@@ -32,7 +32,7 @@ test.each([
   await using db = await outboxDatabase('mysql');
   let isFailing = false;
   let failures = 0;
-  await using proxy = await TcpProxy.start(db.url, (chunk) => {
+  await using proxy = await TcpProxy.startPlain(db.url, (chunk) => {
     if (!isFailing || !chunk.includes('second row')) return chunk;
     failures += 1;
     const packet = Buffer.from(`\0\0\0\0\0\0\0#HY000${message}`);

@@ -25,7 +25,7 @@ describe('a half-open connection to Postgres is replaced', () => {
   test('when it is the idle SQL session', async () => {
     await using db = await testDatabase();
     await createOutbox(db);
-    await using proxy = await TcpProxy.start(db.url);
+    await using proxy = await TcpProxy.startPlain(db.url);
     await using run = await startRun(through(proxy, db));
     await insertRows(db.pool, rowsOf('k'));
     await run.history.untilSucceeded(1);
@@ -77,7 +77,7 @@ describe('a half-open connection to Postgres is replaced', () => {
   ])('when a new connection hangs during its setup: %s', async (_, freeze) => {
     await using db = await testDatabase();
     await createOutbox(db);
-    await using proxy = await TcpProxy.start(db.url);
+    await using proxy = await TcpProxy.startPlain(db.url);
     await using run = await startRun(through(proxy, db));
     proxy.freezeLater(freeze);
     await db.pool.query(

@@ -31,7 +31,7 @@ describe('an error on the stream', () => {
     await using app = await Deployment.create(server);
     let isFailing = false;
     // Only a stream has CopyData messages.
-    await using proxy = await TcpProxy.start(app.options.url ?? '', (chunk) =>
+    await using proxy = await TcpProxy.startPlain(app.options.url ?? '', (chunk) =>
       isFailing && chunk[0] === 0x64 ? errorResponse(code, message) : chunk,
     );
     await app.startWithRow({ ...QUICK, url: proxy.url });

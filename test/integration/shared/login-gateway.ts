@@ -7,6 +7,14 @@ export interface LoginGateway extends AsyncDisposable {
   readonly sent: () => string;
 }
 
+const POSTGRES_TLS_REQUEST = Buffer.from('0000000804d2162f', 'hex');
+
+/** The capabilities follow the server's version, the connection's id, and nine bytes of the challenge. */
+function withoutTlsOffer(greeting: Buffer): void {
+  const at = greeting.indexOf(0, 5) + 1 + 4 + 9;
+  greeting.writeUInt16LE(greeting.readUInt16LE(at) & ~0x800, at);
+}
+
 /** Imitates the gateway of a managed service, without TLS: it takes the suffix off each login, and admits no login that lacks it. */
 export async function loginGateway(serverUrl: string, suffix: string): Promise<LoginGateway> {
   const { port, hostname, protocol } = new URL(serverUrl);
@@ -18,8 +26,10 @@ export async function loginGateway(serverUrl: string, suffix: string): Promise<L
       sockets.add(socket.setNoDelay());
       socket.on('error', () => undefined).on('close', () => [client.end(), server.end()]);
     }
+    if (protocol === 'mysql:') server.once('data', withoutTlsOffer);
     server.pipe(client);
-    client.once('data', (login: Buffer) => {
+    client.once('data', function logIn(login: Buffer) {
+      if (login.equals(POSTGRES_TLS_REQUEST)) return void client.once('data', logIn).write('N');
       const at = login.indexOf(`${suffix}\0`);
       if (at < 0) return void client.destroy();
       const routed = Buffer.concat([login.subarray(0, at), login.subarray(at + suffix.length)]);

@@ -17,7 +17,7 @@ export class InitProject extends InitFolder {
   readonly name = `shop${String((projects += 1))}`;
   /** The server that the pipeline reads; statements go to `primary`. */
   server: MysqlServer;
-  /** Set to connect through a proxy instead. */
+  /** Set to connect through a proxy instead, in plain text. */
   port: number | null = null;
   /** Added to the generated source options. */
   options: { -readonly [Name in keyof MysqlOptions]?: MysqlOptions[Name] } = {};
@@ -67,7 +67,9 @@ export class InitProject extends InitFolder {
   }
 
   override get url(): string {
-    return Object.assign(new URL(super.url), { port: String(this.port ?? this.server.port) }).href;
+    const url = Object.assign(new URL(super.url), { port: String(this.port ?? this.server.port) });
+    if (this.port !== null) url.searchParams.set('ssl', 'false');
+    return url.href;
   }
 
   get ids(): number[] {

@@ -35,7 +35,7 @@ export async function severalPipelines(
   const names = ['shop', 'b', 'c', 'd', 'e'].slice(0, count);
   const [redis, address, project] = [
     await startRedis({ exclusive: true }),
-    await TcpProxy.start(server.url),
+    await TcpProxy.startPlain(server.url),
     new ShopProject(),
   ];
   const writer = new ShopWriter(() => server.url);

@@ -166,7 +166,7 @@ describe.each(sourceKinds)('the dead-letter store on %s, with a dead network', (
     ],
   ])('%s is atomic wherever the network fails, and a retry applies once', async (what, act) => {
     await using db = await letterDatabase(kind);
-    await using proxy = await TcpProxy.start(db.url);
+    await using proxy = await TcpProxy.startPlain(db.url);
     await using owner = closing(deadLetters(db.options()));
     await owner.claim(fence, 'w');
     const isParking = what === 'parking';

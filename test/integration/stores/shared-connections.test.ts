@@ -6,7 +6,7 @@ import { shop } from '../shared/foreign-outbox.js';
 describe.each(['postgres', 'mysql'] as const)('on %s, two SQL stores of one process', (kind) => {
   test('share their sessions, and neither a blocked call nor a close disturbs the other', async () => {
     await using db = await shop(kind);
-    await using address = await TcpProxy.start(db.url);
+    await using address = await TcpProxy.startPlain(db.url);
     async function open(pipeline: string) {
       const store = deadLetters({ [kind]: { url: address.url }, statementTimeout: '5m' });
       const state = store.state?.();

@@ -44,6 +44,15 @@ export class TcpProxy implements AsyncDisposable {
     return proxy;
   }
 
+  /** For a test that reads or rewrites the protocol, counts its chunks, or tells the kinds of sessions apart. Its `url` disables TLS. */
+  static startPlain(targetUrl: string, rewrite?: Rewrite): Promise<TcpProxy> {
+    const url = new URL(targetUrl);
+    // The spellings that the drivers understand too.
+    if (url.protocol === 'mysql:') url.searchParams.set('ssl', 'false');
+    else url.searchParams.set('sslmode', 'disable');
+    return TcpProxy.start(url.href, rewrite);
+  }
+
   private constructor(target: URL, rewrite: Rewrite) {
     this.#target = target;
     this.#rewrite = rewrite;

@@ -10,6 +10,7 @@ import {
   checkPacket,
   clearPaused,
   controlOf,
+  dumpConnectionOf,
   internalsOf,
   isPaused,
   libraryChanged,
@@ -135,6 +136,7 @@ export class BinlogConnection {
         ? { filename: start.file, position: start.offset }
         : { gtidSet: start.executed }),
     });
+    this.#session.negotiate(dumpConnectionOf(this.#zongji));
     await begun;
   }
 

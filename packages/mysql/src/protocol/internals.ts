@@ -158,6 +158,13 @@ interface ZongjiConnections {
   readonly ctrlConnection: Pick<Connection, 'query'> | null;
 }
 
+/** The connection for the dump, which zongji's `start` opens before it returns. */
+export function dumpConnectionOf(zongji: ZongJi): Connection {
+  const { connection } = zongji as unknown as ZongjiConnections;
+  if (!connection) throw libraryChanged("zongji's start opens no connection");
+  return connection;
+}
+
 /**
  * Stops zongji, at any stage, without its KILL of the dump's connection. MySQL would close the descriptor while the dump's
  * thread may be about to write to it, and binlog data would reach whichever client connects next. After KILL QUERY the

@@ -9,6 +9,7 @@ import { MYSQL_SERVER, reachedMysql } from './mysql-server.js';
 /** See `MysqlEndpoint`, which opens the clients. */
 interface Endpoint {
   connect<T>(open: (options: ConnectionOptions) => Promise<T>): Promise<T>;
+  negotiate(connection: Connection): void;
   withCurrentSecrets(earlier: ConnectionOptions): ConnectionOptions;
   track(kill: Promise<void>): void;
 }
@@ -76,6 +77,7 @@ export class MysqlClient {
       // mysql2 allocates half a megabyte for its default cache of prepared statements, and none is prepared.
       const options = { maxPreparedStatements: 16, ...current, ...settings.options };
       const client = new MysqlClient(driver.createConnection(options), options, queryTimeout);
+      endpoint.negotiate(client.#connection);
       const abort = (): void => {
         client.destroy();
       };
@@ -108,9 +110,14 @@ export class MysqlClient {
     return this.#connection;
   }
 
-  /** For a library that logs in by itself, with this connection's TLS mode. */
+  /** For a library that logs in by itself, with this connection's TLS mode. Pass its new connection to `negotiate`. */
   get loginOptions(): ConnectionOptions {
     return this.#endpoint?.withCurrentSecrets(this.options) ?? this.options;
+  }
+
+  /** Lets such a connection decide on TLS as this one did, by what its server offers. */
+  negotiate(connection: Connection): void {
+    this.#endpoint?.negotiate(connection);
   }
 
   /** Bytes received from the server so far. */

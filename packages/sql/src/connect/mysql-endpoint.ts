@@ -1,11 +1,12 @@
 import { connect, isIP } from 'node:net';
-import type { ConnectionOptions } from 'mysql2';
+import type { Connection, ConnectionOptions } from 'mysql2';
 import { mysqlErrorKind } from '../errors/mysql.js';
 import { mysqlSettings, type MysqlSettings } from '../url/mysql-url.js';
 import type { DriverSession } from '../owner/session.js';
 import { MysqlClient, type MysqlClientSettings } from './mysql-client.js';
 import { Endpoint } from './endpoint.js';
-import { tlsFailureOf } from '../errors/driver-error.js';
+import { isFailedHandshake } from '../errors/driver-error.js';
+import { mysqlTlsIfOffered, unverifiedTls } from './offered-tls.js';
 
 export class MysqlEndpoint extends Endpoint<MysqlSettings> {
   protected readonly errorKind = mysqlErrorKind;
@@ -58,24 +59,30 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
     await Promise.all(this.#kills);
   }
 
+  /** Call it on each new connection of the driver. */
+  negotiate(connection: Connection): void {
+    if (this.settings.isTlsOptional || this.settings.isTlsUnset) mysqlTlsIfOffered(connection);
+  }
+
   /**
-   * Calls `open` with the current options, and again without TLS if that is optional and not offered. `open` must log in, and
-   * close its connection if that fails. Rejects with a `ConnectionError` or the driver's error.
+   * Calls `open` with the current options, and again without TLS if nobody has asked for it and the handshake fails. `open` must
+   * log in, and close its connection if that fails. Rejects with a `ConnectionError` or the driver's error.
    */
   async connect<T>(open: (options: ConnectionOptions) => Promise<T>): Promise<T> {
     const options = this.currentOptions();
+    // As in the `mysql` client, a Unix socket needs no TLS.
+    const triesTls = this.settings.isTlsUnset && options.socketPath === undefined;
     try {
-      const opened = await open(withAddressCheck(options)).catch((error: unknown) => {
-        if (!this.settings.isTlsOptional || tlsFailureOf(error) !== 'not-offered') throw error;
-        const plain = { ...options };
-        delete plain.ssl;
-        return open(plain);
+      const first = triesTls ? { ...options, ssl: unverifiedTls() } : withAddressCheck(options);
+      const opened = await open(first).catch((error: unknown) => {
+        if (!triesTls || !isFailedHandshake(error)) throw error;
+        return open(options);
       });
       this.hasConnected = true;
       return opened;
     } catch (error) {
       // An account with REQUIRE SSL refuses a plain connection with the error of a wrong password.
-      throw this.explain(error, this.address, !options.ssl);
+      throw this.explain(error, this.address, !options.ssl && !triesTls);
     }
   }
 }

@@ -11,18 +11,23 @@ import {
 import type { DriverSession } from '../owner/session.js';
 import { describe, endClient, type PostgresConnection, type PostgresLogin } from './postgres-session.js';
 import { Endpoint } from './endpoint.js';
-import { codeOf, messageOf, tlsFailureOf } from '../errors/driver-error.js';
+import { postgresTlsIfOffered, unverifiedTls } from './offered-tls.js';
+import { codeOf, isFailedHandshake, messageOf, tlsFailureOf } from '../errors/driver-error.js';
 import { withMethodCheck, withPasswordRetry } from './postgres-login.js';
 
 interface HostConnection extends PostgresConnection {
   readonly host: Address;
 }
 
+type Adapt = (config: pg.ClientConfig) => pg.ClientConfig;
+
 /** Settings that override the configured ones. The timeout applies to each host separately. */
 export type SessionSettings = pg.ClientConfig & { readonly connectionTimeoutMillis: number };
 
 const ROLES = `select case when pg_catalog.pg_is_in_recovery() then 'standby' else 'primary' end as role,
   case pg_catalog.current_setting('transaction_read_only') when 'on' then 'read-only' else 'read-write' end as access`;
+
+const NO_RULE_FOR_TLS = /pg_hba\.conf.*, SSL (encryption|on)$/;
 
 /** Milliseconds that the other hosts get to say whether they were promoted. */
 const COMPARISON_TIMEOUT = 2_000;
@@ -43,6 +48,8 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
   };
   /** Tried first, so that sessions stay on one server and a dead host delays only one of them. */
   #lastHost: Address | undefined;
+  /** The addresses that have offered TLS to the latest login, and have then admitted it only in plain text. */
+  readonly #plainOnly = new Set<string>();
   #hasWarned = false;
   #nextComparison = 0;
 
@@ -186,13 +193,15 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     role: ServerRole,
     signal?: AbortSignal,
   ): Promise<PostgresConnection> {
+    const { default: driver } = await import('pg');
+    // pg itself reads PGSSLMODE and its defaults. A Unix socket has no TLS.
+    const isUnset = config.ssl === undefined && !process.env['PGSSLMODE'] && !driver.defaults.ssl;
+    if (isUnset && !this.#addressOf(config).startsWith('/')) return this.#tryTls(config, role, signal);
     try {
       return await this.#open(config, role, signal);
     } catch (error) {
       // Never after a certificate error. A `hostnossl` rule in pg_hba.conf also means that this client is offered no TLS.
-      const isPlainOnly =
-        tlsFailureOf(error) === 'not-offered' ||
-        /pg_hba\.conf.*, SSL (encryption|on)$/.test(messageOf(error));
+      const isPlainOnly = tlsFailureOf(error) === 'not-offered' || NO_RULE_FOR_TLS.test(messageOf(error));
       if (!this.settings.isTlsOptional || !isPlainOnly) throw error;
       if (!this.#hasWarned)
         process.emitWarning(
@@ -204,18 +213,52 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     }
   }
 
+  /**
+   * Logs in as libpq does by default. If the server offers TLS and then refuses the handshake or the login, it tries again in plain
+   * text: pg_hba.conf may admit this client only there (`hostnossl`), or ask for another proof over TLS, such as a certificate.
+   */
+  async #tryTls(
+    config: SessionSettings,
+    role: ServerRole,
+    signal?: AbortSignal,
+  ): Promise<PostgresConnection> {
+    const { default: driver } = await import('pg');
+    const address = this.#addressOf(config);
+    let isOffered = true as boolean;
+    const encrypted: Adapt = (given) =>
+      postgresTlsIfOffered(driver, { ...given, ssl: unverifiedTls() }, () => (isOffered = false));
+    // A library's client gets one attempt. Its session may be older than a reload of pg_hba.conf, so the latest login decides.
+    const later: Adapt = (given) => (this.#plainOnly.has(address) ? given : encrypted(given));
+    try {
+      const opened = await this.#open(config, role, signal, { first: encrypted, later });
+      this.#plainOnly.delete(address);
+      return opened;
+    } catch (error) {
+      if (!isOffered || !isRefusedOverTls(error)) throw error;
+      const opened = await this.#open(config, role, signal, { later }).catch((plainError: unknown) => {
+        // With `hostssl`, "no encryption" would hide a wrong password.
+        throw tlsFailureOf(plainError) === 'demanded' ? error : plainError;
+      });
+      this.#plainOnly.add(address);
+      return opened;
+    }
+  }
+
+  /** `first` adapts the config of this client, and `later` those of the further clients that `config` describes. */
   async #open(
     settings: SessionSettings,
     role: ServerRole,
     signal?: AbortSignal,
+    { first = (given) => given, later = (given) => given }: { first?: Adapt; later?: Adapt } = {},
   ): Promise<PostgresConnection> {
     const { default: driver } = await import('pg');
     signal?.throwIfAborted();
     const { methods } = this.settings;
     const checked = (given: pg.ClientConfig): pg.ClientConfig =>
       methods === null ? given : withMethodCheck(driver, given, methods);
-    const config = (): pg.ClientConfig => checked(withPasswordRetry(this.withCurrentSecrets(settings)));
-    const client = new driver.Client(checked(settings));
+    const config = (): pg.ClientConfig =>
+      checked(later(withPasswordRetry(this.withCurrentSecrets(settings))));
+    const client = new driver.Client(checked(first(settings)));
     // An idle connection that breaks emits an error; its user sees the next query fail.
     client.on('error', () => undefined);
     const destroy = (): void => void client.connection.stream.destroy();
@@ -244,6 +287,12 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     };
     return `${host}:${String(port)}`;
   }
+}
+
+/** The last is pg's own error when the server asks for a password that we do not have. */
+function isRefusedOverTls(error: unknown): boolean {
+  const isRefused = ['login', 'locked-out'].includes(postgresErrorKind(error));
+  return isRefused || isFailedHandshake(error) || messageOf(error).includes('client password must be');
 }
 
 async function logIn(client: pg.Client, wanted: ServerRole): Promise<void> {

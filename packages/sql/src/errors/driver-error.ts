@@ -33,6 +33,11 @@ const TLS_DEMANDS = [
   /needs the server's RSA public key/, // A mysql2 that is newer than ours, if the server has not cached the login
 ];
 
+/** Whether OpenSSL has given up, as when the two sides share no version or cipher. A connection that was lost meanwhile does not count. */
+export function isFailedHandshake(error: unknown): boolean {
+  return messageOf(error).includes(' routines:');
+}
+
 /** Classifies by message as well, because mysql2 overwrites Node's code. A connection lost during the handshake is null. */
 export function tlsFailureOf(error: unknown): TlsFailure | null {
   const code = codeOf(error);
@@ -43,6 +48,6 @@ export function tlsFailureOf(error: unknown): TlsFailure | null {
     return 'demanded';
   if (!/SSL|TLS|CERT|CRL|UNABLE_TO_VERIFY/.test(code)) return null;
   if (message.includes('altnames')) return 'host-name';
-  if (message.includes(' routines:')) return 'handshake';
+  if (isFailedHandshake(error)) return 'handshake';
   return /certificate|CRL/.test(message) ? 'certificate' : null;
 }

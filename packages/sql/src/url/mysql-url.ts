@@ -8,6 +8,8 @@ export interface MysqlSettings {
   readonly options: ConnectionOptions;
   /** A server that offers no TLS is used in plain text. */
   readonly isTlsOptional: boolean;
+  /** Nothing asks for TLS or disables it. */
+  readonly isTlsUnset: boolean;
 }
 
 /** Reads a URL, or mysql2's options with or without a `uri`. Throws `SQL_URL`. */
@@ -21,17 +23,18 @@ export function mysqlSettings(given: string | ConnectionOptions): MysqlSettings 
 }
 
 function fromOptions(given: ConnectionOptions): MysqlSettings {
-  if (given.uri === undefined || given.uri === '') return { options: given, isTlsOptional: false };
-  const { names, rest } = new SecurityParameters(given.uri);
+  const { names, rest } = new SecurityParameters(given.uri ?? '');
+  const own = { isTlsOptional: false, isTlsUnset: given.ssl === undefined && names.length === 0 };
+  if (given.uri === undefined || given.uri === '') return { options: given, ...own };
   const explicit = withoutEmpty(given);
   // mysql2 has its own reading of `ssl`, and ignores every other security parameter.
-  if (names.every((name) => name === 'ssl'))
-    return { options: { ...fieldsOf(rest), ...explicit }, isTlsOptional: false };
-  const { options, isTlsOptional } = fromUrl(given.uri);
+  if (names.every((name) => name === 'ssl')) return { options: { ...fieldsOf(rest), ...explicit }, ...own };
+  const { options, isTlsOptional, isTlsUnset } = fromUrl(given.uri);
   const ssl = strongerSsl(given.ssl, options.ssl);
   return {
     options: { ...options, ...explicit, ...withoutEmpty({ ssl }), uri: rest },
     isTlsOptional: isTlsOptional && !given.ssl,
+    isTlsUnset: isTlsUnset && given.ssl === undefined,
   };
 }
 
@@ -62,10 +65,14 @@ function fromUrl(url: string): MysqlSettings {
     delete material.cert;
   }
   const mode = asked ?? (Object.keys(material).length > 0 ? 'require' : 'disable');
-  if (mode === 'disable') return { options: fields, isTlsOptional: false };
+  if (mode === 'disable') return { options: fields, isTlsOptional: false, isTlsUnset: asked === undefined };
   const rejectUnauthorized = mode.startsWith('verify') || (material.ca !== undefined && mode !== 'no-verify');
   const ssl = { ...material, rejectUnauthorized, verifyIdentity: mode === 'verify-full' };
-  return { options: { ...fields, ssl }, isTlsOptional: mode === 'prefer' && !rejectUnauthorized };
+  return {
+    options: { ...fields, ssl },
+    isTlsOptional: mode === 'prefer' && !rejectUnauthorized,
+    isTlsUnset: false,
+  };
 }
 
 /** Every value of `ssl` other than `false` and `insecure` verifies the certificate chain, as in release 0.1. */
