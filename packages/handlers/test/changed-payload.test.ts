@@ -1,13 +1,16 @@
 import {
+  PermanentError,
   relayKafka,
   relaySqs,
   route,
+  stringifyJson,
   webhook,
   webhookBatch,
   type HandlerContext,
   type OutboxEvent,
 } from 'strandline';
-import { runPipeline, testContext, type TestEventOptions } from 'strandline/testing';
+import { runPipeline, testContext, testEvent, type TestEventOptions } from 'strandline/testing';
+import { copyEvent } from '@strandline/core';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { ScriptedBroker } from '../../kafka/test/relay/scripted-broker.js';
@@ -19,7 +22,7 @@ type Destination = readonly [send: Send, sent: () => readonly string[]];
 
 const STORED =
   '{"name": "Ann", "at": "2026-01-01T00:00:00Z", "tags": [{"hash": "hunter2"}], "n": 9007199254740993}';
-const WARNING = ['HANDLER_PAYLOAD_CHANGED'];
+const REFUSED = ['EVENT_PAYLOAD_CHANGED'];
 
 async function http(isBatch: boolean): Promise<Destination> {
   const receiver = await TestReceiver.listen();
@@ -50,15 +53,16 @@ function sqs(): Destination {
   return [relaySqs({ client, queueUrl: 'http://127.0.0.1:1/0/orders.fifo' }), () => bodies];
 }
 
-/** Delivers two events, and returns the codes of the warnings in the log. */
-async function warningsOf(handle: Send, options: TestEventOptions = {}): Promise<unknown[]> {
-  const warn = vi.fn<(fields: { code?: string }) => void>();
-  const log = { ...testContext().log, warn, child: () => log };
+/** Delivers an event, and returns the code of its failure, if any. */
+async function failuresOf(handle: Send, options: TestEventOptions = {}): Promise<unknown[]> {
   const event = { type: 'T', payloadText: STORED, ...options };
-  const { handled } = await runPipeline({ handle, log, onMistake: 'fail' }, [event, event]);
-  expect(handled).toMatchObject([event, event]);
-  expect(JSON.stringify(warn.mock.calls)).not.toMatch(/hunter2|Ann/);
-  return warn.mock.calls.flatMap(([{ code }]) => code ?? []);
+  const { failed } = await runPipeline({ handle, onMistake: 'warn' }, [event]);
+  return failed.map(({ error }) => {
+    expect(error).toBeInstanceOf(PermanentError);
+    expect(String(error)).toContain('z.looseObject');
+    expect(String(error)).not.toMatch(/hunter2|Ann/);
+    return (error as { code?: unknown }).code;
+  });
 }
 
 function routed(schema: z.ZodType): Wrap {
@@ -74,7 +78,28 @@ function wrapped(change: (payload: { name: string; tags: { hash?: string }[] }) 
 
 const stripped = routed(z.object({ name: z.string() }));
 const read = wrapped(({ name }) => name);
-const assigned: Wrap = (send) => (event, ctx) => send(Object.assign(event, { payloadText: '{}' }), ctx);
+const removed = wrapped(({ tags }) => delete tags[0]?.hash);
+const masked = wrapped((payload) => (payload.name = '*'));
+/** As a batch inbox does before its effect. */
+const copied: Wrap = (send) => (event, ctx) => send(copyEvent(event), ctx);
+
+function assigned(textOf: (event: OutboxEvent) => string): Wrap {
+  return (send) => (event, ctx) =>
+    send(Object.assign(event, { payloadText: textOf(event), payloadFormat: 'json' }), ctx);
+}
+
+function replaced(payload: unknown): Wrap {
+  return (send) => routed(z.any())((event, ctx) => send({ ...event, payload }, ctx));
+}
+
+function chain(...wraps: Wrap[]): Wrap {
+  return (send) => wraps.reduceRight((inner, wrap) => wrap(inner), send);
+}
+
+const asInGuide = assigned(({ payload }) => stringifyJson(payload));
+const reshaped = assigned(({ payload }) => stringifyJson({ user: payload }));
+const TEXT = { payloadFormat: 'text' } as const;
+const BYTES = { payloadFormat: 'bytes', payloadText: '0x00ff' } as const;
 
 describe.each<[string, () => Destination | Promise<Destination>]>([
   ['webhook', () => http(false)],
@@ -85,54 +110,114 @@ describe.each<[string, () => Destination | Promise<Destination>]>([
 ])('%s', (_, open) => {
   test.each([
     ['a schema', stripped],
-    ['a wrapper', wrapped(({ tags }) => delete tags[0]?.hash)],
-  ])('sends the stored text, and warns once, if %s has removed a field', async (_who, wrap) => {
+    ['a wrapper', removed],
+  ])('sends nothing if %s has removed a field', async (_who, wrap) => {
     const [send, sent] = await open();
-    expect(await warningsOf(wrap(send))).toEqual(WARNING);
-    expect(sent()).toEqual([STORED, STORED]);
+    expect(await failuresOf(wrap(send))).toEqual(REFUSED);
+    expect(sent()).toEqual([]);
   });
 
   test("sends the schema's result in the guide's way", async () => {
     const [send, sent] = await open();
-    const handle = stripped((event, ctx) =>
-      send(Object.assign(event, { payloadText: JSON.stringify(event.payload) }), ctx),
-    );
-    expect(await warningsOf(Object.assign(handle, send))).toEqual([]);
-    expect(sent()).toEqual(['{"name":"Ann"}', '{"name":"Ann"}']);
+    const handle = chain(routed(z.object({ n: z.bigint() })), asInGuide)(send);
+    expect(await failuresOf(Object.assign(handle, send))).toEqual([]);
+    expect(sent()).toEqual(['{"n":9007199254740993}']);
   });
 });
 
 test.each<[string, Wrap, TestEventOptions?]>([
-  ['a masked value', wrapped((payload) => (payload.name = '*'))],
+  ['a masked value', masked],
+  ['a value that was unset', wrapped((payload) => Object.assign(payload, { name: undefined }))],
+  [
+    'a value that was hidden',
+    wrapped((payload) => Object.defineProperty(payload, 'name', { enumerable: false })),
+  ],
   ['a shortened list', wrapped(({ tags }) => tags.pop())],
-  ['a default', routed(z.looseObject({ unit: z.string().default('EUR') }))],
+  ['a rounded integer', routed(z.looseObject({ n: z.coerce.number() }))],
+  ['a removed __proto__', replaced({}), { payloadText: '{"__proto__": {}}' }],
+  ['a copy with another payload', replaced({})],
+  ['a copy with bytes', replaced(Buffer.from('{}'))],
+  ['a copy without its bytes', replaced(null), BYTES],
+  ['an unread copy of a changed event', chain(removed, copied)],
+  ['a change after the text was assigned', chain(asInGuide, removed)],
   [
-    'a copy with another payload',
-    (send) => routed(z.any())((event, ctx) => send({ ...event, payload: {} }, ctx)),
+    'a change of a payload that was read from an assigned text',
+    chain(
+      assigned(() => STORED.trim()),
+      masked,
+    ),
   ],
   [
-    'a change after the text was assigned',
-    (send) => assigned(wrapped((payload) => (payload.name = '*'))(send)),
+    'the stored text inside another',
+    chain(
+      removed,
+      assigned(() => `{"user": ${STORED}}`),
+    ),
   ],
-  ['a changed text payload', routed(z.string().toUpperCase()), { payloadFormat: 'text' }],
-])('warns of %s', async (_, wrap, options) => {
-  expect(await warningsOf(wrap(sqs()[0]), options)).toEqual(WARNING);
+  ['a changed text payload', routed(z.string().toUpperCase()), TEXT],
+  [
+    'a field that a schema has stripped from a text payload',
+    chain(routed(z.string().transform((text): unknown => JSON.parse(text))), stripped),
+    TEXT,
+  ],
+])('refuses %s', async (_, wrap, options) => {
+  const [send, sent] = sqs();
+  expect(await failuresOf(wrap(send), options)).toEqual(REFUSED);
+  expect(sent()).toEqual([]);
 });
 
 test.each<[string, Wrap, TestEventOptions?]>([
   ['a payload that was only read', read],
+  ['a default', routed(z.looseObject({ unit: z.string().default('EUR') }))],
+  ['another order, and a date', routed(z.looseObject({ n: z.coerce.bigint(), at: z.coerce.date() }))],
   [
-    'another order, a date and a bigint',
-    routed(z.looseObject({ n: z.coerce.bigint(), at: z.coerce.date() })),
+    'coerced values',
+    routed(z.tuple([z.coerce.number(), z.coerce.string(), z.coerce.bigint()])),
+    { payloadText: '["12.50", 7, 8]' },
   ],
   ['an unset property', wrapped((payload) => Object.assign(payload, { coupon: undefined }))],
-  ["a wrapper's own text", (send) => read(assigned(send))],
-  ["a route's own text", (send) => stripped((event, ctx) => send({ ...event, payloadText: '{}' }, ctx))],
-  ['text', routed(z.string()), { payloadFormat: 'text' }],
-  ['bytes', routed(z.any()), { payloadFormat: 'bytes', payloadText: '0x00' }],
+  ['a deep payload', routed(z.any()), { payloadText: '['.repeat(20_000) + ']'.repeat(20_000) }],
+  ['text', routed(z.string()), TEXT],
+  ['bytes', routed(z.any()), BYTES],
   ['NULL', routed(z.null()), { payloadText: null }],
-])('does not warn of %s', async (_, wrap, options) => {
-  expect(await warningsOf(wrap(sqs()[0]), options)).toEqual([]);
+])('sends the stored text after %s', async (_, wrap, options) => {
+  const [send, sent] = sqs();
+  expect(await failuresOf(wrap(send), options)).toEqual([]);
+  expect(sent()).toHaveLength(1);
+});
+
+test.each<[string, Wrap, TestEventOptions?]>([
+  [
+    'values that JSON changes',
+    chain(replaced([new Date(0), NaN, undefined, new Map(), Buffer.from('a')]), asInGuide),
+  ],
+  ['another shape', reshaped],
+  ['another shape, in a route', chain(routed(z.looseObject({})), reshaped)],
+  ['another shape, in a copy', chain(reshaped, copied)],
+  ['a text payload as JSON', chain(routed(z.string()), reshaped), TEXT],
+  ['bytes as JSON', reshaped, BYTES],
+])('sends a text that was assigned for %s', async (_, wrap, options) => {
+  const [send, sent] = sqs();
+  expect(await failuresOf(wrap(send), options)).toEqual([]);
+  expect(sent()).toEqual([expect.stringMatching(/^\{"user":|^\["1970/)]);
+});
+
+test.each(['webhookBatch', 'relayKafka'])('%s sends the other keys of a batch', async (name) => {
+  const receiver = await TestReceiver.listen();
+  onTestFinished(() => receiver[Symbol.asyncDispose]());
+  await using broker = await ScriptedBroker.start();
+  const send =
+    name === 'relayKafka'
+      ? relayKafka({ brokers: broker.address, topic: broker.topic })
+      : webhookBatch({ url: receiver.url(), secret: null });
+  const events = ['a', 'a', 'a', 'b'].map((key, n) => testEvent({ key, payload: { n } }));
+  Reflect.deleteProperty(events[1]?.payload as object, 'n');
+  const ctx = testContext({ acrossKeys: true });
+  await send(events, ctx);
+  await send.close();
+  expect(ctx.failures).toMatchObject([{ event: events[1], error: { code: REFUSED[0] } }]);
+  const sent = [...broker.log.names, ...receiver.received.map(({ body }) => body)].join();
+  expect(sent.match(/"n":\d/g)?.sort()).toEqual(['"n":0', '"n":3']);
 });
 
 test('a payload that nobody has read is not parsed', async () => {

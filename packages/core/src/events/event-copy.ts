@@ -25,6 +25,12 @@ export function originalOf(event: OutboxEvent): OutboxEvent {
   return source === undefined ? event : originalOf(source);
 }
 
+/** The event that has decoded the payload: this one, or one from which it was copied. Undefined while the payload is only text. */
+export function firstReaderOf(event: OutboxEvent): OutboxEvent | undefined {
+  const source = EventCopy.sourceOf(event);
+  return (source && firstReaderOf(source)) ?? (LazyEvent.isUndecoded(event, 'payload') ? undefined : event);
+}
+
 abstract class EventCopy extends LazyEvent {
   readonly key: string;
   override readonly columns: OutboxEvent['columns'];

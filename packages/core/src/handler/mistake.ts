@@ -26,8 +26,6 @@ export type MistakeErrorCode =
   | 'HANDLER_RETRY_AFTER'
   /** A handler returned `{ data: null, error }`, as some clients do instead of throwing. Retried. Throw the error. */
   | 'HANDLER_ERROR_RESULT'
-  /** A warning: a schema or wrapper changed `event.payload`, but a webhook or relay sent the stored text. Assign `event.payloadText`. */
-  | 'HANDLER_PAYLOAD_CHANGED'
   /** A filter or route misses the event's type only by letter case or a wildcard, or the source maps no type. Name the exact type, or map it. */
   | 'EVENT_TYPE_UNMATCHED'
   /** A warning: `groups.by` failed, or finds no group in the events. They are delivered as one unnamed group. Correct the option. */

@@ -1,76 +1,78 @@
-import { types } from 'node:util';
-import { callRecordOf } from '../handler/call-record.js';
+import { PermanentError } from '../errors/errors.js';
+import { firstReaderOf } from '../events/event-copy.js';
 import type { OutboxEvent } from '../events/event.js';
-import type { HandlerContext } from '../handler/handler-context.js';
+import { InvalidJsonError } from '../events/invalid-json.js';
 import { LazyEvent } from '../events/lazy-event.js';
-import { report } from './report.js';
+import { hasAllOf } from '../events/payload-match.js';
 
-/** The `mistakes` of each pipeline that has had the warning, and need not compare any more. */
-const WARNED = new WeakSet<object>();
-
-/** The text behind each result of a schema. The payload is the key, because a handler may spread its event. */
-const SOURCE_TEXTS = new WeakMap<object, string | null>();
-
-/**
- * Webhooks and relays send `payloadText`, so they still send a field that a schema or a wrapper has removed from `payload`.
- * This warns of that, and never fails the call. It parses only the text of a payload that has been decoded already.
+/*
+ * Webhooks and relays send `payloadText`, and would send a field that a schema or a wrapper has removed from `payload`. So the payload
+ * must still have every value of the text that is sent. A handler may also assign a text of another shape, if the payload has every
+ * value of the text from which it was decoded: nothing was removed then, so nothing can leak.
  */
-export function warnOfChangedPayload(event: OutboxEvent, ctx: HandlerContext): void {
-  if (LazyEvent.isUndecoded(event, 'payload')) return;
-  const mistakes = callRecordOf(ctx)?.mistakes;
-  if (mistakes === undefined || WARNED.has(mistakes) || !hasUnsentChange(event)) return;
-  WARNED.add(mistakes);
-  report(ctx, [
-    'HANDLER_PAYLOAD_CHANGED',
-    `A schema or a wrapper changed event.payload (first seen with the type ${JSON.stringify(event.type)}), but a webhook or relay sends the stored text, including any removed fields.`,
-    'To send the change, write send(Object.assign(event, { payloadText: JSON.stringify(event.payload) }), ctx).',
-  ]);
-}
 
-/** Records that a schema has made `payload` from the event's, so that a `payloadText` assigned later can be recognized. */
-export function notePayloadSource(payload: unknown, event: OutboxEvent): void {
-  if (isObject(payload)) SOURCE_TEXTS.set(payload, sourceTextOf(event));
-}
+const REMEDY =
+  'To send the changed payload, write send(Object.assign(event, { payloadText: stringifyJson(event.payload) }), ctx). ' +
+  "To send the stored one, leave the payload as it is, and keep unknown fields in a route's schema, as z.looseObject does.";
 
-function sourceTextOf(event: OutboxEvent): string | null {
-  const decoded = LazyEvent.decodedTextOf(event);
-  const text = decoded === undefined ? SOURCE_TEXTS.get(event.payload as object) : decoded;
-  return text === undefined ? event.payloadText : text;
-}
+class ChangedPayloadError extends PermanentError {
+  /** A webhook or relay would have sent a value that a schema or the handler has removed from `event.payload`, or changed. The event was not sent. Assign `event.payloadText`, or keep unknown fields with `z.looseObject`. Each new owner retries it once. */
+  readonly code = 'EVENT_PAYLOAD_CHANGED';
+  readonly remedy = REMEDY;
 
-function hasUnsentChange(event: OutboxEvent): boolean {
-  // Bytes are sent from `payload`. A spread event has no payload, and reading it would count as the user's mistake.
-  if (event.payloadFormat === 'bytes' || !('payload' in event)) return false;
-  try {
-    const { payload, payloadText: text } = event;
-    // A handler that has assigned another text has chosen what to send.
-    if (sourceTextOf(event) !== text) return false;
-    if (event.payloadFormat === 'text' && typeof payload === 'string') return payload !== text;
-    return !isSame(payload ?? null, JSON.parse(text ?? 'null'));
-  } catch (error) {
-    // A schema has made an object of text that is not JSON. Other errors, as from a getter, show no change.
-    return event.payloadFormat === 'text' && error instanceof SyntaxError;
+  constructor({ id, type }: OutboxEvent) {
+    super(
+      `A schema or the handler removed or changed a value of the payload, but event.payloadText still has it, so the event was not sent (type ${JSON.stringify(type)}, event ${JSON.stringify(id)}). ${REMEDY}`,
+    );
   }
 }
 
-/** Schemas reorder properties, add unset ones, and turn text into dates and bigints. None of that changes the content. */
-function isSame(given: unknown, stored: unknown): boolean {
-  if (given === stored) return true;
-  if (typeof given === 'bigint') return String(given) === stored || Number(given) === stored;
-  if (!isObject(given)) return false;
-  if (types.isDate(given))
-    return given.getTime() === (typeof stored === 'string' ? Date.parse(stored) : stored);
-  const { toJSON } = given;
-  const value: unknown = typeof toJSON === 'function' ? toJSON.call(given) : given;
-  if (!isObject(value) || !isObject(stored)) return value === stored;
-  const names = Object.keys(value).filter((name) => value[name] !== undefined);
-  return (
-    Array.isArray(value) === Array.isArray(stored) &&
-    names.length === Object.keys(stored).length &&
-    names.every((name) => Object.hasOwn(stored, name) && isSame(value[name], stored[name]))
-  );
+/** The text behind each result of a schema. */
+const SOURCE_TEXTS = new WeakMap<object, string | null>();
+
+/**
+ * Call it before the event is sent. It parses nothing unless the payload has been read.
+ *
+ * @throws PermanentError `EVENT_PAYLOAD_CHANGED`, whatever `onMistake` says
+ */
+export function refuseChangedPayload(event: OutboxEvent): void {
+  const reader = firstReaderOf(event);
+  // A spread event has no payload, and reading it would count as the user's mistake.
+  if (reader === undefined || !('payload' in event)) return;
+  try {
+    if (!wouldLeak(event, reader)) return;
+  } catch (error) {
+    // Nobody can have changed a payload that cannot be decoded.
+    if (error instanceof InvalidJsonError) return;
+    throw error;
+  }
+  throw new ChangedPayloadError(event);
 }
 
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null;
+/** Records that a schema has made the payload of `typed` from that of `event`. */
+export function notePayloadSource(typed: OutboxEvent, event: OutboxEvent): void {
+  SOURCE_TEXTS.set(holderOf(typed), sourceTextOf(firstReaderOf(event) ?? event));
+}
+
+function wouldLeak(
+  { payload = null, payloadText: text, payloadFormat }: OutboxEvent,
+  reader: OutboxEvent,
+): boolean {
+  // Bytes are sent from `payload`.
+  if (payloadFormat === 'bytes' && payload !== null) return false;
+  if (hasAllOf(payload, text)) return false;
+  const source = sourceTextOf(reader);
+  return source === text || !hasAllOf(payload, source);
+}
+
+function sourceTextOf(reader: OutboxEvent): string | null {
+  const decoded = LazyEvent.decodedTextOf(reader);
+  const text = decoded === undefined ? SOURCE_TEXTS.get(holderOf(reader)) : decoded;
+  return text === undefined ? reader.payloadText : text;
+}
+
+/** The payload if it can be a key, because a handler may spread its event. */
+function holderOf(event: OutboxEvent): object {
+  const { payload } = event;
+  return typeof payload === 'object' && payload !== null ? payload : event;
 }

@@ -1,5 +1,5 @@
 export { markAsUsers } from './blame.js';
-export { notePayloadSource, warnOfChangedPayload } from './changed-payload.js';
+export { notePayloadSource, refuseChangedPayload } from './changed-payload.js';
 export { checked, checkedEffect } from './checked.js';
 export { stopWatchingWrites } from './follow-ups.js';
 export { ownHandler, unwrapped } from './own-handler.js';

@@ -21,14 +21,21 @@ interface Mendable {
 const MISSING_COLUMN: Mendable = { error: '_COLUMN_MISSING', applies: needsRow };
 
 /** In a rolling deploy, a new instance writes a type or a value that the old owner's route does not know. */
-const REFUSED_BY_ROUTE: Mendable = {
-  error: 'EVENT_',
-  // A dead letter keeps its reason. A later failure shows that the operator has released it since.
-  applies: ({ failure, reason, parkedAt }) =>
-    failure !== null &&
-    isRouteRefusal(failure.error) &&
-    (reason !== 'operator' || Date.parse(failure.lastFailedAt) > Date.parse(parkedAt)),
+const REFUSED_BY_ROUTE: Mendable = { error: 'EVENT_', applies: failedWith(isRouteRefusal) };
+
+/** Likewise, it writes a field that the old owner's schema strips before a webhook or relay. */
+const CHANGED_PAYLOAD: Mendable = {
+  error: 'EVENT_PAYLOAD_CHANGED',
+  applies: failedWith(({ code }) => code === 'EVENT_PAYLOAD_CHANGED'),
 };
+
+function failedWith(isMendable: typeof isRouteRefusal): Mendable['applies'] {
+  // A dead letter keeps its reason. A later failure shows that the operator has released it since.
+  return ({ failure, reason, parkedAt }) =>
+    failure !== null &&
+    isMendable(failure.error) &&
+    (reason !== 'operator' || Date.parse(failure.lastFailedAt) > Date.parse(parkedAt));
+}
 
 /** Releases, once, the keys that a new owner finds parked for a failure that its code may have mended. Never rejects. */
 export async function retryAtStart(
@@ -39,9 +46,10 @@ export async function retryAtStart(
   const kinds = [
     ...(config.onUndeliverable === 'park' ? [MISSING_COLUMN] : []),
     ...(config.defaults === undefined ? [] : [REFUSED_BY_ROUTE]),
+    CHANGED_PAYLOAD,
   ];
   const unseen = new Set(table.keys.filter(({ state }) => state === 'parked').map(({ key }) => key));
-  while (kinds.length > 0 && unseen.size > 0 && !signal.aborted) {
+  while (unseen.size > 0 && !signal.aborted) {
     try {
       const keys = await release(table, kinds, unseen, signal);
       if (keys > 0)

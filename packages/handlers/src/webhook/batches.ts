@@ -1,4 +1,5 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { rebuildRunOf, type ReplayContext } from '../rebuild.js';
 import { envelopeOf } from './envelope.js';
 import { forwardedOf } from './forward.js';
@@ -32,13 +33,14 @@ export interface BatchRequest {
 /** Bytes of the array's brackets. */
 const FRAME = 2;
 
-/** @throws `WEBHOOK_URL`, `WEBHOOK_PAYLOAD`, `WEBHOOK_FORWARD`, and errors of the `url` function. */
+/** @throws `WEBHOOK_URL`, `WEBHOOK_PAYLOAD`, `WEBHOOK_FORWARD`, `EVENT_PAYLOAD_CHANGED`, and errors of the `url` function. */
 export function itemOf(
   event: OutboxEvent,
   options: Pick<ValidOptions, 'url' | 'urlOf' | 'origins' | 'forward'>,
   ctx: Pick<HandlerContext, 'idempotencyKeyOf'> & ReplayContext,
 ): BatchItem {
   const url = targetOf(event, options);
+  refuseChangedPayload(event);
   const idempotencyKey = ctx.idempotencyKeyOf(event);
   const envelope = envelopeOf(event, idempotencyKey, forwardedOf(event, options.forward), rebuildRunOf(ctx));
   return new BatchItem(event, url, idempotencyKey, envelope);

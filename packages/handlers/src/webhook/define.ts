@@ -6,7 +6,7 @@ import {
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
-import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
+import { sendingHandler } from '@strandline/core/mistakes';
 import { RemoteRebuilds } from '../rebuild.js';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
@@ -43,7 +43,6 @@ export function webhook(options: WebhookOptions): WebhookHandler {
   const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     if (Array.isArray(event)) throw givenBatchError();
     rebuilds.beforeSending(ctx);
-    warnOfChangedPayload(event, ctx);
     await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
   };
   return Object.assign(sendingHandler(handle, rebuilds), lifecycleOf(valid, sender));
@@ -60,7 +59,6 @@ export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler 
   const handle = (given: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
     const events = eventsIn(given);
     rebuilds.beforeSending(ctx);
-    for (const event of events) warnOfChangedPayload(event, ctx);
     return new BatchDelivery(shared, ctx).send(events);
   };
   return Object.assign(sendingHandler(handle, rebuilds), lifecycleOf(valid, shared.sender));

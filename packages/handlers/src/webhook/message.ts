@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { rebuildRunOf, type ReplayContext } from '../rebuild.js';
 import { headersOf, traceContext } from '../trace-context.js';
 import type { BatchItem } from './batches.js';
@@ -36,6 +37,7 @@ export function messageOf(
   options: Pick<ValidOptions, 'body' | 'forward'>,
   ctx: Pick<HandlerContext, 'idempotencyKeyOf'> & ReplayContext,
 ): Message {
+  refuseChangedPayload(event);
   const idempotencyKey = ctx.idempotencyKeyOf(event);
   const id = messageId([idempotencyKey]);
   const forwarded = forwardedOf(event, options.forward);

@@ -1,4 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
+import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { timeOf } from './commit-time.js';
 import { RelayRefusedError } from './errors.js';
 import type { ValidOptions } from './options.js';
@@ -17,7 +18,7 @@ type Headers = Bytes[];
  * Builds an event's record in the layout of Debezium's outbox event router: the key, the bare payload as the value, and
  * the event's id in the header `id`. The only additions are headers, which consumers of Debezium's records ignore.
  *
- * @throws RelayRefusedError `RELAY_RECORD`. Errors from the `key` and `headers` functions are passed on.
+ * @throws RelayRefusedError `RELAY_RECORD`, or `EVENT_PAYLOAD_CHANGED`. Errors from the `key` and `headers` functions are passed on.
  */
 export function recordOf(event: OutboxEvent, options: LayoutOptions): RecordFields {
   return {
@@ -38,6 +39,7 @@ function valueOf(
   event: OutboxEvent,
   { valueConverter, tombstoneOnEmptyPayload }: LayoutOptions,
 ): Bytes | null {
+  refuseChangedPayload(event);
   const { payloadText } = event;
   if (payloadText === null) return valueConverter === 'json' && !tombstoneOnEmptyPayload ? 'null' : null;
   const bytes = event.payloadFormat === 'bytes' ? (event.payload as Buffer) : null;

@@ -9,7 +9,7 @@ import {
   type OutboxEvent,
   type RemoteClearing,
 } from '@strandline/core';
-import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
+import { sendingHandler } from '@strandline/core/mistakes';
 import { loadTracing, shouldLoadTracing } from './active-trace.js';
 import { publishBatch } from './batch.js';
 import { encodedRecord } from './layout.js';
@@ -92,7 +92,6 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     batch: readonly OutboxEvent[],
     ctx: HandlerContext & Partial<BatchContext>,
   ): Promise<void> => {
-    for (const event of batch) warnOfChangedPayload(event, ctx);
     if (ctx.acrossKeys === true && ctx.fail !== undefined) {
       const failures = await publishBatch(producer, valid, ctx, batch);
       // Events that an outage has held past the timeout keep its error, so that they spend no attempt.
@@ -125,7 +124,6 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     if (library === null || shouldLoadTracing()) return load().then(() => handle(given, ctx));
     const producer = producerFor(ctx, library);
     if (isBatch(given)) return handleBatch(producer, given, ctx);
-    warnOfChangedPayload(given, ctx);
     return new Promise((resolve, reject) => {
       producer.submit(valid.topicOf(given), [encodedRecord(given, valid)], ctx, resolve, reject);
     });

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { parse, stringify } from 'lossless-json';
 import { rebuildRunOf } from '../../rebuild.js';
 import { headersOf, traceContext } from '../../trace-context.js';
@@ -26,7 +27,7 @@ export const UNSAFE_QUOTED = /[%"\\\p{Cc}\p{Cs}\ufffe\uffff]+|^ | $/gu;
 
 /**
  * @param unsafe the characters to percent-encode in header values
- * @throws BrokerRefusedError `BROKER_MESSAGE`. An error of the `headers` function is passed on.
+ * @throws BrokerRefusedError `BROKER_MESSAGE`, or `EVENT_PAYLOAD_CHANGED`. An error of the `headers` function is passed on.
  */
 export function messageOf(
   event: OutboxEvent,
@@ -70,6 +71,7 @@ export function messageOf(
     delete headers['replay'];
     if (headers['rebuild'] === text(rebuild)) headers['rebuild'] = `parked:${text(rebuild)}`;
   }
+  refuseChangedPayload(event);
   const body = event.payloadFormat === 'bytes' ? (event.payload as Buffer | null) : event.payloadText;
   // A rebuild that starts over clears the key again, so the broker must also pass a pending event that it has had before.
   const id = deduplicationId(event, ctx.pipeline, ctx.replayRun?.id ?? run);

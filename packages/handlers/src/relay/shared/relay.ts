@@ -6,7 +6,7 @@ import {
   type HandlerParts,
   type OutboxEvent,
 } from '@strandline/core';
-import { sendingHandler, warnOfChangedPayload } from '@strandline/core/mistakes';
+import { sendingHandler } from '@strandline/core/mistakes';
 import { RemoteRebuilds, type DestinationWording } from '../../rebuild.js';
 import { BrokerError } from './errors.js';
 import { failed } from './findings.js';
@@ -71,7 +71,6 @@ export function orderedRelay(options: CommonOptions, broker: Broker): BrokerRela
   const publish = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
     publisher ??= broker.createPublisher();
     rebuilds.beforeSending(ctx);
-    warnOfChangedPayload(event, ctx);
     unacknowledged += 1;
     try {
       await publisher.publish(messageOf(event, ctx, options, broker.unsafe), ctx);

@@ -153,12 +153,13 @@ export class RouteTable {
 
 /** A copy, so that a retry validates the original payload and not the result of a transformation. */
 function withPayload(event: OutboxEvent, payload: unknown): OutboxEvent {
-  notePayloadSource(payload, event);
-  return {
+  const typed = {
     ...recordOf(event),
     payload,
     get headers(): OutboxEvent['headers'] {
       return event.headers;
     },
   };
+  notePayloadSource(typed, event);
+  return typed;
 }
