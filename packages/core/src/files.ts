@@ -1,4 +1,8 @@
+import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
+import { open, unlink, type FileHandle } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { StrandlineError } from './errors/errors.js';
 import { decodeTextFile } from './config/text-file.js';
 
@@ -42,6 +46,17 @@ export function refuseInvalidText(isRefused = INVALID.isRefused): void {
       REMEDY,
     );
   }
+}
+
+/** A private temporary file. It is unlinked as soon as it is open, so the system frees its space however the process ends. */
+export async function openUnlinked(): Promise<FileHandle> {
+  const name = path.join(tmpdir(), `strandline-verify-${randomUUID()}`);
+  const handle = await open(name, 'wx+', 0o600);
+  await unlink(name).catch(async (error: unknown) => {
+    await handle.close();
+    throw error;
+  });
+  return handle;
 }
 
 function problemIn(file: string, content: Buffer): string | null {

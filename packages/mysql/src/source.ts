@@ -218,12 +218,12 @@ export class MysqlSource implements Source {
     return this.#asObserver(request, (connector) => openPruner(connector, this.#config, request));
   }
 
-  outbox(request: Pick<LogReaderRequest, 'signal'>): Promise<OutboxReader> {
+  outbox(request: Pick<LogReaderRequest, 'signal' | 'log'>): Promise<OutboxReader> {
     const names = mappingsOf(this.#config).map(({ table }) => table);
     const refusal = (refused: Error): Error => queryError(refused, names.join(', '));
     const open = (connector: Connector): Promise<OutboxReader> =>
       SqlOutboxReader.open({
-        connect: (avoided) => connectOutbox(connector, this.#config, avoided),
+        connect: (avoided) => connectOutbox(connector, this.#config, avoided, request.log),
         explain: (error) => withAccount(explain(error, connector, refusal), connector),
         signal: request.signal,
       });
@@ -233,7 +233,9 @@ export class MysqlSource implements Source {
   recovery(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery> {
     const config = this.#config;
     const restart: LogRecovery['restart'] = () =>
-      this.#asObserver(request, async (connector) => restartLog(await this.#prepare(connector, request)));
+      this.#asObserver(request, async (connector) =>
+        restartLog(await this.#prepare(connector, request), request.signal),
+      );
     const ask = <T>(question: (server: CurrentServer) => Promise<T>): Promise<T> =>
       this.#inSession(request, async (sql) => question(this.#current(sql, await readFacts(sql))));
     const lock: LogRecovery['lock'] = () =>

@@ -211,7 +211,7 @@ export class PostgresSource implements Source {
     if (names.length === 0) return null;
     return this.#asObserver(open, (request) =>
       SqlOutboxReader.open({
-        connect: (avoided) => connectOutbox(request, avoided),
+        connect: (avoided, givesWay) => connectOutbox({ ...request, givesWay }, avoided),
         explain: (error) => {
           if (error instanceof StrandlineError || !(error instanceof Error)) return error;
           if (isTransient(error)) return statementError(error, request.connector.target);

@@ -98,5 +98,7 @@ export {
   type OutboxSession,
 } from './table/sql-outbox-reader.js';
 export { PageMeter } from './table/page-meter.js';
+export { leaseRenewal, scanLease } from './table/scan-lease.js';
+export { untilVisible, type Waiter } from './stream/until-visible.js';
 export { commonSettings } from './options/source-settings.js';
 export { openTransaction, TransactionWait, type AwaitedTransaction } from './stream/open-transaction.js';

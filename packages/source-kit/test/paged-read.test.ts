@@ -23,7 +23,12 @@ test.each(Object.entries(TABLES))(
       return Promise.resolve(new Map(kept.map((id) => [id, () => ({ id }) as OutboxEvent])));
     };
     const reader = await SqlOutboxReader.open({
-      connect: () => Promise.resolve({ session: { rows } as OutboxSession, close: () => Promise.resolve() }),
+      connect: () =>
+        Promise.resolve({
+          session: { rows } as OutboxSession,
+          untilVisible: () => Promise.resolve(),
+          close: () => Promise.resolve(),
+        }),
       explain: (error) => error,
       signal: new AbortController().signal,
     });
@@ -50,7 +55,12 @@ test('a connection counts as idle only if nothing can still use it', async () =>
     sizes: () => new Promise(() => undefined),
   } as unknown as OutboxSession;
   const reader = await SqlOutboxReader.open({
-    connect: () => Promise.resolve({ session, close: (isIdle) => Promise.resolve(void closed.push(isIdle)) }),
+    connect: () =>
+      Promise.resolve({
+        session,
+        untilVisible: () => Promise.resolve(),
+        close: (isIdle) => Promise.resolve(void closed.push(isIdle)),
+      }),
     explain: (error) => error,
     signal: new AbortController().signal,
   });

@@ -66,6 +66,7 @@ export async function readGtidVariable(sql: MysqlClient, name: `gtid_${string}`)
   return (row?.['value'] ?? '').replaceAll(/\s/g, '');
 }
 
+/** The table may not show all of it yet: see `readVisibleEnd`. */
 export async function readLogEnd(sql: MysqlClient, facts: ServerFacts): Promise<LogPoint> {
   const first = await readReportedEnd(sql, facts);
   if (facts.flavour === 'mysql') return first;
@@ -136,7 +137,7 @@ function union(...sets: readonly string[]): string {
   return parseExecuted('mysql', sets.filter((set) => set !== '').join(',')).text;
 }
 
-/** The binlog position of the consistent snapshot that a MariaDB session has open. */
+/** The binlog position of the consistent snapshot that a MariaDB session has open, and otherwise that of the last visible commit. */
 export async function snapshotPosition(sql: MysqlClient): Promise<FilePosition> {
   const rows = await queryRows(sql, "show status like 'binlog_snapshot_%'");
   const value = (name: string): string =>

@@ -1,4 +1,5 @@
 import { createHash, randomInt, randomUUID } from 'node:crypto';
+import { scanLease } from '@strandline/source-kit';
 import {
   lockSeconds,
   type MysqlClient,
@@ -25,7 +26,7 @@ const LOSSLESS = {
 
 /** Settings that fix how values are printed, and lift the server's defaults that would cut a scan short or keep a transaction open. */
 const SESSION_SETTINGS = `time_zone = '+00:00', sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES', autocommit = 1,
-  wait_timeout = 31536000, net_write_timeout = 3600, sql_select_limit = 18446744073709551615 ${NO_MYSQL_TIME_LIMITS}`;
+  wait_timeout = 31536000, sql_select_limit = 18446744073709551615 ${NO_MYSQL_TIME_LIMITS}`;
 /** One statement then reads one snapshot of committed rows, whatever the server's default is. */
 const ISOLATION = 'set session transaction isolation level read committed';
 
@@ -33,6 +34,11 @@ const ISOLATION = 'set session transaction isolation level read committed';
 export function lockWaits(queryTimeout: number): string {
   const seconds = lockSeconds(queryTimeout);
   return `set session lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`;
+}
+
+/** `scanLease`, as the server takes it. */
+export function leaseSeconds(silenceTimeout: number): string {
+  return String(Math.ceil(scanLease(silenceTimeout) / 1_000));
 }
 
 export interface Connector {
@@ -71,8 +77,8 @@ export function createConnector(
     signal,
     prepare: async (client) => {
       await client.loggedIn();
-      for (const sql of [`${lockWaits(silenceTimeout)}, ${SESSION_SETTINGS}`, ISOLATION])
-        await client.run(sql, connectTimeout);
+      const limits = `${lockWaits(silenceTimeout)}, net_write_timeout = ${leaseSeconds(silenceTimeout)}`;
+      for (const sql of [`${limits}, ${SESSION_SETTINGS}`, ISOLATION]) await client.run(sql, connectTimeout);
       // MariaDB lists the password's hash too. A server that is only compatible may refuse the statement.
       const grants = await queryRows(client, 'show grants', [], connectTimeout).catch((error: unknown) => {
         if (isTransient(error)) throw error;

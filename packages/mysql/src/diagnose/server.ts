@@ -86,7 +86,7 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
 
 function sessionLimits({ server: { session, flavour }, config, service }: MysqlFacts): Verdict {
   const seconds = config.silenceTimeout / 1_000;
-  const short = ['wait_timeout', 'net_write_timeout'].filter((name) => Number(session.get(name)) <= seconds);
+  const short = ['wait_timeout', 'net_write_timeout'].filter((name) => Number(session.get(name)) < seconds);
   const ending = MYSQL_TIME_LIMITS.filter((name) => Number(session.get(name) ?? 0) !== 0);
   const found = [...short, ...ending].map((name) => `${name} ${session.get(name) ?? '?'}`).join(', ');
   if (found === '') return pass(`no session timeout is shorter than silenceTimeout (${String(seconds)} s)`);

@@ -1,6 +1,7 @@
-import type { Position } from '@strandline/core';
+import { rowBytes, type Position } from '@strandline/core';
 import {
   hasIdPath,
+  PageMeter,
   readSnapshotTable,
   rowValues,
   snapshotFilter,
@@ -18,8 +19,8 @@ import { RowMapper } from '../protocol/row-mapper.js';
 import type { TableFacts } from '../catalog/table.js';
 import { codecOf, isSerial, type Codec } from '../protocol/values.js';
 
-/** Rows in one query. Large ones arrive in several pages. */
-const LIMIT = 1_000;
+/** The rows in the first query, and the most rows in any query. */
+const LIMIT = { first: 64, most: 1_000 };
 
 interface SnapshotRequest extends SnapshotTableRequest {
   /** Runs queries in the snapshot's transaction. They can be slow, because they may sort the table. */
@@ -60,15 +61,24 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
     return readSnapshotTable(this.#request, this);
   }
 
+  /**
+   * Reads each result to its end before it yields, because the server ends a session that leaves one unread while a handler is slow.
+   * The next query repeats the rows that did not fit into the page.
+   */
   async *pages(): AsyncGenerator<readonly Cells[]> {
     const { outbox, queries, after } = this.#request;
-    for (let last = rowValues(outbox, after), count = LIMIT; count === LIMIT;) {
-      count = 0;
-      for await (const rows of queries.pages(this.#select(this.#where(last), '', LIMIT))) {
-        yield rows;
-        count += rows.length;
-        last = this.orderValues(rows.at(-1) ?? []);
+    const meter = new PageMeter(LIMIT.first);
+    for (let last = rowValues(outbox, after), hasMore = true; hasMore;) {
+      const limit = meter.begin(LIMIT.most);
+      const rows: Cells[] = [];
+      let count = 0;
+      for await (const page of queries.pages(this.#select(this.#where(last), '', limit))) {
+        count += page.length;
+        rows.push(...page.filter((cells) => meter.fits(rowBytes(cells))));
       }
+      if (count === 0) return;
+      [last, hasMore] = [this.orderValues(rows.at(-1) ?? []), count === limit || rows.length < count];
+      yield rows.splice(0);
     }
   }
 

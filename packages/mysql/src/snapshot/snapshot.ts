@@ -1,12 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@strandline/core';
-import { listTables, openTransaction } from '@strandline/source-kit';
+import { listTables, openTransaction, StartOverError } from '@strandline/source-kit';
 import { backquoteName, mysqlErrorKind, quoteTable, type MysqlClient } from '@strandline/sql';
 import { mariadbPosition, readLogEnd, snapshotPosition } from '../catalog/binlog.js';
 import type { ServerFacts } from '../catalog/server.js';
 import type { TableFacts } from '../catalog/table.js';
+import { readVisibleEnd } from '../catalog/visible-end.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { locksTables } from '../config/requirements.js';
+import { leaseSnapshot } from '../connection/lease.js';
 import type { LogPoint } from '../position/position.js';
 
 /** Seconds that each attempt waits for the lock, while writers queue behind it. The last value repeats. */
@@ -41,10 +43,13 @@ export async function openSnapshot(
   log: Logger,
   signal: AbortSignal,
 ): Promise<LogPoint> {
-  await sql.run('set session transaction isolation level repeatable read');
+  await leaseSnapshot(sql);
   if (!locksTables('snapshot', facts.flavour)) {
+    const visible = await readVisibleEnd(locker, facts, { log, signal });
     await sql.run('start transaction with consistent snapshot, read only');
     const at = await snapshotPosition(sql);
+    // A snapshot's position in a new file can lie past a commit that the snapshot does not see.
+    if (at.file !== visible.at.file) throw new StartOverError('the binlog has a new file');
     return { at, executed: await mariadbPosition(locker, at) };
   }
   if (tables.length > 0) await lockTables(locker, tables, log, signal);

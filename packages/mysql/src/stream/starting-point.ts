@@ -7,10 +7,11 @@ import {
 } from '@strandline/source-kit';
 import type { Logger, Offset, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
-import { readLogEnd, readLogStart } from '../catalog/binlog.js';
+import { readLogStart } from '../catalog/binlog.js';
 import type { MatchedTables } from '../catalog/outboxes.js';
 import { tablesOf } from '../catalog/source-tables.js';
 import { refusePrepared } from '../catalog/undecided-xa.js';
+import { readVisibleEnd } from '../catalog/visible-end.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RESNAPSHOT } from '../config/remedies.js';
@@ -160,7 +161,7 @@ async function firstRun(
   start: LogOptions['config']['start'],
 ): Promise<StartingPoint> {
   if (start === 'snapshot') return firstSnapshot(live, identity, open);
-  const from = await logBoundary(live, start === 'earliest' ? start : 'now');
+  const from = await logBoundary(live, start === 'earliest' ? start : 'now', open.signal);
   const watermark = formatPosition(from);
   const seed = { identity: { ...identity, ...markFields(markAt(from)) }, watermark };
   const point = await claimLog(live, from, seed, open);
@@ -169,12 +170,16 @@ async function firstRun(
 }
 
 /** Where a pipeline without a position begins to read the log. */
-export async function logBoundary(live: LogOptions, start: 'earliest' | 'now'): Promise<LogPosition> {
-  const { config, connector, facts } = live;
+export async function logBoundary(
+  live: LogOptions,
+  start: 'earliest' | 'now',
+  signal: AbortSignal,
+): Promise<LogPosition> {
+  const { config, connector, facts, log } = live;
   const boundary = await withSession(connector, async (sql) => {
     if (start === 'earliest') return readLogStart(sql, facts);
     await refusePrepared(sql, config);
-    return readLogEnd(sql, facts);
+    return readVisibleEnd(sql, facts, { log, signal });
   });
   return firstPosition(live, boundary);
 }

@@ -16,7 +16,7 @@ type Visible = (context: TransactionContext) => boolean;
  * Detects when other sessions can see a transaction; the dump can deliver it earlier.
  *
  * MySQL adds a GTID to `gtid_executed` once the engine has committed. MariaDB advances its GTID position before that,
- * but a consistent snapshot reports its binlog file and offset. They are compared as they are, because
+ * but reports the binlog file and offset that a snapshot would have. They are compared as they are, because
  * `binlog_gtid_pos()` reads the whole file before MariaDB 11.4. MySQL without GTIDs reports neither, so a row of
  * the transaction is looked up; InnoDB commits in the order of the log.
  */
@@ -78,9 +78,7 @@ export class VisibilityGate {
   }
 
   async #pollMariadb(): Promise<Visible> {
-    await this.#sql.run('start transaction with consistent snapshot, read only');
     const end = await snapshotPosition(this.#sql);
-    await this.#sql.run('commit');
     return ({ at }) => at === undefined || compareFiles(at, end) < 0;
   }
 }

@@ -1,3 +1,4 @@
+import type { Logger } from '@strandline/core';
 import {
   CombinedSession,
   listTables,
@@ -10,8 +11,10 @@ import { findHiddenTables } from '../catalog/hidden-tables.js';
 import { inspectServer } from '../catalog/server.js';
 import { findSourceTables, tablesOf } from '../catalog/source-tables.js';
 import type { MappedTable } from '../catalog/table.js';
+import { readVisibleEnd } from '../catalog/visible-end.js';
 import type { MysqlConfig } from '../config/config.js';
 import type { Connector } from '../connection/connection.js';
+import { leaseSnapshot } from '../connection/lease.js';
 import { LongQueries } from '../connection/long-queries.js';
 import { formatPoint } from '../position/position.js';
 import { logEnd } from '../prune/log-end.js';
@@ -22,6 +25,7 @@ export async function connectOutbox(
   connector: Connector,
   config: MysqlConfig,
   avoided: Avoided,
+  log: Logger,
 ): Promise<ConnectedOutbox> {
   const sql = await connector.connect();
   const close = (isIdle: boolean): Promise<void> => {
@@ -35,8 +39,12 @@ export async function connectOutbox(
     const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const sessionOf = (mapped: MappedTable): OutboxSession =>
       new MysqlOutboxSession({ sql, queries, facts, ...mapped }, config, avoided);
+    const untilVisible = async (signal: AbortSignal): Promise<void> => {
+      await readVisibleEnd(sql, facts, { log, signal });
+    };
     const [first] = tablesOf(tables, config);
-    if (first !== undefined && tables.outboxes === null) return { session: sessionOf(first), close };
+    if (first !== undefined && tables.outboxes === null)
+      return { session: sessionOf(first), untilVisible, close };
     const session = new CombinedSession({
       table: listTables(mappingsOf(config).map(({ table }) => table)),
       tables: async () => {
@@ -50,14 +58,14 @@ export async function connectOutbox(
         return hidden && `${hidden.problem} Run: ${hidden.remedy}`;
       },
       async *inSnapshot(scan) {
-        await sql.run('set transaction isolation level repeatable read');
+        await leaseSnapshot(sql);
         await sql.run('start transaction with consistent snapshot, read only');
         yield* scan;
         await sql.run('commit');
       },
       logEnd: async () => formatPoint(facts.server, await logEnd(sql, facts)),
     });
-    return { session, close };
+    return { session, untilVisible, close };
   } catch (error) {
     sql.destroy();
     throw error;

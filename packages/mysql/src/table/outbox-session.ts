@@ -12,6 +12,7 @@ import {
   filteredOut,
   hasIdPath,
   insertionOrder,
+  leaseRenewal,
   orderedRows,
   orderProblem,
   rowDates,
@@ -40,6 +41,7 @@ import { checkUnchanged, type ColumnType, type MappedTable } from '../catalog/ta
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { queryRows } from '../connection/connection.js';
+import { spoolIfSlow } from '../connection/lease.js';
 import type { LongQueries } from '../connection/long-queries.js';
 import type { TransactionContext } from '../position/event.js';
 import { formatPoint } from '../position/position.js';
@@ -151,7 +153,11 @@ export class MysqlOutboxSession implements OutboxSession {
     return this.scan('insertion');
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+  scan(rows: ScannedRows): AsyncGenerator<string[]> {
+    return spoolIfSlow(this.#scan(rows), leaseRenewal(this.#connected.sql.queryTimeout));
+  }
+
+  async *#scan(rows: ScannedRows): AsyncGenerator<string[]> {
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#connected.outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;

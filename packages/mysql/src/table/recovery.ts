@@ -60,11 +60,14 @@ export async function takeRepairLock(
 }
 
 /** Starts at the end of the binlog. Unlike Postgres, the server has no slot to replace. */
-export async function restartLog(live: Omit<LiveLogOptions, 'start'>): Promise<OffsetSeed> {
+export async function restartLog(
+  live: Omit<LiveLogOptions, 'start'>,
+  signal: AbortSignal,
+): Promise<OffsetSeed> {
   // Rows that were delivered from another node would otherwise follow the new start, and be delivered again.
   if (live.facts.inGalera) await withSession(live.connector, catchUp);
   return {
     identity: identityOf(live.facts, live),
-    watermark: formatPosition(await logBoundary(live, 'now')),
+    watermark: formatPosition(await logBoundary(live, 'now', signal)),
   };
 }

@@ -1,12 +1,13 @@
 import { randomUUID } from 'node:crypto';
-import { TransactionWait } from '@strandline/source-kit';
+import { StartOverError, TransactionWait } from '@strandline/source-kit';
 import { invariant, type Logger } from '@strandline/core';
-import { codeOf, endClient, quoteName } from '@strandline/sql';
+import { codeOf, endClient, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { changeSetting } from '../config/advice.js';
 import { awaitedTransaction } from './awaited-transaction.js';
 import { readServer, replicationRemedy } from './server.js';
 import { readService } from './service.js';
+import { untilTransactionsEnded } from './visible-commits.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { readBackendPid, withoutTimeout, type Connector } from '../connection/connection.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
@@ -30,7 +31,7 @@ export function temporarySlotName(slot: string): string {
 interface CreatedSlot {
   /** Transactions that commit from here on are in the stream. */
   readonly consistentPoint: Lsn;
-  /** The name of the exported snapshot: it sees the earlier commits. Valid while the creating session stays idle. */
+  /** The name of the exported snapshot: it sees the earlier commits. Valid while the creating session stays idle, for at most `scanLease`. */
   readonly snapshotName: string | null;
   /** Ends the session that exports the snapshot. */
   release(): Promise<void>;
@@ -59,12 +60,24 @@ export async function createSlot(
         ? `LOGICAL pgoutput (SNAPSHOT '${snapshot ? 'export' : 'nothing'}', FAILOVER true)`
         : `LOGICAL pgoutput ${snapshot ? 'EXPORT_SNAPSHOT' : 'NOEXPORT_SNAPSHOT'}`;
     const created = await createSlotOn(client, { name, options, sql, log, signal });
-    if (!snapshot) await release();
+    if (!snapshot) {
+      await release();
+      await untilTransactionsEnded({ log, signal }, sql);
+    }
     return { ...created, release };
   } catch (error) {
     await release();
     throw error;
   }
+}
+
+/** Call it first in a repeatable read transaction. Throws `StartOverError` if the server has ended the exporting session. */
+export async function importSnapshot(sql: pg.Client, name: string): Promise<void> {
+  await sql.query(`set transaction snapshot ${postgresLiteral(name)}`).catch((cause: unknown) => {
+    // invalid_parameter_value, undefined_object or object_not_in_prerequisite_state, depending on the version and the moment
+    if (!/^(22023|42704|55000)$/.test(codeOf(cause))) throw cause;
+    throw new StartOverError('the exported snapshot has expired', { cause });
+  });
 }
 
 /** Creates a slot on an existing replication session. */

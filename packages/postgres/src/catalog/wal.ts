@@ -6,6 +6,9 @@ import { selectRow } from './query.js';
 import { SLOT_WAL_LIMIT } from './server.js';
 import { readSettings } from './settings.js';
 
+/** A commit that changes nothing, and needs no privilege. */
+export const FLUSH_LOG = "select pg_logical_emit_message(true, 'strandline', '')";
+
 export const WAL_PAGE = 8_192n;
 /** SizeOfXLogLongPHD. */
 export const LONGEST_PAGE_HEADER = 40n;

@@ -11,7 +11,14 @@ import {
 } from '@strandline/sql';
 import pg from 'pg';
 import { loginError } from './connect-errors.js';
-import { connectToApplication, isPooled, makeReusable, withSettings } from './session-settings.js';
+import { leaseSettings, renewLease } from './lease.js';
+import {
+  connectToApplication,
+  isPooled,
+  makeReusable,
+  withSettings,
+  type Settings,
+} from './session-settings.js';
 
 /**
  * The SQL and replication connections must print values identically, whatever the server, database or role has set, so
@@ -36,7 +43,6 @@ const NO_LIMITS = {
 };
 
 const STARTUP = { ...LOSSLESS_SETTINGS, ...NO_LIMITS };
-const STARTUP_OPTIONS = Object.entries(STARTUP).map(([name, value]) => `-c ${name}=${value}`);
 
 /** The longest application_name that the server keeps (NAMEDATALEN - 1). */
 const NAME_LIMIT = 63;
@@ -107,9 +113,17 @@ export function createConnector(
   operation?: AbortSignal,
 ): Connector {
   const applicationName = (applicationNamePrefix(options.pipeline) + options.instance).slice(0, NAME_LIMIT);
+  const optionsOf = (settings: Settings): string =>
+    [
+      endpoint.options.options,
+      ...Object.entries(settings).map(([name, value]) => `-c ${name}=${String(value)}`),
+    ]
+      .filter(Boolean)
+      .join(' ');
+  const leased = { ...STARTUP, ...leaseSettings(options.answerTimeout) };
   const clientConfig: SessionSettings = {
     application_name: applicationName,
-    options: [endpoint.options.options, ...STARTUP_OPTIONS].filter(Boolean).join(' '),
+    options: optionsOf(leased),
     connectionTimeoutMillis: options.connectTimeout,
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
@@ -131,7 +145,9 @@ export function createConnector(
     throw loginError(cause, { target, role: role ?? UNKNOWN_ROLE });
   };
   const open = async (session: SessionSettings, signal?: AbortSignal): Promise<PostgresLogin> => {
-    const login = await connectToApplication(endpoint, session, STARTUP, signal);
+    const login = await connectToApplication(endpoint, session, leased, signal);
+    // Any command would end the snapshot that a replication session exports.
+    if (!('replication' in session)) renewLease(login.client, options.answerTimeout);
     logins.set(login.client, login);
     pipelines.set(login.client, options.pipeline);
     return login;
@@ -172,7 +188,8 @@ export function createConnector(
         application_name: applicationName,
         // The stream is one statement that never ends.
         query_timeout: 0,
-        options: [walSenderTimeout(options.answerTimeout), clientConfig.options].join(' '),
+        // It has no lease, because its socket is paused on purpose.
+        options: [walSenderTimeout(options.answerTimeout), optionsOf(STARTUP)].join(' '),
       };
     },
     connections,

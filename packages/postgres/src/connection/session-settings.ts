@@ -106,6 +106,11 @@ interface ClientState {
   _getActiveQuery?(): unknown;
 }
 
+export function isIdleInTransaction(client: pg.Client): boolean {
+  const state = client as unknown as ClientState;
+  return state.readyForQuery && state.getTransactionStatus() !== 'I';
+}
+
 /** Whether a session is idle and as it was after the login, so that another user can have it. Never rejects. */
 export async function makeReusable(client: pg.Client): Promise<boolean> {
   const state = client as unknown as ClientState;

@@ -16,7 +16,7 @@ import { temporarySlotName } from '../catalog/create-slot.js';
 import { changeSetting } from '../config/advice.js';
 import { raisedLimit, roomFor, useOf } from '../config/requirements.js';
 import type { SessionRequest } from '../continuity/session-request.js';
-import { FLUSH_LOG } from '../prune/log-end.js';
+import { FLUSH_LOG } from '../catalog/wal.js';
 import { FreshSlot, SlotCopy } from '../reader/temporary-slot.js';
 import type { PostgresFacts } from './facts.js';
 

@@ -1,10 +1,8 @@
 import type { Position } from '@strandline/core';
 import type pg from 'pg';
-import { LONGEST_PAGE_HEADER, readWalEnds, WAL_PAGE } from '../catalog/wal.js';
+import { FLUSH_LOG, LONGEST_PAGE_HEADER, readWalEnds, WAL_PAGE } from '../catalog/wal.js';
 import type { Lsn } from '../position/lsn.js';
 import { logPosition } from '../position/position.js';
-
-export const FLUSH_LOG = "select pg_logical_emit_message(true, 'strandline', '')";
 
 /**
  * Returns an LSN before which the commit record of every visible transaction begins. That record is written before the

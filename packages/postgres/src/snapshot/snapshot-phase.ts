@@ -6,9 +6,11 @@ import {
   type Ids,
 } from '@strandline/source-kit';
 import type { Offset, Position, SourceBatch } from '@strandline/core';
-import { postgresErrorKind, postgresLiteral } from '@strandline/sql';
+import { postgresErrorKind } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
-import type { PostgresConfig } from '../config/config.js';
+import { importSnapshot } from '../catalog/create-slot.js';
+import { untilCommitsVisible } from '../catalog/visible-commits.js';
+import type { SessionRequest } from '../continuity/session-request.js';
 import type { SnapshotIdentity } from '../continuity/identity.js';
 import { checkSnapshotFilter } from './check-filter.js';
 import { insertedSince } from './inserted-since.js';
@@ -22,24 +24,18 @@ import { findMatches } from '../catalog/outboxes.js';
 import { withoutTimeout } from '../connection/connection.js';
 import { abortable } from '../continuity/slot-copies.js';
 
-interface SnapshotPhaseRequest {
-  readonly config: PostgresConfig;
-  readonly slot: string;
-  readonly publication: string;
-}
-
 /** Delivers the rows that existed at the slot's consistent point, before the pipeline streams from the log. */
 export class SnapshotPhase {
   /** The log delivers every transaction that commits from this point on. */
   readonly consistentPoint: Lsn;
-  readonly #request: SnapshotPhaseRequest;
+  readonly #request: SessionRequest;
   readonly #offset: Offset;
   readonly #identity: SnapshotIdentity;
   readonly #order: SnapshotOrder;
   #after: Position;
   #reading: { readonly session: CheckedSession; readonly readers: readonly SnapshotReader[] } | null = null;
 
-  constructor(request: SnapshotPhaseRequest, offset: Offset, identity: SnapshotIdentity) {
+  constructor(request: SessionRequest, offset: Offset, identity: SnapshotIdentity) {
     this.#request = request;
     this.#offset = offset;
     this.#identity = identity;
@@ -61,6 +57,8 @@ export class SnapshotPhase {
     const { sql } = session;
     const { config } = this.#request;
     const tables = unreadTables(tablesOf(session, config), this.#after);
+    // The exported snapshot has shown every commit before the slot's position, even one that still waits for a standby.
+    if (exported === null) await untilCommitsVisible({ ...this.#request, signal }, sql);
     await sql.query('begin isolation level repeatable read read only');
     // A table that is rewritten after a snapshot was taken looks empty in it. LOCK comes first, and takes no snapshot.
     await lockTables(
@@ -69,7 +67,7 @@ export class SnapshotPhase {
       signal,
     );
     if (exported !== null) {
-      await sql.query(`set transaction snapshot ${postgresLiteral(exported)}`);
+      await importSnapshot(sql, exported);
       // The next attempt reads a new snapshot, as it does after a crash.
       for (const { table } of tables)
         if (await wasRewritten(session, table)) throw new StartOverError('the table was rewritten');

@@ -11,7 +11,7 @@ import { formatLsn, type Lsn } from '../position/lsn.js';
 import { findTableWithData, type TableFacts } from '../catalog/table.js';
 import { logPosition } from '../position/position.js';
 import { tablesOf, type CheckedSession } from '../continuity/session.js';
-import { createSlot, createSlotStatement } from '../catalog/create-slot.js';
+import { createSlot, createSlotStatement, importSnapshot } from '../catalog/create-slot.js';
 import {
   findSlot,
   slotAdvanced,
@@ -226,7 +226,7 @@ async function checkReadable(sql: pg.Client, table: TableFacts): Promise<void> {
 async function readExported(sql: pg.Client, snapshotName: string): Promise<string> {
   await sql.query('begin isolation level repeatable read read only');
   try {
-    await sql.query(`set transaction snapshot ${postgresLiteral(snapshotName)}`);
+    await importSnapshot(sql, snapshotName);
     const { rows } = await sql.query<{ xids: string }>('select pg_current_snapshot()::text as xids');
     return rows[0]?.xids ?? '';
   } finally {

@@ -8,12 +8,12 @@ import {
 import { endClient } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
 import { findAllTables } from '../catalog/outboxes.js';
+import { untilCommitsVisible } from '../catalog/visible-commits.js';
 import { logEnd } from '../prune/log-end.js';
-import { PostgresOutboxSession } from './outbox-session.js';
-import type { SessionRequest } from '../continuity/session-request.js';
+import { PostgresOutboxSession, type OutboxRequest } from './outbox-session.js';
 
 /** Borrows a connection for queries of the outbox tables. */
-export async function connectOutbox(request: SessionRequest, avoided: Avoided): Promise<ConnectedOutbox> {
+export async function connectOutbox(request: OutboxRequest, avoided: Avoided): Promise<ConnectedOutbox> {
   const { connector, config } = request;
   const sql = await connector.sql();
   const findTables = async (): ReturnType<typeof findAllTables> => {
@@ -26,10 +26,12 @@ export async function connectOutbox(request: SessionRequest, avoided: Avoided): 
     return tables;
   };
   const close = (isIdle: boolean): Promise<void> => (isIdle ? connector.release(sql) : endClient(sql));
+  const untilVisible = (signal: AbortSignal): Promise<void> =>
+    untilCommitsVisible({ ...request, signal }, sql);
   try {
     const [first] = await findTables();
     if (first !== undefined && config.outboxes.length === 0)
-      return { session: new PostgresOutboxSession(sql, first, request, avoided), close };
+      return { session: new PostgresOutboxSession(sql, first, request, avoided), untilVisible, close };
     let isInSnapshot = false;
     const session = new CombinedSession({
       table: listTables(mappingsOf(config).map(({ table }) => table)),
@@ -49,7 +51,7 @@ export async function connectOutbox(request: SessionRequest, avoided: Avoided): 
       },
       logEnd: () => logEnd(sql),
     });
-    return { session, close };
+    return { session, untilVisible, close };
   } catch (error) {
     await endClient(sql);
     throw error;

@@ -46,11 +46,17 @@ import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { PostgresSourceError } from '../config/errors.js';
-import { readHorizon, readRowTerms, tallyOf, tallyTable } from './recent-rows.js';
+import { scanInSteps, whenUnlocked } from './give-way.js';
+import { readHorizon, readRowTerms, tallyOf, tallyTable, type RowTerms } from './recent-rows.js';
 import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 type Cells = (string | null)[];
+
+export interface OutboxRequest extends SessionRequest {
+  /** See `HorizonOutbox.giveWay`. */
+  readonly givesWay?: boolean;
+}
 
 /** Rows in one fetch. Only their ids are kept, because the id's column can be the payload. */
 const ID_PAGE = 5_000;
@@ -73,6 +79,7 @@ export class PostgresOutboxSession implements OutboxSession {
   readonly #avoided: readonly string[];
   /** The caller has begun a transaction, which a scan must not end. */
   readonly #isInSnapshot: boolean;
+  readonly #givesWay: boolean;
   /** The publication, if its row filter leaves rows to other pipelines. */
   readonly #filteredBy: string | null;
   /** The columns' names and types when they were last found unchanged. */
@@ -81,11 +88,12 @@ export class PostgresOutboxSession implements OutboxSession {
   constructor(
     sql: pg.Client,
     { table: facts, outbox }: MappedTable,
-    { config, publication }: SessionRequest,
+    { config, publication, givesWay = false }: OutboxRequest,
     avoided?: Avoided,
     isInSnapshot = false,
   ) {
     this.#isInSnapshot = isInSnapshot;
+    this.#givesWay = givesWay;
     this.#filteredBy = config.filtered ? publication : null;
     this.table = facts.name;
     this.#sql = sql;
@@ -177,25 +185,34 @@ export class PostgresOutboxSession implements OutboxSession {
     return this.scan('insertion');
   }
 
-  horizon(): ReturnType<HorizonOutbox['horizon']> {
-    // A large object changes without its row. An id inside a document has no index, so looking rows up would scan the table.
-    const isPossible = this.#mapper.indexes.length === 0 && !hasIdPath(this.#outbox);
-    return isPossible ? readHorizon(this.#sql, this.#facts) : Promise.resolve(null);
+  async horizon(): ReturnType<HorizonOutbox['horizon']> {
+    // A large object changes without its row. Without an index of the id, which one inside a document never has, each look-up of rows
+    // would scan and lock the table.
+    const isPossible =
+      this.#mapper.indexes.length === 0 &&
+      !hasIdPath(this.#outbox) &&
+      (await this.#ordered()).idIndex === null;
+    return isPossible ? readHorizon(this.#sql, this.#facts) : null;
   }
 
   async *scanSince(horizon: bigint | null): AsyncGenerator<RecentPage> {
     const [sql, id] = [this.#sql, quoteName(this.#outbox.id)];
+    const readTerms = (): Promise<RowTerms> => readRowTerms(sql, this.#facts, this.#outbox, horizon);
+    const from = await this.#fromRows();
+    if (this.#givesWay || horizon === null) {
+      for await (const page of scanInSteps(sql, { table: this.#facts, id, from, readTerms }))
+        yield { ...page, ids: page.ids.flatMap((cell) => this.#idOf(cell) ?? []) };
+      await checkRowsVisible(sql, this.#facts);
+      return;
+    }
     await sql.query('begin isolation level repeatable read read only');
     // The first query takes the snapshot. If the lock came later, a rewritten table could look empty.
     await sql.query(`lock table ${this.#facts.sqlName} in access share mode`);
-    const terms = await readRowTerms(sql, this.#facts, this.#outbox, horizon);
-    const from = await this.#fromRows();
+    const terms = await readTerms();
     const { all, first } = await tallyTable(sql, from, terms);
     await checkRowsVisible(sql, this.#facts);
-    yield { ids: [], recent: horizon === null ? all : NO_ROWS, older: horizon === null ? NO_ROWS : all };
-    if (horizon === null) {
-      for await (const ids of this.#scan('all', true)) yield { ids, recent: NO_ROWS, older: NO_ROWS };
-    } else if (first !== null) {
+    yield { ids: [], recent: NO_ROWS, older: all };
+    if (first !== null) {
       // The first sort key keeps the planner from walking an index through the whole table.
       const select = `select ${id}, ${terms.hash} ${from} and ctid >= ${postgresLiteral(first)}::tid and ${terms.isRecent}
         order by tableoid is null, ${this.#orderBy}`;
@@ -217,23 +234,19 @@ export class PostgresOutboxSession implements OutboxSession {
     return tallyOf(await this.#unchecked([this.#outbox.id], ids, (_, [, found = null]) => found, term));
   }
 
-  scan(rows: ScannedRows): AsyncGenerator<string[]> {
-    return this.#scan(rows, this.#isInSnapshot);
-  }
-
   async #fromRows(): Promise<string> {
     return `from ${this.#facts.sqlName} where ${quoteName(this.#outbox.id)} is distinct from null and ${await this.#published()}`;
   }
 
-  async *#scan(rows: ScannedRows, isInSnapshot: boolean): AsyncGenerator<string[]> {
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
     const id = quoteName(this.#outbox.id);
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const from = `${await this.#fromRows()}${filter}`;
     const hasLists = this.#hasIntegerKey() && (order === '' || this.#orderBy === id);
     const pages = hasLists
-      ? this.#pages(idLists(id, from), ([list = null]) => list, 1, isInSnapshot)
-      : this.#pages(`select ${id} ${from}${order}`, ([cell]) => this.#idOf(cell), ID_PAGE, isInSnapshot);
+      ? this.#pages(idLists(id, from), ([list = null]) => list, 1)
+      : this.#pages(`select ${id} ${from}${order}`, ([cell]) => this.#idOf(cell));
     for await (const page of readAhead(pages))
       yield hasLists
         ? (page[0]?.split(',') ?? []).map((cell) => this.#idOf(cell)).filter((text) => text !== null)
@@ -403,7 +416,9 @@ export class PostgresOutboxSession implements OutboxSession {
         .concat(term ?? [])
         .join(', ')} from ${this.#facts.sqlName} where ${operand} = any($1)`;
       // Without an index on the id this reads the whole table.
-      return (await pickRows(this.#sql, { ...withoutTimeout(text), values: [cells] }, pick)).rows;
+      const read = async (): Promise<T[]> =>
+        (await pickRows(this.#sql, { ...withoutTimeout(text), values: [cells] }, pick)).rows;
+      return this.#givesWay ? whenUnlocked(this.#sql, read) : read();
     };
     const id = quoteName(this.#outbox.id);
     return select(id).catch((error: unknown) => {

@@ -1,7 +1,6 @@
-import { randomUUID } from 'node:crypto';
-import { open, unlink, type FileHandle } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import path from 'node:path';
+import { openUnlinked } from '@strandline/core/files';
 import { PipelineError } from '@strandline/delivery';
 import { IdRecordBuffer } from './id-record.js';
 
@@ -11,10 +10,7 @@ const READ_AHEAD = 4;
 /** A range of bytes in the file. */
 type Extent = readonly [position: number, length: number];
 
-/**
- * A private temporary file, created on first use. It is unlinked as soon as it is open, so the system frees its space however the
- * process ends.
- */
+/** A private temporary file, created on first use. */
 export class SpoolFile {
   /** The bytes in use. Setting it back gives up the extents after it. */
   length = 0;
@@ -53,16 +49,6 @@ export class SpoolFile {
   #opened(): Promise<FileHandle> {
     return (this.#handle ??= openUnlinked());
   }
-}
-
-async function openUnlinked(): Promise<FileHandle> {
-  const name = path.join(tmpdir(), `strandline-verify-${randomUUID()}`);
-  const handle = await open(name, 'wx+', 0o600);
-  await unlink(name).catch(async (error: unknown) => {
-    await handle.close();
-    throw error;
-  });
-  return handle;
 }
 
 /** A sequence of id records that moves from memory to a file as it grows. Many spools share the file. */

@@ -18,7 +18,8 @@ export interface ReaderOptions {
   readonly connectTimeout?: Duration;
   /**
    * A connection that receives nothing for this long is reopened, unless the Postgres WAL sender is seen at work, which is
-   * reported as `SOURCE_WITHHOLDING`. At least 1 s. Default 30 s.
+   * reported as `SOURCE_WITHHOLDING`. The server ends a scan whose process is silent for this long, or for 5 s if that is longer.
+   * At least 1 s. Default 30 s.
    */
   readonly silenceTimeout?: Duration;
   /** Backoff between reconnection attempts. Default: from 100 ms up to 10 s. */

@@ -47,18 +47,24 @@ export interface OutboxSession extends StampedOutbox, Partial<HorizonOutbox> {
 
 export interface ConnectedOutbox {
   readonly session: OutboxSession;
+  /** Resolves once a new query sees every commit that the log has now. */
+  untilVisible(signal: AbortSignal): Promise<void>;
   /** Returns an idle connection to its pool, and otherwise makes the running query fail. Never rejects. */
   close(isIdle: boolean): Promise<void>;
 }
 
 interface OutboxDriver {
-  connect(avoided: Avoided): Promise<ConnectedOutbox>;
+  /** @param givesWay see `HorizonOutbox.giveWay` */
+  connect(avoided: Avoided, givesWay: boolean): Promise<ConnectedOutbox>;
   /** Turns a client library's error into the source's, or a promise of it. */
   explain(error: unknown): unknown;
   readonly signal: AbortSignal;
 }
 
-/** An `OutboxReader` that replaces its connection after any failure. */
+/**
+ * An `OutboxReader` that replaces its connection after any failure. Each scan first waits until the table shows all commits in the
+ * log, so a caller can join it to any position that it has read before, wherever that came from.
+ */
 export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutbox {
   readonly table: string;
   order: string;
@@ -71,9 +77,10 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
   #connection: ConnectedOutbox | null;
   /** Queries and scans in progress. */
   #running = 0;
+  #givesWay = false;
 
   static async open(driver: OutboxDriver): Promise<OutboxReader> {
-    return new SqlOutboxReader(driver, await driver.connect(new Map()));
+    return new SqlOutboxReader(driver, await driver.connect(new Map(), false));
   }
 
   private constructor(driver: OutboxDriver, connection: ConnectedOutbox) {
@@ -153,6 +160,11 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
     return this.#query(async (session) => (await session.horizon?.()) ?? null);
   }
 
+  giveWay(): Promise<void> {
+    this.#givesWay = true;
+    return this.#disconnect();
+  }
+
   scanSince(horizon: bigint | null): AsyncGenerator<RecentPage> {
     return this.#pages((session) => withHorizon(session).scanSince(horizon));
   }
@@ -165,7 +177,9 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
     let isDone = false;
     this.#running += 1;
     try {
-      yield* scan(await this.#connected());
+      const connection = await this.#connected();
+      await connection.untilVisible(this.#signal);
+      yield* scan(connection.session);
       isDone = true;
     } catch (error) {
       throw await this.#explain(error);
@@ -194,7 +208,7 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
   async #query<T>(query: (session: OutboxSession) => Promise<T>, retry = true): Promise<T> {
     this.#running += 1;
     try {
-      return await query(await this.#connected());
+      return await query((await this.#connected()).session);
     } catch (cause) {
       await this.#disconnect();
       const error = await this.#explain(cause);
@@ -206,11 +220,11 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
     }
   }
 
-  async #connected(): Promise<OutboxSession> {
+  async #connected(): Promise<ConnectedOutbox> {
     this.#signal.throwIfAborted();
-    this.#connection ??= await this.#driver.connect(this.#avoided);
+    this.#connection ??= await this.#driver.connect(this.#avoided, this.#givesWay);
     this.#signal.throwIfAborted();
-    return this.#connection.session;
+    return this.#connection;
   }
 
   async #disconnect(isDone = true): Promise<void> {

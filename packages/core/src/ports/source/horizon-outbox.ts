@@ -16,7 +16,7 @@ export interface RowTally {
   readonly sum: bigint;
 }
 
-/** A page of `scanSince`. The tallies of all pages add up to those of the whole scan. A pass over a table ends with a page without ids. */
+/** A page of `scanSince`. The tallies of all pages add up to those of the whole scan. The server's pass over a table yields pages without ids. */
 export interface RecentPage {
   readonly ids: readonly string[];
   /** Of the rows that are listed, and of the others. */
@@ -25,8 +25,13 @@ export interface RecentPage {
 }
 
 export interface HorizonOutbox {
-  /** The present horizon, and the server as `CheckpointStore.instance` names it. Null if an event can change while its row does not. */
+  /** The present horizon, and the server as `CheckpointStore.instance` names it. Null if an event can change while its row does not, or no index finds a row by its id. */
   horizon(): Promise<{ readonly horizon: bigint; readonly server: string } | null>;
+  /**
+   * For a reader in the background. From now on, `scanSince` and the queries by id hold a lock only for an instant, and do not queue
+   * for one. The scan is slower, lists its rows in any order, and throws `PG_TABLE_CHANGED` if a migration has forced it to end.
+   */
+  giveWay?(): Promise<void>;
   /** An `insertion` scan of the recent rows. Without a horizon all rows are recent, and come in any order. */
   scanSince(horizon: bigint | null): AsyncIterable<RecentPage>;
   /** Of the recent rows that have these ids. */

@@ -65,7 +65,8 @@ export class Mysql implements Dialect {
       // the driver uses. From 200 values on, a list is planned by statistics unless the dive limit is 0. After a burst those are
       // stale, and the table is scanned.
       `set session autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', eq_range_index_dive_limit = 0,
-        lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)}
+        lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)},
+        net_write_timeout = ${String(3 * seconds)}
         ${NO_MYSQL_TIME_LIMITS}`,
     ];
   }

@@ -47,6 +47,8 @@ export class Postgres implements Dialect {
       `statement_timeout = ${String(Math.ceil(0.9 * statementTimeout))}`,
       `lock_timeout = ${String(lockTimeout(statementTimeout))}`,
       `idle_in_transaction_session_timeout = ${limit}`,
+      // statement_timeout does not end a statement that is blocked sending its result.
+      `tcp_user_timeout = ${String(3 * statementTimeout)}`,
     ];
     // A stored event counts as settled and its log may be released, so the commit must be synchronous. The timeouts
     // release the locks of a client that has vanished.
