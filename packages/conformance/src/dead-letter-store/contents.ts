@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { recordOf, type EventRecord } from '@strandline/core';
+import { recordOf, type DeadLetter, type EventRecord } from '@strandline/core';
 import { assertFields } from '../assertions.js';
 import { event, headOf, ids, letter, parked, PIPELINE, NO_LIMITS, waiting, type Each } from './fixtures.js';
 
@@ -71,6 +71,24 @@ export function contentCases(each: Each): void {
       result === 'fenced' ? [] : result.keys.map(({ key }) => key).toSorted(),
       Object.values(ODD).toSorted(),
     );
+  });
+
+  each('a dead letter that is read without its content has everything else', async (claimed) => {
+    const { store, client, fence } = claimed;
+    await parked(claimed, 'k', 1, 2);
+    const rest = (found: DeadLetter | null | undefined): unknown =>
+      found && {
+        ...found,
+        event: { ...recordOf(found.event), payloadText: null, headersText: null, columns: {} },
+      };
+    const head = rest(await headOf(claimed, 'k'));
+    const listed = await client.list(PIPELINE, {}, { after: null, limit: 1, content: false });
+    assert.deepEqual(listed.map(rest), [head]);
+    if (store.first === undefined) return;
+    assert.deepEqual(rest(await store.first(fence, 'k')), head);
+    assert.equal(await store.first(fence, 'other'), null);
+    await store.claim({ ...fence, epoch: fence.epoch + 1 }, 'w0');
+    assert.equal(await store.first(fence, 'k'), null);
   });
 
   each('every payload format is decoded as before', async (claimed) => {

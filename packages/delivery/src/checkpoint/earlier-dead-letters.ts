@@ -5,17 +5,18 @@ import { pages } from '../support/pages.js';
 /** Pages are small, because dead letters are read with their payloads. */
 const PAGE = 100;
 
-/** The dead letters in every state. */
+/** The dead letters in every state. `content` is as in `DeadLetterStoreClient.list`. */
 export async function* deadLetterPages(
   store: DeadLetterStore,
   pipeline: string,
   signal: AbortSignal,
+  { content = true } = {},
 ): AsyncGenerator<readonly DeadLetter[]> {
   const client = store.desk();
   try {
     yield* pages((after) => {
       signal.throwIfAborted();
-      return client.list(pipeline, {}, { after, limit: PAGE });
+      return client.list(pipeline, {}, { after, limit: PAGE, content });
     });
   } finally {
     await client.close();
@@ -47,7 +48,7 @@ export async function moveEarlierDeadLetters(
     (plan === undefined || repairOf(position)?.plan !== plan) &&
     (relation.kind === 'unrelated' || (isLogPosition(position) && compare(position, relation.at) > 0));
   let hasMoved = false;
-  for await (const letters of deadLetterPages(store, pipeline, signal)) {
+  for await (const letters of deadLetterPages(store, pipeline, signal, { content: false })) {
     const ids = letters.filter(({ event }) => isGone(event.position)).map(({ id }) => id);
     if (ids.length === 0) continue;
     await store.reposition(pipeline, ids, EARLIER_LOG);

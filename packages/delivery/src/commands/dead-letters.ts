@@ -44,6 +44,8 @@ export interface DeadLetterPageOptions {
   readonly after?: string | null;
   /** Default 100. A page may be shorter; an empty page is the end. */
   readonly limit?: number;
+  /** With `false`, the events may lack their payloads, headers and columns, which saves loading them. */
+  readonly content?: boolean;
 }
 
 /**
@@ -120,13 +122,14 @@ export class DeadLetterOperations implements DeadLetterClient {
 
   async list(
     filter: DeadLetterQuery = {},
-    { after = null, limit = PAGE }: DeadLetterPageOptions = {},
+    { after = null, limit = PAGE, content = true }: DeadLetterPageOptions = {},
   ): Promise<readonly DeadLetter[]> {
     const readers = await this.#each(
       (client, name): ReadPage =>
         (page) =>
           filter.group === undefined
-            ? client.list(name, filterOf(filter), page)
+            ? // `groupOf` reads the content.
+              client.list(name, filterOf(filter), { ...page, content: content || this.#groups !== undefined })
             : new GroupLetters(client, name, this.#groups, filter.group).list(
                 filterOf(filter),
                 page.after,
@@ -248,7 +251,7 @@ export class DeadLetterOperations implements DeadLetterClient {
   }
 }
 
-type ReadPage = (page: Required<DeadLetterPageOptions>) => Promise<readonly DeadLetter[]>;
+type ReadPage = (page: Required<Omit<DeadLetterPageOptions, 'content'>>) => Promise<readonly DeadLetter[]>;
 
 /** One page of several partitions, in order of id. It merges one partition at a time, so memory does not grow with their number. */
 async function mergePages(readers: ReadPage[], after: string | null, limit: number): Promise<DeadLetter[]> {
@@ -273,7 +276,9 @@ async function idsByKey(
   filter: DeadLetterQuery,
 ): Promise<Map<string, { id: string; place: number }[]>> {
   const keys = new Map<string, { id: string; place: number }[]>();
-  for await (const page of pages((after) => client.list(filter, { after, limit: 10 * PAGE }))) {
+  for await (const page of pages((after) =>
+    client.list(filter, { after, limit: 10 * PAGE, content: false }),
+  )) {
     for (const { id, place, event } of page) {
       const known = keys.get(event.key);
       if (known === undefined) keys.set(event.key, [{ id, place }]);

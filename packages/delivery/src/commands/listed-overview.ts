@@ -78,7 +78,7 @@ function listing(
   pipeline: string,
   filter: DeadLetterFilter,
 ): (after: string | null) => Promise<readonly DeadLetter[]> {
-  return (after) => client.list(pipeline, filter, { after, limit: PAGE });
+  return (after) => client.list(pipeline, filter, { after, limit: PAGE, content: false });
 }
 
 function failureOf({ id, event, failure }: DeadLetter): DeadLetterFailure[] {

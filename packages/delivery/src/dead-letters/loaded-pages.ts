@@ -149,9 +149,9 @@ export class LoadedPages {
     const names = groups === null ? [] : strand.events().map(groups.nameOf);
     const other = names.findIndex((name) => name !== names[0]);
     if (other > 0) strand.cut(Math.max(other, strand.inFlight));
-    const found = await this.#parts.table.call((store, fence) => store.read(fence, strand.key, 1));
+    const found = await this.#parts.table.first(strand.key);
     if (found === null || !this.#pages.has(strand)) return;
-    const isCurrent = letters.slice(0, page.marked + 1).some(({ id }) => id === found[0]?.id);
+    const isCurrent = letters.slice(0, page.marked + 1).some(({ id }) => id === found?.id);
     page.checkedAt = isCurrent ? performance.now() : null;
     if (isCurrent) return;
     // Drop the rest of the page, and let the call in flight finish.

@@ -7,7 +7,7 @@ import type { DeadLetterTable } from './table.js';
 /** Milliseconds between comparisons with the table, and the most keys in one. */
 const COMPARE_EVERY = 5_000;
 const COMPARED_KEYS = 200;
-/** Each read has a payload. */
+/** Keys that are read together. A stop waits for these. */
 const AT_ONCE = 10;
 
 interface RestingKeysParts {
@@ -73,9 +73,8 @@ export class RestingKeys {
 
   async #compare(stored: StoredKey): Promise<void> {
     const { key, attempts } = stored;
-    const found = await this.#parts.table.call((store, fence) => store.read(fence, key, 1));
-    if (found === null) return;
-    const [first] = found;
+    const first = await this.#parts.table.first(key);
+    if (first === null) return;
     if (first !== undefined && stored.head === null) stored.noteHead(first.event, null);
     if (stored.attempts === attempts && first?.event.id !== attempts?.id) this.wake(key);
   }

@@ -77,13 +77,13 @@ async function release(
   try {
     for (const { error } of kinds)
       for await (const page of pages((after) =>
-        client.list(fence.pipeline, { error, state: 'waiting' }, { after, limit: PAGE }),
+        client.list(fence.pipeline, { error, state: 'waiting' }, { after, limit: PAGE, content: false }),
       ))
         for (const { key } of page.map(({ event }) => event)) {
           if (signal.aborted) return released;
           if (!unseen.has(key)) continue;
-          const [first] = await store.read(fence, key, 1);
-          if (first !== undefined && kinds.some(({ applies }) => applies(first)))
+          const first = await store.first(fence, key);
+          if (first !== null && kinds.some(({ applies }) => applies(first)))
             released += (await client.retry(fence.pipeline, { key, state: 'waiting' })).length;
           unseen.delete(key);
         }

@@ -41,7 +41,7 @@ export class StoredHeads {
 
   /** Null if the session ends first. */
   async first(key: string): Promise<DeadLetter | null> {
-    return (await this.#parts.table.call((store, fence) => store.read(fence, key, 1)))?.[0] ?? null;
+    return (await this.#parts.table.first(key)) ?? null;
   }
 
   /** False if the session ends first, or the dead letter is no longer the key's first. */

@@ -122,6 +122,11 @@ export class DeadLetterTable {
     }
   }
 
+  /** The key's first waiting dead letter, perhaps without its content. Undefined if it has none, and null as for `call`. */
+  first(key: string): Promise<DeadLetter | undefined | null> {
+    return this.call(async (store, fence) => (await store.first(fence, key)) ?? undefined);
+  }
+
   /** Like `call`, and ends the session if the write is fenced. */
   async write<T>(query: Query<T>): Promise<T | null> {
     const { signals } = this.#context;

@@ -30,7 +30,7 @@ export async function undoMovesOfRepair(
   // The rows that a repair has read from the table all have this transaction, and were never in the log.
   const ofTable = referenceOf('', after, 1).transaction.id;
   const moved = new Map<string, Moved[]>();
-  for await (const page of deadLetterPages(store, pipeline, opening.signal))
+  for await (const page of deadLetterPages(store, pipeline, opening.signal, { content: false }))
     for (const { id, place, state, event } of page)
       if (
         state === 'waiting' &&

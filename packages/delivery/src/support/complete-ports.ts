@@ -12,7 +12,7 @@ type Request<Name extends 'outbox' | 'recovery' | 'sibling'> = Parameters<Requir
 export type CompleteOutbox = With<OutboxReader, keyof typeof OUTBOX>;
 export type CompleteRecovery = With<LogRecovery, keyof typeof RECOVERY>;
 export type CompleteHistory = With<HistoryStore, keyof typeof HISTORY>;
-export type CompleteStore = With<DeadLetterStore, 'remove' | 'diagnose'>;
+export type CompleteStore = With<DeadLetterStore, 'first' | 'remove' | 'diagnose'>;
 
 export interface CompleteSource extends With<Source, keyof typeof SOURCE> {
   /** The source without defaults: for the public API, and to tell without a connection whether it can have a table. */
@@ -70,7 +70,14 @@ export function completeSource(given: Source): CompleteSource {
 }
 
 export function completeStore(store: DeadLetterStore): CompleteStore {
-  return filled(store, { remove: (fence, letters) => store.handled(fence, letters), diagnose: empty });
+  // In turns, because each read has a payload.
+  let turn: Promise<unknown> = Promise.resolve();
+  const first: CompleteStore['first'] = (fence, key) => {
+    const found = turn.then(async () => (await store.read(fence, key, 1))[0] ?? null);
+    turn = found.then(nothing, nothing);
+    return found;
+  };
+  return filled(store, { first, remove: (fence, letters) => store.handled(fence, letters), diagnose: empty });
 }
 
 export function completeHistory(store: HistoryStore): CompleteHistory {

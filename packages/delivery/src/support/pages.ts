@@ -14,13 +14,13 @@ export async function* pages<Item extends { readonly id: string }>(
 
 /** Reads a listing up to the limit, however short its pages are. It keeps only a summary of each item, without the content. */
 export async function summariesOf<Item extends { readonly id: string }, Summary>(
-  list: (page: { after: string | null; limit: number }) => Promise<readonly Item[]>,
+  list: (page: { after: string | null; limit: number; content: false }) => Promise<readonly Item[]>,
   { after = null, limit }: { readonly after?: string | null; readonly limit: number },
   summaryOf: (item: Item) => Summary,
 ): Promise<Summary[]> {
   const found: Summary[] = [];
   while (found.length < limit) {
-    const page = await list({ after, limit: limit - found.length });
+    const page = await list({ after, limit: limit - found.length, content: false });
     if (page.length === 0) break;
     found.push(...page.map(summaryOf));
     after = page.at(-1)?.id ?? null;

@@ -72,7 +72,7 @@ export async function saveBacklog(
   if (config.deadLetters === undefined || (saved === null && owner === null)) return;
   const past = await backlogAt(at, config, lists);
   const keys = new Set(past.keys);
-  for await (const page of deadLetterPages(config.deadLetters, config.name, signal))
+  for await (const page of deadLetterPages(config.deadLetters, config.name, signal, { content: false }))
     for (const { state, event } of page) if (state === 'waiting' || state === 'skipped') keys.add(event.key);
   const list = listOf(lists, config.name, name);
   const pages = await list.write([[...keys]]);

@@ -120,6 +120,10 @@ export class SqlDeadLetters implements DeadLetterStore {
     return this.#calls.read(fence, { key, limit, hasRoom });
   }
 
+  async first(fence: DeadLetterFence, key: string): Promise<DeadLetter | null> {
+    return (await this.#calls.readWithoutContent(fence, { key, limit: 1, hasRoom: undefined }))[0] ?? null;
+  }
+
   handled(fence: DeadLetterFence, letters: readonly DeadLetter[]): Promise<DeadLetterResult> {
     return this.#calls.handled(fence, { letters, areSettled: false });
   }

@@ -216,6 +216,11 @@ export interface DeadLetterStore {
     hasRoom?: (bytes: number) => boolean,
   ): Promise<readonly DeadLetter[]>;
   /**
+   * The first dead letter that `read` would return, without loading its event's payload, headers and columns. The owner asks this
+   * of many waiting keys at once. Without this method it calls `read`, for one key at a time.
+   */
+  first?(fence: DeadLetterFence, key: string): Promise<DeadLetter | null>;
+  /**
    * Marks released dead letters as handled, even if they were skipped or discarded meanwhile. One call may have about 10,000
    * of them, of any number of keys.
    */
@@ -262,7 +267,10 @@ export interface DeadLetterStore {
   ): Promise<number>;
   /** Records that the owner calls handlers, and the event that is now running alone, or null for none. */
   suspect(fence: DeadLetterFence, fingerprint: string | null): Promise<'stored' | 'fenced'>;
-  /** Records a graceful shutdown of the owner. If it has called handlers, that ends a series of crashes. */
+  /**
+   * Records a graceful shutdown of the owner. If it has called handlers, that ends a series of crashes. An owner that has made
+   * progress after a crash also calls it, and then continues with `suspect`.
+   */
   release(fence: DeadLetterFence): Promise<void>;
   /** Reports pending migrations and, with `apply`, runs them, as `claim` does. Absent if the store has no schema. */
   migrate?(options: { readonly apply: boolean }): Promise<MigrationReport>;
@@ -319,12 +327,13 @@ export interface DeadLetterCounts {
 export interface DeadLetterStoreClient {
   /**
    * Lists dead letters in the order in which they were stored. A page may be shorter than `limit`; an empty
-   * page is the end. `after` is the id of the last dead letter on the previous page.
+   * page is the end. `after` is the id of the last dead letter on the previous page. With `content: false` the caller
+   * needs no event's payload, headers and columns, and the client should not load them.
    */
   list(
     pipeline: string,
     filter: DeadLetterFilter,
-    page: { readonly after: string | null; readonly limit: number },
+    page: { readonly after: string | null; readonly limit: number; readonly content?: boolean },
   ): Promise<readonly DeadLetter[]>;
   show(pipeline: string, id: string): Promise<DeadLetter | null>;
   counts(pipeline: string): Promise<DeadLetterCounts>;

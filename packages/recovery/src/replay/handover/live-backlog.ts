@@ -112,7 +112,7 @@ export class LiveBacklog {
       for (const filter of isByKey ? [...keys, UNKNOWN_KEY].map((key) => ({ key })) : [{}])
         for (const state of states)
           for await (const page of pages((after) =>
-            client.list(name, { ...filter, state }, { after, limit: PAGE }),
+            client.list(name, { ...filter, state }, { after, limit: PAGE, content: state === 'discarded' }),
           ))
             for (const letter of page)
               if (state === 'waiting') waiting.set(nameOf(letter.event), letter.event.key);

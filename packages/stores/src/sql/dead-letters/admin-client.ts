@@ -36,7 +36,7 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
   async list(
     pipeline: string,
     filter: DeadLetterFilter,
-    { after, limit }: { readonly after: string | null; readonly limit: number },
+    { after, limit, content = true }: Parameters<DeadLetterStoreClient['list']>[2],
   ): Promise<readonly DeadLetter[]> {
     const { letters, owners, dialect } = this.#tables;
     const conditions = conditionsOf(pipeline, filter, dialect);
@@ -51,13 +51,18 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
         where l.pipeline = (select id from ${owners} where pipeline_hash = ?) and l.id > ?${sql} order by l.id limit ?)`,
     );
     await checkVersion(this.#transactions, this.#tables);
-    return readPage(this.#transactions, this.#tables, {
-      sql: `select id, bytes from (${selects.join(' union all ')}) found order by id limit ?`,
-      values: [
-        ...branches.flatMap(({ values }) => [hashOf(pipeline), after ?? '0', ...values, limit]),
-        limit,
-      ],
-    });
+    return readPage(
+      this.#transactions,
+      this.#tables,
+      {
+        sql: `select id, bytes from (${selects.join(' union all ')}) found order by id limit ?`,
+        values: [
+          ...branches.flatMap(({ values }) => [hashOf(pipeline), after ?? '0', ...values, limit]),
+          limit,
+        ],
+      },
+      content,
+    );
   }
 
   async show(pipeline: string, id: string): Promise<DeadLetter | null> {

@@ -27,6 +27,7 @@ const READ_KEYS = 400;
 export interface KeyCalls {
   readonly park: Coalesced<ParkRequest, DeadLetterResult>;
   readonly read: Coalesced<KeyPage, readonly DeadLetter[]>;
+  readonly readWithoutContent: KeyCalls['read'];
   readonly handled: Coalesced<HandledRequest, DeadLetterResult>;
   readonly failed: Coalesced<FailureRequest, DeadLetterResult>;
   readonly unpark: Coalesced<string, boolean | 'fenced'>;
@@ -51,6 +52,13 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
       );
       return results === 'fenced' ? requests.map(() => results) : results;
     };
+  const reading = (hasContent: boolean): KeyCalls['read'] =>
+    coalescer.coalesce({
+      maxRows: READ_KEYS,
+      keysOf: ({ key }) => [key],
+      serve: (fence, requests: readonly KeyPage[]) =>
+        readWaiting(transactions, tables, fence, requests, hasContent),
+    });
   return {
     park: coalescer.coalesce({
       maxRows: TRANSACTION_ROWS,
@@ -59,11 +67,8 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
         letters.reduce((sum, { event, failure }) => sum + event.bytes + bytesOf(failure), 0),
       serve: fenced(park),
     }),
-    read: coalescer.coalesce({
-      maxRows: READ_KEYS,
-      keysOf: ({ key }) => [key],
-      serve: (fence, requests: readonly KeyPage[]) => readWaiting(transactions, tables, fence, requests),
-    }),
+    read: reading(true),
+    readWithoutContent: reading(false),
     handled: coalescer.coalesce({
       maxRows: TRANSACTION_ROWS,
       keysOf: ({ letters }) => letters.map(({ event }) => event.key),

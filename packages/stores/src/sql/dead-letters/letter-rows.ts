@@ -74,6 +74,17 @@ const READ = [
 export const INSERTED = ['pipeline', 'identity_hash', 'key_hash', ...READ] as const;
 export const SELECTED = ['id', ...READ].join(', ');
 
+/** The columns that can be large, with the values of an event that has none. */
+const NO_CONTENT: Readonly<Record<string, string>> = {
+  payload: 'null',
+  headers: 'null',
+  extra_columns: "'{}'",
+};
+
+export const SELECTED_WITHOUT_CONTENT = ['id', ...READ]
+  .map((column) => (column in NO_CONTENT ? `${String(NO_CONTENT[column])} as ${column}` : column))
+  .join(', ');
+
 export function toRow({ event, owner, ...letter }: NumberedLetter): Value[] {
   const { transaction } = event;
   return [

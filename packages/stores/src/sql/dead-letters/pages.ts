@@ -2,7 +2,7 @@ import { PAGE_BYTES, pagesOf, type DeadLetter, type DeadLetterFence } from '@str
 import type { Statement, Row } from '../database/dialect.js';
 import { firstLetters } from './first-letters.js';
 import { marks } from '../database/insert.js';
-import { fromRow, SELECTED } from './letter-rows.js';
+import { fromRow, SELECTED, SELECTED_WITHOUT_CONTENT } from './letter-rows.js';
 import { integerOf } from '../database/row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from '../database/text.js';
@@ -27,9 +27,10 @@ export async function readPage(
   transactions: Transactions,
   tables: Tables,
   find: Statement,
+  hasContent: boolean,
 ): Promise<DeadLetter[]> {
-  const ids = idsWithin(await transactions.rows(find.sql, find.values), PAGE_BYTES);
-  const byId = await readLetters(transactions, tables, ids, { sql: '', values: [] });
+  const ids = idsWithin(await transactions.rows(find.sql, find.values), hasContent ? PAGE_BYTES : Infinity);
+  const byId = await readLetters(transactions, tables, ids, { sql: '', values: [] }, hasContent);
   return ids.flatMap((id) => byId.get(id) ?? []);
 }
 
@@ -39,6 +40,7 @@ export async function readWaiting(
   tables: Tables,
   { pipeline, epoch }: DeadLetterFence,
   requests: readonly KeyPage[],
+  hasContent: boolean,
 ): Promise<DeadLetter[][]> {
   const share = Math.ceil(BATCH_LETTERS / requests.length);
   const lookups = requests.map(({ key, limit }) => ({
@@ -54,10 +56,16 @@ export async function readWaiting(
   const idsOf = rowsOf.map((rows, at) =>
     idsWithin(rows, PAGE_BYTES / requests.length, requests[at]?.hasRoom),
   );
-  const byId = await readLetters(transactions, tables, idsOf.flat(), {
-    sql: `and state = 'waiting' and exists (select 1 from ${tables.owners} where pipeline_hash = ? and epoch <= ?)`,
-    values: [hashOf(pipeline), epoch],
-  });
+  const byId = await readLetters(
+    transactions,
+    tables,
+    idsOf.flat(),
+    {
+      sql: `and state = 'waiting' and exists (select 1 from ${tables.owners} where pipeline_hash = ? and epoch <= ?)`,
+      values: [hashOf(pipeline), epoch],
+    },
+    hasContent,
+  );
   return idsOf.map((ids) => ids.flatMap((id) => byId.get(id) ?? []));
 }
 
@@ -73,10 +81,11 @@ async function readLetters(
   { letters }: Tables,
   ids: readonly string[],
   condition: Statement,
+  hasContent: boolean,
 ): Promise<Map<string, DeadLetter>> {
   if (ids.length === 0) return new Map();
   const rows = await transactions.rows(
-    `select ${SELECTED} from ${letters} where id in (${marks(ids.length)}) ${condition.sql}`,
+    `select ${hasContent ? SELECTED : SELECTED_WITHOUT_CONTENT} from ${letters} where id in (${marks(ids.length)}) ${condition.sql}`,
     [...ids, ...condition.values],
   );
   return new Map(rows.map((row) => [String(row['id']), fromRow(row)]));
