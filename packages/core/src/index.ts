@@ -189,6 +189,8 @@ export type {
   OldPartition,
   OutboxPruner,
   Relation,
+  RemainingRows,
+  Removal,
   ReplicaLag,
   RowErasure,
   RowKey,

@@ -65,6 +65,7 @@ export {
 export { TablePattern } from './options/table-pattern.js';
 export { combinePruning, type PrunedTable } from './prune/combined-pruning.js';
 export { ageSource, leastUlid, leastUuid } from './prune/row-age.js';
+export { deleteRows, refusalOf, type Refusal, type RowDeletion } from './prune/row-deletion.js';
 export { findErasure, type ErasableTable, type RowVersions, type VersionedRow } from './prune/row-erasure.js';
 export { SqlPruner, type PrunableRows, type PrunableTable, type ScannedRow } from './prune/sql-pruner.js';
 export { IdSet, type Ids } from './snapshot/id-set.js';

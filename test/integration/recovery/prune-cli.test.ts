@@ -32,3 +32,22 @@ test('strandline prune tells how much would go, deletes what all have settled, a
   run.child.kill('SIGTERM');
   expect(await run.exitCode()).toBe(0);
 });
+
+test('a row that remains is a problem in strandline status, and makes strandline prune exit with 1', async () => {
+  await using outbox = await PostgresTestOutbox.create();
+  await outbox.db.pool.query(`grant delete on outbox to ${readerOf(outbox.db.name)}`);
+  await using shop = new CliShop(outbox, "prune: { keep: 0, every: '1h' }, handle() {}");
+  const { folder } = shop;
+  const [kept] = await outbox.insert([{ key: 'kept' }, { key: 'b' }]);
+  await outbox.db.pool.query(`create table disputes (id bigint references outbox);
+    insert into disputes select min(id) from outbox`);
+  await folder.start(['run']).says('"msg":"ready: running orders"');
+  await waitUntil('status has the problem', async () => {
+    const status = folder.start(['status', '--json']);
+    return (await status.exitCode()) === 1 && status.stdout.includes('PRUNING_BLOCKED');
+  });
+  const once = folder.start(['prune', '--once']);
+  expect(await once.exitCode(), once.stderr).toBe(1);
+  expect(once.stdout).toMatch(/1 old row remains: .*disputes/);
+  expect(await outbox.idsAbove('0')).toEqual([kept]);
+});

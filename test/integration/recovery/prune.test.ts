@@ -48,6 +48,84 @@ function insertAt(session: OutboxSession, id: number, time: string): Promise<voi
 }
 
 describe.each(databaseKinds)('pruning on %s', (kind) => {
+  const keeping = (action: string): string[] => [
+    `CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF old.key = 'kept' THEN ${action}; END IF; RETURN old; END $$`,
+    'CREATE TRIGGER keep BEFORE DELETE ON outbox FOR EACH ROW EXECUTE FUNCTION keep()',
+  ];
+  const referring = (options = ''): string[] => [
+    `CREATE TABLE disputes AS SELECT id FROM outbox o WHERE o.key = 'kept'`,
+    `ALTER TABLE disputes ADD FOREIGN KEY (id) REFERENCES outbox (id) ${options}`,
+  ];
+  const keepers: [string, string[], string][] = [['a foreign key', referring(), 'DELETE FROM disputes']];
+  if (kind === 'postgres')
+    keepers.push(
+      ['a deferred foreign key', referring('INITIALLY DEFERRED'), 'DELETE FROM disputes'],
+      ['a failing trigger', keeping("RAISE 'private %', old"), 'DROP TRIGGER keep ON outbox'],
+      ['a silent trigger', keeping('RETURN NULL'), 'DROP TRIGGER keep ON outbox'],
+      [
+        'a rule',
+        ["CREATE RULE keep AS ON DELETE TO outbox WHERE old.key = 'kept' DO INSTEAD NOTHING"],
+        'DROP RULE keep ON outbox',
+      ],
+    );
+  else
+    keepers.push([
+      'a failing trigger',
+      [
+        "CREATE TRIGGER keep BEFORE DELETE ON outbox FOR EACH ROW IF old.key = 'kept' THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'private'; END IF",
+      ],
+      'DROP TRIGGER keep',
+    ]);
+
+  test.each(keepers)(
+    'deletes the others and reports the rows that %s keeps',
+    async (_, statements, remedy) => {
+      await using outbox = await testOutbox(kind);
+      await using stage = new PruneStage(outbox);
+      await using session = await outbox.session();
+      const ids = await outbox.insert(rowsOf('a', 'kept', 'b', 'c', 'kept', 'd'));
+      for (const statement of statements) await session.run(statement);
+      const pipeline = await stage.start('orders', { keep: 0, ...CONTINUOUSLY }, 'snapshot');
+      const { remaining, rowsDeleted } = await untilPruning(
+        'a round has ended',
+        pipeline,
+        (status) => status.state === 'idle' && status.remaining !== null,
+      );
+      expect([await outbox.idsAbove('0'), rowsDeleted]).toEqual([[ids[1], ids[4]], 4]);
+      expect(remaining).toMatch(/^2 old rows remain: (?!.*private)/);
+
+      await session.run(remedy);
+      await untilEmpty(outbox);
+      await untilPruning('nothing remains', pipeline, (status) => status.remaining === null);
+    },
+  );
+
+  test('runs a trigger only for the rows that it deletes, and fails a single round if others remain', async () => {
+    await using outbox = await testOutbox(kind);
+    await using stage = new PruneStage(outbox);
+    await using session = await outbox.session();
+    await outbox.insert(rowsOf('a', 'kept', 'b'));
+    // A second run for one row would fail, and keep that row.
+    const archive = 'INSERT INTO archive VALUES (old.id)';
+    const trigger =
+      kind === 'postgres'
+        ? keeping(archive).map((text) => text.replace("old.key = 'kept'", 'true'))
+        : [`CREATE TRIGGER keep BEFORE DELETE ON outbox FOR EACH ROW ${archive}`];
+    for (const statement of [...referring(), 'CREATE TABLE archive (id bigint PRIMARY KEY)', ...trigger])
+      await session.run(statement);
+    const pipeline = await stage.start('orders', undefined, 'snapshot');
+    expect(await pipeline.prune({ keep: 0, patience: '1m' })).toMatchObject({
+      outcome: 'heldBack',
+      figures: { rowsDeleted: 2, candidates: 1 },
+    });
+
+    await session.run('DELETE FROM disputes');
+    expect(await pipeline.prune({ keep: 0, patience: '1m' })).toMatchObject({
+      outcome: 'done',
+      figures: { rowsDeleted: 1 },
+    });
+  });
+
   test('deletes only rows that every pipeline has handled, under load and with a late commit of a small id', async () => {
     await using outbox = await testOutbox(kind);
     await using stage = new PruneStage(outbox);
@@ -111,6 +189,23 @@ describe.each(databaseKinds)('pruning on %s', (kind) => {
     await untilEmpty(outbox);
     expect(stage.notHandledByAll(ids)).toEqual([]);
   });
+
+  test.runIf(kind === 'postgres')(
+    'keeps a partition that a foreign key refers to, and deletes its other rows',
+    async () => {
+      await using outbox = await testOutbox(kind);
+      await using session = await outbox.session();
+      await session.run('DROP TABLE outbox');
+      await session.run(PARTITIONED_OUTBOX.postgres);
+      await using stage = new PruneStage(outbox);
+      const pipeline = await stage.start('orders');
+      for (const id of [1, 2]) await insertAt(session, id, "'2020-06-01'");
+      await session.run(`CREATE TABLE disputes AS SELECT id, created_at FROM outbox WHERE id = 1;
+      ALTER TABLE disputes ADD FOREIGN KEY (id, created_at) REFERENCES p2020`);
+      expect(await pipeline.prune({ keep: '1h', patience: '1m' })).toMatchObject({ outcome: 'heldBack' });
+      expect([await outbox.idsAbove('0'), await stateOfOldPartition(outbox)]).toEqual([['1'], 'attached']);
+    },
+  );
 
   test('drops a partition once every pipeline has settled its rows, including a late commit', async () => {
     await using outbox = await testOutbox(kind);

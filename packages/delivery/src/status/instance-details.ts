@@ -38,6 +38,8 @@ const pruneSchema = z.object({
   finishedAt: text.nullable(),
   /** Up to ten of the readers that block deletion. */
   heldBack: z.array(z.object({ who: text, why: text, commands: commandsSchema.exactOptional() })),
+  /** Describes the rows that the pruner has tried to delete, and that remain. */
+  remaining: text.exactOptional(),
   /** Why pruning is paused. */
   paused: text.nullable(),
   /** The error of the last round. */

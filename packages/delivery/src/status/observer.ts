@@ -230,6 +230,7 @@ export function pruneDetailsOf(status: PruneStatus): InstanceDetails['prune'] {
     finishedAt: status.finishedAt,
     outbox: outbox === null ? null : cut(outbox, MAX_ID_LENGTH),
     heldBack: heldBack.slice(0, LISTED_KEYS).map(blockerOf),
+    ...(status.remaining !== null && { remaining: cut(status.remaining, 2 * MAX_REASON_LENGTH) }),
     paused: paused === null ? null : cut(paused.why, MAX_REASON_LENGTH),
     error: status.error && pruneErrorOf(status.error),
   };

@@ -125,7 +125,7 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
     ...(details?.startFrom?.caughtUp === false && (stores !== undefined || facts.state !== 'standby')
       ? [catchingUp(details.startFrom)]
       : []),
-    ...(details === null ? [] : notices(details)),
+    ...(details === null ? [] : [...pruneProblems(details), ...notices(details)]),
   ];
   const linked = problems.sort(bySeverity).map((one) => {
     const { follows: _, ...fields } = one;
@@ -492,6 +492,18 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
       ...(isBrief && { severity: 'info' }),
     });
   }
+}
+
+function* pruneProblems({ prune }: InstanceDetails): Generator<Problem> {
+  // Such an error, as that for row security, ends every round before it deletes anything.
+  if (prune?.error?.code?.includes('_PRUNE_') === true)
+    yield problem(
+      'PRUNING_BLOCKED',
+      `cannot prune the outbox: ${prune.error.message}`,
+      adviceFor(prune.error),
+    );
+  else if (prune?.remaining !== undefined)
+    yield problem('PRUNING_BLOCKED', `cannot prune all of the outbox: ${prune.remaining}`);
 }
 
 function* notices(details: InstanceDetails): Generator<Problem> {

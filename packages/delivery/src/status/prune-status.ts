@@ -33,6 +33,8 @@ export interface PruneStatus {
   readonly oldest: string | null;
   /** The pipelines, slots and sessions that block deletion. */
   readonly heldBack: readonly HeldBack[];
+  /** Describes the rows that the pruner has tried to delete, and that remain; null if there are none. */
+  readonly remaining: string | null;
   /** Why pruning is paused; null if it is not. */
   readonly paused: PrunePause | null;
   /** The number of pauses, by reason. */

@@ -137,6 +137,11 @@ export const PROBLEMS = {
     'Events arrive through a pooler or a replica that reorders commits, or the address of the source or the SQL store is balanced over several servers.',
     advise`Run ${DOCTOR}`,
   ],
+  PRUNING_BLOCKED: [
+    'warning',
+    'Rows that pruning has tried to delete remain, as when a foreign key refers to them or a trigger keeps them. The other rows are pruned. Also if the table or the privileges allow no pruning at all.',
+    'Remove what keeps the rows. The next round of pruning then deletes them',
+  ],
   LOGIN_REFUSED: [
     'warning',
     "The source or the SQL store refuses new connections, as after a change of password or at a connection limit. The open ones still work, but the owner could not reconnect, and a standby cannot take over. Only a standby reports a connection limit. The action is the error's remedy.",

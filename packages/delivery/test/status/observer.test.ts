@@ -51,6 +51,7 @@ describe('the pruning status in a report', () => {
       candidates: 9,
       oldest: null,
       heldBack,
+      remaining: null,
       paused: null,
       pauses: { replicas: 0, busy: 0, locked: 0 },
       error: null,

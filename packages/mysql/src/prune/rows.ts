@@ -1,11 +1,29 @@
-import type { OldPartition, RowKey } from '@strandline/core';
-import type { PrunableRows, RowFields, ScannedRow } from '@strandline/source-kit';
-import { isContention, mysqlErrorKind, quoteName, quoteTable, type MysqlClient } from '@strandline/sql';
+import type { OldPartition, Removal, RowKey } from '@strandline/core';
+import {
+  deleteRows,
+  refusalOf,
+  type PrunableRows,
+  type Refusal,
+  type RowDeletion,
+  type RowFields,
+  type ScannedRow,
+} from '@strandline/source-kit';
+import {
+  errnoOf,
+  isContention,
+  mysqlErrorKind,
+  quoteName,
+  quoteTable,
+  type MysqlClient,
+} from '@strandline/sql';
 import { queryBytes, queryRows } from '../connection/connection.js';
 import type { TableFacts } from '../catalog/table.js';
 import { textOrNull, type MappedColumn } from '../protocol/row-mapper.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
+
+/** A user without privileges on the referring table gets the first, which does not name it. */
+const FOREIGN_KEY = new Set([1217, 1451]);
 
 interface RowsOptions {
   readonly sql: MysqlClient;
@@ -36,16 +54,32 @@ export class Rows implements PrunableRows {
     return Number(row?.['now'] ?? 0);
   }
 
-  async remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'> {
+  remove(cutoff: number, keys: readonly RowKey[]): Promise<Removal> {
+    const { sql } = this.#options;
+    const listed = (some: readonly RowKey[]): string =>
+      `${this.#table} o where ${this.#among(some)} and ${this.#old(cutoff)}`;
+    const all: RowDeletion['all'] = (some) => this.#delete(`delete o from ${listed(some)}`);
+    const existing: RowDeletion['existing'] = async (some) =>
+      (await this.#select(cutoff, listed(some))).map(({ key }) => key);
+    // IGNORE is only a trial, because it would keep what a trigger has written for a row that then remains.
+    const allowed: RowDeletion['allowed'] = async (some) => {
+      await sql.run('start transaction');
+      const trial = await this.#delete(`delete ignore o from ${listed(some)}`);
+      const kept = new Set((await existing(some)).map((key) => JSON.stringify(key)));
+      await sql.run('rollback');
+      const free = some.filter((key) => !kept.has(JSON.stringify(key)));
+      return typeof trial === 'number' && free.length > 0 ? all(free) : trial;
+    };
+    return deleteRows({ all, allowed, existing }, keys);
+  }
+
+  async #delete(sql: string): Promise<number | 'locked' | Refusal> {
     try {
-      const where = `${this.#among(keys)} and ${this.#old(cutoff)}`;
-      const { changed } = await this.#options.sql.execute({
-        sql: `delete o from ${this.#table} o where ${where}`,
-      });
-      return changed;
+      return (await this.#options.sql.execute({ sql })).changed;
     } catch (error) {
-      if (isContention(mysqlErrorKind(error))) return 'locked';
-      throw error;
+      const kind = mysqlErrorKind(error);
+      if (isContention(kind)) return 'locked';
+      return refusalOf(error, kind, String(errnoOf(error)), FOREIGN_KEY.has(errnoOf(error)));
     }
   }
 

@@ -6,6 +6,7 @@ import type { AgeTest } from './row-time.js';
 
 /** Milliseconds to wait for a lock on the table. Writers queue behind that wait. */
 const LOCK_TIMEOUT = 250;
+const HAS_DEPENDENTS = '2BP01';
 
 const FIND_OLD = `
   select n.nspname as schema, c.relname as name, pg_get_expr(c.relpartbound, c.oid) as bound
@@ -57,6 +58,8 @@ export class Partitions {
       await this.#inTransaction([
         `alter table ${sqlName} detach partition ${name}`,
         `comment on table ${name} is ${postgresLiteral(this.#mark)}`,
+        // A foreign key or a view on the partition itself allows the detach, but not the drop.
+        `savepoint trial; drop table ${name}; rollback to trial`,
       ]);
       return 'done';
     } catch (error) {
@@ -70,7 +73,7 @@ export class Partitions {
     }
   }
 
-  async drop({ name }: OldPartition): Promise<'done' | 'locked'> {
+  async drop({ name }: OldPartition): Promise<'done' | 'locked' | 'refused'> {
     try {
       // The table may have been attached again, and the server would drop a live partition without complaint.
       await this.#inTransaction([`lock table ${name} in access exclusive mode`], async () => {
@@ -80,6 +83,7 @@ export class Partitions {
       return 'done';
     } catch (error) {
       if (isContention(postgresErrorKind(error))) return 'locked';
+      if (codeOf(error) === HAS_DEPENDENTS) return 'refused';
       throw error;
     }
   }

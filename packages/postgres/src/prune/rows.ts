@@ -1,12 +1,20 @@
-import type { OldPartition, RowKey } from '@strandline/core';
-import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
-import { isContention, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
+import type { OldPartition, Removal, RowKey } from '@strandline/core';
+import {
+  deleteRows,
+  refusalOf,
+  type PrunableRows,
+  type Refusal,
+  type ScannedRow,
+} from '@strandline/source-kit';
+import { codeOf, isContention, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { pickRows, withoutTimeout } from '../connection/connection.js';
 import type { TableFacts } from '../catalog/table.js';
 import { PostgresSourceError } from '../config/errors.js';
 import type { KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
+
+const FOREIGN_KEY = new Set(['23503', '23001']);
 
 interface RowsOptions {
   readonly sql: pg.Client;
@@ -31,22 +39,66 @@ export class Rows implements PrunableRows {
     this.hasAgeIndex = options.byAge;
   }
 
-  async remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'> {
+  remove(cutoff: number, keys: readonly RowKey[]): Promise<Removal> {
     const { sql, table, key, age } = this.#options;
     const arrays = key.map(({ type }, index) => `$${String(index + 1)}::${type}[]`).join(', ');
     const names = key.map((_, index) => `k${String(index)}`).join(', ');
     const same = key.map(({ name }, index) => `o.${quoteName(name)} = k.k${String(index)}`).join(' and ');
+    const listed = `unnest(${arrays}) as k(${names}) where ${same} and ${age.before(cutoff)}`;
+    const valuesOf = (some: readonly RowKey[]): unknown[] =>
+      key.map((_, index) => some.map((one) => one[index] ?? null));
+    return deleteRows(
+      {
+        all: (some) => this.#delete(`delete from ${table.sqlName} o using ${listed}`, valuesOf(some)),
+        allowed: (some) => this.#delete(this.#deletionOfAllowed(cutoff, some)),
+        async existing(some) {
+          const columns = key.map(({ name }) => `o.${quoteName(name)}::text`).join(', ');
+          const text = `select ${columns} from ${table.sqlName} o, ${listed}`;
+          return (await pickRows(sql, { text, values: valuesOf(some) }, (row) => row as string[])).rows;
+        },
+      },
+      keys,
+    );
+  }
+
+  /**
+   * Tries each row on the server, which costs no round trip and no line in its log. Every trial is rolled back, because more than 64
+   * subtransactions that stay would slow down all other sessions. The role need not read the tables that refer to the outbox.
+   */
+  #deletionOfAllowed(cutoff: number, keys: readonly RowKey[]): string {
+    const { table, key, age } = this.#options;
+    const arrays = key.map(
+      ({ type }, index) =>
+        `k${String(index)} ${type}[] := array[${keys.map((one) => postgresLiteral(one[index] ?? '')).join()}]::${type}[];`,
+    );
+    const isAt = (place: string): string =>
+      `${key.map(({ name }, index) => `o.${quoteName(name)} = k${String(index)}[${place}]`).join(' and ')} and ${age.before(cutoff)}`;
+    return `do ${postgresLiteral(`#variable_conflict use_variable
+      declare ${arrays.join(' ')} allowed int[];
+      begin
+        set constraints all immediate;
+        for place in 1..${String(keys.length)} loop
+          begin
+            delete from ${table.sqlName} o where ${isAt('place')};
+            allowed := allowed || place;
+            raise exception 'undo';
+          exception when lock_not_available or transaction_rollback then raise; when others then null;
+          end;
+        end loop;
+        if allowed is not null then
+          delete from ${table.sqlName} o using unnest(allowed) as k(place) where ${isAt('k.place')};
+        end if;
+      end`)}`;
+  }
+
+  async #delete(text: string, values?: unknown[]): Promise<number | 'locked' | Refusal> {
     try {
-      const { rowCount } = await sql.query(
-        `delete from ${table.sqlName} o using unnest(${arrays}) as k(${names}) where ${same} and ${age.before(cutoff)}`,
-        key.map((_, index) => keys.map((one) => one[index] ?? null)),
-      );
-      return rowCount ?? 0;
+      return (await this.#options.sql.query(text, values)).rowCount ?? 0;
     } catch (error) {
       // A wait for row locks can also end in statement_timeout.
       const kind = postgresErrorKind(error);
       if (isContention(kind) || kind === 'canceled') return 'locked';
-      throw error;
+      return refusalOf(error, kind, codeOf(error), FOREIGN_KEY.has(codeOf(error)));
     }
   }
 

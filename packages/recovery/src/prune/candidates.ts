@@ -1,9 +1,9 @@
 import type { OutboxPruner, RowKey } from '@strandline/core';
 
-type Scanner = Pick<OutboxPruner, 'look'>;
+export type Scanner = Pick<OutboxPruner, 'look'>;
 
 /** The most row keys in memory while the pruner waits for them to be settled. That is a few megabytes. */
-const MAX_CANDIDATES = 50_000;
+export const MAX_CANDIDATES = 50_000;
 /** After this many consecutive rows that are not old, the rest of the table is left to the next round. */
 const MAX_FRUITLESS_ROWS = 100_000;
 

@@ -133,8 +133,11 @@ export class Pruning {
     const { config, log } = this.#options;
     this.#tracker.setState('looking');
     const pruner = await this.#open(signal, false);
-    if (pruner === null) return 'elsewhere';
     const tracker = this.#tracker;
+    if (pruner === null) {
+      tracker.set({ remaining: null });
+      return 'elsewhere';
+    }
     const before = tracker.status.rowsDeleted;
     try {
       signal.throwIfAborted();

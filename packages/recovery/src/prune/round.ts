@@ -1,14 +1,16 @@
 import type { HeldBack, Logger, OutboxPruner, Position, RowKey } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PruneConfig } from '@strandline/delivery';
-import type { Candidates } from './candidates.js';
+import { MAX_CANDIDATES, type Candidates } from './candidates.js';
 import type { HistoryGuard } from './history-guard.js';
+import { Remaining } from './remaining-rows.js';
 import { nextChunk, pauseFor, sleepAfter, type PartitionBackoff } from './throttle.js';
 import type { Settlement } from './settlement.js';
 import type { PruneTracker } from './tracker.js';
 
 /** Milliseconds between checks of the server's load, and of whether the rows are still settled. */
 const CHECK_INTERVAL = 1_000;
+const LOCKED = 'another session has locked them';
 
 export interface RoundOptions {
   readonly pruner: OutboxPruner;
@@ -39,6 +41,9 @@ export class PruneRound {
   /** A partition could not be removed because it was locked. */
   #partitionInUse = false;
   #hasWaited = false;
+  readonly #remaining = new Remaining();
+  /** A detached partition that the server has refused to drop. */
+  #undropped: string | null = null;
 
   constructor(options: RoundOptions) {
     this.#options = options;
@@ -46,8 +51,8 @@ export class PruneRound {
   }
 
   /**
-   * `done`: no old row is left. `heldBack`: a reader did not settle the rows in time, or another session has locked
-   * them.
+   * `done`: no old row is left. `heldBack`: a reader did not settle the rows in time, another session has locked
+   * them, or the server has not let them go.
    */
   async run(): Promise<'done' | 'heldBack'> {
     const { pruner, settlement, history, backoff, tracker, signal } = this.#options;
@@ -60,7 +65,9 @@ export class PruneRound {
       if (!this.#skipsPartitions) backoff.succeeded();
       const keys = await this.#find();
       if (keys === null) return 'heldBack';
+      inUse = 0;
       if (keys.length === 0) break;
+      const remainedBefore = this.#remaining.size;
       const end = await pruner.end();
       tracker.set({ candidates: keys.length });
       if (!(await settlement.until(end))) return 'heldBack';
@@ -70,17 +77,35 @@ export class PruneRound {
       if (!deletion.isComplete) return 'heldBack';
       // Rows that stay locked are left to the next round.
       inUse = deletion.inUse;
-      if (deletion.removed === 0) break;
+      if (deletion.removed === 0 && this.#remaining.size === remainedBefore) break;
+      // On a busy outbox a round goes on for ever, and only the next one tries the remaining rows again.
+      if (tracker.status.remaining !== null && keys.length < MAX_CANDIDATES) break;
     }
-    const heldBack = [...lockBlockers(inUse, this.#partitionInUse), ...history.heldBack()];
-    tracker.set({ oldest: await pruner.oldest(), candidates: inUse, heldBack });
+    const refusal = this.#refusal();
+    const heldBack = [
+      ...(refusal === null ? [] : [{ who: 'the server', at: null, why: refusal }]),
+      ...lockBlockers(inUse, this.#partitionInUse),
+      ...history.heldBack(),
+    ];
+    const remaining = refusal ?? (inUse > 0 ? remain(inUse, LOCKED) : null);
+    const left = inUse + this.#remaining.size;
+    tracker.set({ oldest: await pruner.oldest(), candidates: left, heldBack, remaining });
     return heldBack.length > 0 ? 'heldBack' : 'done';
+  }
+
+  /** What the server has not let go in this round; null if there is nothing. */
+  #refusal(): string | null {
+    const { size, reason } = this.#remaining;
+    if (reason !== null) return remain(size, reason);
+    return (
+      this.#undropped && `the detached partition ${this.#undropped} remains: another object depends on it`
+    );
   }
 
   /** Old rows that no history keeps. Null if a reader did not settle them in time. */
   async #find(): Promise<readonly RowKey[] | null> {
     const { pruner, settlement, candidates, history } = this.#options;
-    const keys = await candidates.find(history.isActive ? history : pruner);
+    const keys = await candidates.find(this.#remaining.skippedBy(history.isActive ? history : pruner));
     if (keys.length > 0 || history.unrecorded === 0 || this.#hasWaited) return keys;
     // The history lacks some old rows, but they may only just have committed. Wait once until they are settled, and so
     // recorded, and search again.
@@ -122,7 +147,12 @@ export class PruneRound {
         continue;
       }
       if (!(await this.#waitUntilReady(end, true))) return false;
-      if ((await pruner.drop(partition)) === 'locked') return this.#skipPartitions();
+      const result = await pruner.drop(partition);
+      if (result === 'locked') return this.#skipPartitions();
+      if (result === 'refused') {
+        this.#undropped = partition.name;
+        continue;
+      }
       tracker.dropped();
       log.info({ outbox: pruner.outbox, partition: partition.name }, 'dropped a fully settled partition');
     }
@@ -167,9 +197,14 @@ export class PruneRound {
         }
         this.#chunk = Math.max(1, Math.floor(chunk.length / 2));
       } else {
-        removed += result;
+        if (typeof result !== 'number') {
+          this.#remaining.add(result);
+          tracker.set({ remaining: this.#refusal() });
+        }
+        const deleted = typeof result === 'number' ? result : result.removed;
+        removed += deleted;
         at += chunk.length;
-        tracker.deleted(result);
+        tracker.deleted(deleted);
         tracker.set({ candidates: keys.length - at });
         this.#chunk = nextChunk(this.#chunk, elapsed, config);
       }
@@ -211,6 +246,10 @@ interface Removed {
   readonly inUse: number;
   /** False if the rows are no longer settled, or the round was stopped. */
   readonly isComplete: boolean;
+}
+
+function remain(rows: number, reason: string): string {
+  return `${rows === 1 ? '1 old row remains' : `${String(rows)} old rows remain`}: ${reason}`;
 }
 
 /** Describes the locks of other sessions that have prevented a deletion. */

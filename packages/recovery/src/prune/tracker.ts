@@ -12,6 +12,7 @@ export class PruneTracker {
     candidates: 0,
     oldest: null,
     heldBack: [],
+    remaining: null,
     paused: null,
     pauses: { replicas: 0, busy: 0, locked: 0 },
     error: null,

@@ -1,4 +1,5 @@
-import { invariant, type OldPartition, type RowKey } from '@strandline/core';
+import { invariant, type OldPartition, type Removal, type RowKey } from '@strandline/core';
+import { removalOf } from './row-deletion.js';
 import type { PrunableRows, PrunableTable, ScannedRow } from './sql-pruner.js';
 
 /** One table of a pruner. */
@@ -49,16 +50,20 @@ class CombinedTables implements PrunableRows {
   }
 
   /** Each table has its own transaction. Rows that were deleted before a `locked` are not found again. */
-  async remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'> {
+  async remove(cutoff: number, keys: readonly RowKey[]): Promise<Removal> {
     const labels = new Set(keys.map(([label]) => label));
-    let removed = 0;
+    const remaining: RowKey[] = [];
+    let [removed, reason] = [0, ''];
     for (const table of this.#tables.filter(({ label }) => labels.has(label))) {
       const own = keys.filter(([label]) => label === table.label).map((key) => key.slice(1));
       const result = await table.rows.remove(cutoff, own);
       if (result === 'locked') return result;
-      removed += result;
+      removed += typeof result === 'number' ? result : result.removed;
+      if (typeof result === 'number') continue;
+      remaining.push(...result.remaining.map((key) => [table.label, ...key]));
+      reason ||= result.reason;
     }
-    return removed;
+    return removalOf(removed, remaining, reason);
   }
 
   async survey(cutoff: number): Promise<{ old: number; oldest: string | null }> {
@@ -87,7 +92,7 @@ class CombinedTables implements PrunableRows {
     return table.partitions.setAside(partition);
   }
 
-  drop(combined: OldPartition): Promise<'done' | 'locked'> {
+  drop(combined: OldPartition): Promise<'done' | 'locked' | 'refused'> {
     const { table, partition } = this.#ownerOf(combined);
     return table.partitions.drop(partition);
   }

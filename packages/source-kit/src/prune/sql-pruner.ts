@@ -1,4 +1,4 @@
-import type { OldPartition, OutboxPruner, PrunerRequest, RowKey, RowScan } from '@strandline/core';
+import type { OldPartition, OutboxPruner, PrunerRequest, Removal, RowKey, RowScan } from '@strandline/core';
 
 /** Rows that one statement reads when no index orders them by age; this takes a few milliseconds. */
 const SCAN_LIMIT = 10_000;
@@ -25,7 +25,7 @@ export interface PrunableRows extends Pick<OutboxPruner, 'oldest'> {
     partition?: OldPartition,
   ): Promise<readonly ScannedRow[]>;
   /** Must check the age again, because a new row may have reused the key of a deleted one. */
-  remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'>;
+  remove(cutoff: number, keys: readonly RowKey[]): Promise<Removal>;
   survey(cutoff: number): ReturnType<OutboxPruner['survey']>;
 }
 
@@ -79,7 +79,7 @@ export abstract class SqlPruner {
     }
   }
 
-  remove(keys: readonly RowKey[]): Promise<number | 'locked'> {
+  remove(keys: readonly RowKey[]): Promise<Removal> {
     return this.#options.rows.remove(this.#cutoff, keys);
   }
 
@@ -91,7 +91,7 @@ export abstract class SqlPruner {
     return this.#options.partitions.setAside(partition);
   }
 
-  drop(partition: OldPartition): Promise<'done' | 'locked'> {
+  drop(partition: OldPartition): Promise<'done' | 'locked' | 'refused'> {
     return this.#options.partitions.drop(partition);
   }
 

@@ -77,6 +77,17 @@ export interface ServerLoad {
   readonly replicas: readonly ReplicaLag[];
 }
 
+/** A deletion after which some of its rows are still in the table, as when a foreign key refers to them. */
+export interface RemainingRows {
+  readonly removed: number;
+  readonly remaining: readonly RowKey[];
+  /** It is reported, so it must not quote a row. */
+  readonly reason: string;
+}
+
+/** The result of a deletion. A number counts the deleted rows, and means that none remains. */
+export type Removal = number | 'locked' | RemainingRows;
+
 /** Some rows as they were at one moment. A row that has changed since, or has taken the id of one, is never deleted. */
 export interface RowErasure {
   /** Unix milliseconds. Every row that was visible has a commit time up to this one, and no later commit has. */
@@ -129,8 +140,8 @@ export interface OutboxPruner extends AsyncDisposable {
     pipelines: readonly RegisteredPipeline[],
     named: readonly string[],
   ): Promise<readonly HeldBack[]>;
-  /** Deletes rows in one short transaction. Returns `locked` and deletes none if one of them is locked. */
-  remove(keys: readonly RowKey[]): Promise<number | 'locked'>;
+  /** Deletes rows in one short transaction. Returns `locked` if one of them is locked. */
+  remove(keys: readonly RowKey[]): Promise<Removal>;
   /** Finds the rows with these event ids, for `erase`. It needs neither lock nor privilege, so a session with `dryRun` has it too. */
   erasure?(ids: readonly string[]): Promise<RowErasure>;
   /** Lists the partitions whose rows are all old enough, oldest first. */
@@ -140,8 +151,8 @@ export interface OutboxPruner extends AsyncDisposable {
    * table is in use, or `refused` (and logs why) if its rows must be deleted individually.
    */
   setAside(partition: OldPartition): Promise<'done' | 'locked' | 'refused'>;
-  /** Drops a detached partition. */
-  drop(partition: OldPartition): Promise<'done' | 'locked'>;
+  /** Drops a detached partition. Returns `refused` if another object depends on it. */
+  drop(partition: OldPartition): Promise<'done' | 'locked' | 'refused'>;
   load(): Promise<ServerLoad>;
   /**
    * Counts the rows that are old enough, and finds the oldest row's time (ISO 8601 UTC, or null). Scans the
