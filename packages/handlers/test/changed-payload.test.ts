@@ -137,6 +137,8 @@ test.each<[string, Wrap, TestEventOptions?]>([
   ['a removed __proto__', replaced({}), { payloadText: '{"__proto__": {}}' }],
   ['a copy with another payload', replaced({})],
   ['a copy with bytes', replaced(Buffer.from('{}'))],
+  ['an assigned payload', (send) => (event, ctx) => send(Object.assign(event, { payload: {} }), ctx)],
+  ['bytes that a schema has decoded', routed(z.any().transform(() => ({}))), BYTES],
   ['a copy without its bytes', replaced(null), BYTES],
   ['an unread copy of a changed event', chain(removed, copied)],
   ['a change after the text was assigned', chain(asInGuide, removed)],
@@ -154,6 +156,14 @@ test.each<[string, Wrap, TestEventOptions?]>([
       assigned(() => `{"user": ${STORED}}`),
     ),
   ],
+  [
+    'the stored text as a string',
+    chain(
+      stripped,
+      assigned(({ payloadText }) => stringifyJson({ raw: payloadText })),
+    ),
+  ],
+  ['another shape that was assigned before the change', chain(reshaped, masked)],
   ['a changed text payload', routed(z.string().toUpperCase()), TEXT],
   [
     'a field that a schema has stripped from a text payload',
@@ -193,6 +203,8 @@ test.each<[string, Wrap, TestEventOptions?]>([
   ],
   ['another shape', reshaped],
   ['another shape, in a route', chain(routed(z.looseObject({})), reshaped)],
+  ['another shape, without a stripped field', chain(stripped, reshaped)],
+  ['another shape, without a masked value', chain(masked, reshaped)],
   ['another shape, in a copy', chain(reshaped, copied)],
   ['a text payload as JSON', chain(routed(z.string()), reshaped), TEXT],
   ['bytes as JSON', reshaped, BYTES],
@@ -201,6 +213,20 @@ test.each<[string, Wrap, TestEventOptions?]>([
   expect(await failuresOf(wrap(send), options)).toEqual([]);
   expect(sent()).toEqual([expect.stringMatching(/^\{"user":|^\["1970/)]);
 });
+
+test.each(['fail', 'warn'] as const)(
+  'an event without its payload is not sent, with %s',
+  async (onMistake) => {
+    const [send, sent] = sqs();
+    const handle = stripped((event, ctx) => {
+      Reflect.deleteProperty(event, 'payload');
+      return send(event, ctx);
+    });
+    const { failed } = await runPipeline({ handle, onMistake }, [{ type: 'T', payloadText: STORED }]);
+    expect(failed).toMatchObject([{ error: { code: 'HANDLER_ARGUMENTS' } }]);
+    expect(sent()).toEqual([]);
+  },
+);
 
 test.each(['webhookBatch', 'relayKafka'])('%s sends the other keys of a batch', async (name) => {
   const receiver = await TestReceiver.listen();

@@ -88,6 +88,11 @@ export abstract class LazyEvent implements OutboxEvent {
     return this.#payload;
   }
 
+  /** Outside strict mode, an assignment without a setter would do nothing, and a webhook would send the field that it was to remove. */
+  set payload(value: unknown) {
+    Object.defineProperty(this, 'payload', { value, enumerable: true, writable: true, configurable: true });
+  }
+
   get headers(): Readonly<Record<string, unknown>> {
     this.#headers ??= this.decode('headers') as OutboxEvent['headers'];
     return this.#headers;

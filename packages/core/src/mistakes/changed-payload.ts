@@ -3,12 +3,12 @@ import { firstReaderOf } from '../events/event-copy.js';
 import type { OutboxEvent } from '../events/event.js';
 import { InvalidJsonError } from '../events/invalid-json.js';
 import { LazyEvent } from '../events/lazy-event.js';
-import { hasAllOf } from '../events/payload-match.js';
+import { hasAllOf, hasRemovedField } from './payload-match.js';
 
 /*
  * Webhooks and relays send `payloadText`, and would send a field that a schema or a wrapper has removed from `payload`. So the payload
- * must still have every value of the text that is sent. A handler may also assign a text of another shape, if the payload has every
- * value of the text from which it was decoded: nothing was removed then, so nothing can leak.
+ * must still have every value of the text that is sent. A handler may also assign a text of another shape, such as an envelope of its
+ * own. That text must have none of the fields that the payload has lost since it was decoded.
  */
 
 const REMEDY =
@@ -37,8 +37,7 @@ const SOURCE_TEXTS = new WeakMap<object, string | null>();
  */
 export function refuseChangedPayload(event: OutboxEvent): void {
   const reader = firstReaderOf(event);
-  // A spread event has no payload, and reading it would count as the user's mistake.
-  if (reader === undefined || !('payload' in event)) return;
+  if (reader === undefined) return;
   try {
     if (!wouldLeak(event, reader)) return;
   } catch (error) {
@@ -59,10 +58,10 @@ function wouldLeak(
   reader: OutboxEvent,
 ): boolean {
   // Bytes are sent from `payload`.
-  if (payloadFormat === 'bytes' && payload !== null) return false;
+  if (payloadFormat === 'bytes' && payload instanceof Uint8Array) return false;
   if (hasAllOf(payload, text)) return false;
   const source = sourceTextOf(reader);
-  return source === text || !hasAllOf(payload, source);
+  return source === text || (!hasAllOf(payload, source) && hasRemovedField(text, source, payload));
 }
 
 function sourceTextOf(reader: OutboxEvent): string | null {

@@ -54,7 +54,7 @@ export async function explaining(
     await call();
   } catch (cause) {
     const { code } = readThrown(cause);
-    const isInvalid = code === 'EVENT_PAYLOAD' && isLacking('payload');
+    const isInvalid = (code === 'EVENT_PAYLOAD' || code === 'EVENT_PAYLOAD_CHANGED') && isLacking('payload');
     if (!(isInvalid || isOfMissingValue(cause) || (code === 'PIPELINE_BATCH' && isLacking('position'))))
       throw cause;
     report(ctx, lack);

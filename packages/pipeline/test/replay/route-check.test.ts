@@ -1,6 +1,7 @@
 import { PermanentError, type Offset } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
+import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import type { Handler, PipelineOptions } from '../../../delivery/src/config/options.js';
@@ -108,6 +109,17 @@ describe('a new owner', () => {
       await write(['payload', {}], ['type', {}, 'refunded'], ['own', GOOD], ['payload', GOOD], ['own', {}]);
       await deploy(note, { defaults });
       expect(handled.toSorted()).toEqual(expected);
+    },
+  );
+
+  test.each(['0.7', '0.6', undefined])(
+    'with the defaults %s retries a key whose stripped field would have been sent',
+    async (defaults) => {
+      const sending = { schema: z.object({}), handle: refuseChangedPayload };
+      await deploy(route({ paid: sending }, { unknown: 'fail' }), { defaults });
+      await write(['a', GOOD], ['a', GOOD]);
+      await deploy(note, { defaults });
+      expect(handled).toEqual(['a1', 'a2']);
     },
   );
 
