@@ -170,7 +170,7 @@ describe('values', () => {
       const text = '{"n": 9007199254740993,\n "a":1.10}';
       const event = map({ id: '1', key: 'k', [name]: text }, { payload: name });
       expect([event.payloadText, event.payloadFormat]).toEqual([text, 'json']);
-      expect(event.payload).toEqual({ n: 9007199254740992, a: 1.1 });
+      expect(event.payload).toEqual({ n: 9007199254740993n, a: 1.1 });
       expect(event.payload).toBe(event.payload);
     }
   });

@@ -54,7 +54,7 @@ describe('numbers', () => {
     expect(most).toMatchObject({ id: '9223372036854775807', key: '9007199254740992', type: 'NaN' });
   });
 
-  test('in JSON keep their digits in the text', async () => {
+  test('in JSON keep their digits in the text, and integers in the value', async () => {
     await using app = await App.withTables(
       'CREATE TABLE outbox (id int, key text, type text, payload jsonb, headers json)',
     );
@@ -64,8 +64,8 @@ describe('numbers', () => {
       ),
     );
     expect(event?.payloadText).toBe('{"n": 9007199254740993, "x": 1.10}');
-    expect(event?.payload).toEqual({ n: 9007199254740992, x: 1.1 });
-    expect(event?.headers).toEqual({ h: 12345678901234567000 });
+    expect(event?.payload).toEqual({ n: 9007199254740993n, x: 1.1 });
+    expect(event?.headers).toEqual({ h: 12345678901234567890n });
   });
 });
 

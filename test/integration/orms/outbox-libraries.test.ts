@@ -7,6 +7,7 @@ import {
   type NewEvent,
 } from '@strandline/outbox';
 import { ormPackages, testDatabase, testMysqlDatabase, type DatabaseKind } from '@strandline/test-kit';
+import { testEvent } from 'strandline/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { libraries, type App } from './outbox-libraries/libraries.js';
 
@@ -16,7 +17,7 @@ const ODD = `it's "quoted" \\ \\' \\0 \`x\` ? ?? $1 $$ :x :y::text @z %s %(n)s \
 const FIRST: NewEvent = {
   key: 9007199254740993n,
   type: 'order.paid',
-  payload: { text: ODD, nested: { a: [1, { b: null }, 'ü'] } },
+  payload: { text: ODD, account: 1541815603606036481n, nested: { a: [1, { b: null }, 'ü'] } },
 };
 const OTHERS: readonly NewEvent[] = [
   { key: ODD, type: ODD, payload: ODD, headers: { odd: ODD } },
@@ -120,7 +121,8 @@ class MysqlDatabase extends Database {
   }
 }
 
-const parsed = (text: unknown): unknown => (typeof text === 'string' ? JSON.parse(text) : text);
+const parsed = (text: unknown): unknown =>
+  typeof text === 'string' ? testEvent({ payloadText: text }).payload : text;
 
 beforeAll(() => ormPackages.install(), 400_000);
 

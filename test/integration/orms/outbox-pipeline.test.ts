@@ -230,7 +230,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     await createOutbox(shop.executor);
     const payloads = [
       { nul: '\0', text: '🐚\u2028"\\', '': [{}], '🐚': null },
-      [1e21, 5e-324, -1.5, 9007199254740991, true],
+      [2n ** 64n - 1n, -(2n ** 63n), 5e-324, -1.5, 9007199254740991, true],
       '',
       0,
       null,
