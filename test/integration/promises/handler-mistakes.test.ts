@@ -162,7 +162,7 @@ describe('a delay', () => {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const send = webhook({ url: `http://127.0.0.1:${server.address().port}`, secret: null });
     const { handled, codes } = await run(
-      { handle: (event, ctx) => send(event, ctx).catch(turn) },
+      { handle: (event, ctx) => send(event, ctx).catch(() => turn()) },
       EVENTS.slice(0, 1),
     );
     expect([handled.length, codes]).toEqual([1, []]);
