@@ -217,7 +217,7 @@ export const PROBLEMS = {
   ],
   MISTAKE: [
     'info',
-    'A handler seems not to have done its work, a change to a payload is not sent, a filter or route misses a type that it was meant to match, or `groups.by` finds no group. The message has the [code](errors.md#handlers).',
+    'A handler seems not to have done its work, a filter or route misses a type that it was meant to match, or `groups.by` finds no group. The message has the [code](errors.md#handlers).',
     'Correct it. If events were settled without their work, rebuild their keys, or replay them to an idempotent handler',
   ],
   READING_PAUSED: ['info', 'Backpressure has paused reading.', `${NO_ACTION}: reading resumes by itself`],
