@@ -45,6 +45,11 @@ test('a bigint is found at any depth', () => {
   expect(value).toBe(ID);
 });
 
+test('a bigint is found beside a long string', () => {
+  const payload = { text: 'x'.repeat(10_000), id: ID };
+  expect(parsed(stringifyJson(payload))).toEqual(payload);
+});
+
 test('invalid JSON with a large integer stays invalid', () => {
   expect(() => parsed(`[0${String(ID)}]`)).toThrow(expect.objectContaining({ code: 'EVENT_JSON' }));
 });

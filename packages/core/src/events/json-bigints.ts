@@ -5,6 +5,7 @@ const LONG_NUMBER = new RegExp(String.raw`\d`.repeat(16));
 const INTEGER = /^-?\d+$/;
 /** A deeper value is left to the exact parser, which does not recurse. */
 const SEARCHED_LEVELS = 100;
+const LONG_STRING = 256;
 
 /**
  * `JSON.parse`, except that an integer beyond the safe range becomes a bigint. A number with a fraction or an exponent stays a number.
@@ -16,7 +17,7 @@ const SEARCHED_LEVELS = 100;
  */
 export function parseWithBigints(text: string): unknown {
   const value: unknown = JSON.parse(text);
-  return LONG_NUMBER.test(text) && mayBeRounded(value, SEARCHED_LEVELS)
+  return (isMostlyString(text) || LONG_NUMBER.test(text)) && mayBeRounded(value, SEARCHED_LEVELS)
     ? parseJsonNumbers(text, numberOf)
     : value;
 }
@@ -27,6 +28,15 @@ export function withoutBigints(value: unknown, text: string | null): unknown {
   return JSON.parse(
     JSON.stringify(value, (_, found: unknown) => (typeof found === 'bigint' ? String(found) : found)),
   );
+}
+
+/**
+ * A guess from the text's middle, on which only the speed depends. A payload such as a document or an attachment has few values, and
+ * to search its text for digits would add a quarter to the time of the parse.
+ */
+function isMostlyString(text: string): boolean {
+  const middle = text.length >> 1;
+  return middle > LONG_STRING && text.indexOf('"', middle) > middle + LONG_STRING;
 }
 
 function numberOf(token: string): number | bigint {
@@ -42,7 +52,7 @@ function mayBeRounded(value: unknown, levels: number): boolean {
 /** Plain loops, because `Object.values` or a callback would double the time. */
 function hasRounded(members: object, levels: number): boolean {
   if (Array.isArray(members)) {
-    for (const item of members) if (mayBeRounded(item, levels)) return true;
+    for (let at = members.length - 1; at >= 0; at -= 1) if (mayBeRounded(members[at], levels)) return true;
   } else {
     for (const name in members)
       if (mayBeRounded((members as Record<string, unknown>)[name], levels)) return true;
