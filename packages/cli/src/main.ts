@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { amendInvocation, setInvocation } from '@strandline/core/remedy';
+import { amendInvocation, printable, setInvocation } from '@strandline/core/remedy';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
 import { programOf } from './command-kit/invocation.js';
@@ -9,6 +9,7 @@ import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
 import { startExitingAtSignals } from './process/first-process.js';
+import { escaping } from './output/escaping.js';
 import { processStreams } from './output/process-streams.js';
 import type { Streams } from './output/streams.js';
 
@@ -67,7 +68,7 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
     reserveForCommand('all');
     startExitingAtSignals();
   }
-  const streams = given ?? processStreams();
+  const streams = escaping(given ?? processStreams());
   // Commander does not wait for its writes, so the help and the version are printed afterwards.
   let answer = '';
   const program = createProgram(streams, (text) => (answer += text));
@@ -75,6 +76,7 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
   const runner =
     first === '--version' || first === '-V' ? undefined : await addCommands(program, streams, first);
   program.hook('preAction', async (_, action) => {
+    if (given === undefined) (await import('./process/crashes.js')).exitOnCrash();
     // `health` loads no config, and `init` and `setup` have their own rules for env files.
     if (runner === undefined || 'dotenv' in program.opts() || /^(init|setup|health)$/.test(action.name()))
       return;
@@ -137,6 +139,15 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
     .configureOutput({
       writeOut,
       writeErr: (text) => streams.stderr.write(text),
+      // Commander quotes an argument as it is. Its only line of its own is a suggestion.
+      outputError: (text, write) => {
+        write(
+          text
+            .split(/\n(?=\(Did you mean |$)/)
+            .map(printable)
+            .join('\n'),
+        );
+      },
     })
     .showHelpAfterError('(run with --help for usage)')
     .option(

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { StrandlineError } from './errors/errors.js';
 import { decodeTextFile } from './config/text-file.js';
+import { printable } from './remedy/printable.js';
 
 interface InvalidText {
   readonly files: Set<string>;
@@ -24,7 +25,7 @@ export function readTextFile(file: string): string {
   const problem = INVALID.files.has(file) ? null : problemIn(file, content);
   if (problem !== null) {
     INVALID.files.add(file);
-    process.emitWarning(`${problem} ${REMEDY}`, { code: 'PIPELINE_ENCODING' });
+    process.emitWarning(`${printable(problem)} ${REMEDY}`, { code: 'PIPELINE_ENCODING' });
   }
   return decodeTextFile(content);
 }

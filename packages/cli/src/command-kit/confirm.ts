@@ -1,7 +1,9 @@
 import { createInterface } from 'node:readline/promises';
 import type { Writable } from 'node:stream';
 import { CliError } from '../errors.js';
+import { terminalOf } from '../output/escaping.js';
 import type { Streams } from '../output/streams.js';
+import { printable } from '../output/text.js';
 
 /** Throws `CLI_CONFIRMATION` if stdin is not a terminal and `--yes` was not given. */
 export function mustBeConfirmable(what: string, yes: true | undefined, { stdin }: Streams): void {
@@ -15,7 +17,10 @@ export function mustBeConfirmable(what: string, yes: true | undefined, { stdin }
 
 /** Throws `CLI_CANCELLED` unless the answer is yes. */
 export async function confirm(question: string, yes: true | undefined, streams: Streams): Promise<void> {
-  if (yes === true || /^y(es)?$/i.test((await ask(`${question} Type yes to continue: `, streams)).trim()))
+  if (
+    yes === true ||
+    /^y(es)?$/i.test((await ask(`${printable(question)} Type yes to continue: `, streams)).trim())
+  )
     return;
   throw new CliError(
     'CLI_CANCELLED',
@@ -27,7 +32,7 @@ export async function confirm(question: string, yes: true | undefined, streams: 
 /** Reads one line. Returns an empty string at the end of the input, or on Ctrl-C. */
 async function ask(question: string, { stdin, stderr }: Streams): Promise<string> {
   // Prompts go to stderr, because stdout carries the command's result and may be redirected.
-  const lines = createInterface({ input: stdin, output: stderr as unknown as Writable });
+  const lines = createInterface({ input: stdin, output: terminalOf(stderr) as unknown as Writable });
   try {
     const ended = new Promise<string>((resolve) => {
       lines.once('close', () => {

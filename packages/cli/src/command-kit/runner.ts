@@ -13,7 +13,7 @@ import {
   type ReadConfig,
   type Report,
 } from '../config/read-config.js';
-import type { Streams } from '../output/streams.js';
+import { notify, type Streams } from '../output/streams.js';
 
 /** How a command uses the config. If a requirement is not met, the command exits with the usage code. */
 interface CommandSpec<K extends Capability> {
@@ -75,8 +75,12 @@ export class CommandRunner {
       return;
     }
     if (spec.keepLogLevel !== true) setDefaultLevel('warn');
-    const warn = (message: string): void => void streams.stderr.write(`strandline: ${message}\n`);
-    const config = await readConfig(options.config, report, warn, this.loader);
+    const config = await readConfig(
+      options.config,
+      report,
+      notify.bind(undefined, streams.stderr),
+      this.loader,
+    );
     if (config === null) return;
     let pipelines: Selection;
     let client: NonNullable<Pipeline[K]>;

@@ -64,7 +64,7 @@ function listText(items: readonly DestroyItem[]): string {
   return table(
     items.map(({ outcome, name, detail, reason }) => [
       OUTCOMES[outcome],
-      printable(`${name}${detail === null ? '' : ` (${detail})`}${reason === null ? '' : `: ${reason}`}`),
+      `${name}${detail === null ? '' : ` (${detail})`}${reason === null ? '' : `: ${reason}`}`,
     ]),
   );
 }

@@ -58,7 +58,7 @@ async function erase(
       if (yes === true) return;
       await written(streams.stderr, listText(plan));
       await confirm(
-        `Erase ${amount(plan.ids.length, 'event')} of the key ${printable(key)}? This cannot be undone.`,
+        `Erase ${amount(plan.ids.length, 'event')} of the key ${key}? This cannot be undone.`,
         yes,
         streams,
       );

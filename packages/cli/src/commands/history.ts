@@ -73,16 +73,14 @@ async function answer(history: HistoryClient, pipeline: Pipeline, options: Histo
 
 function eventsText(pipeline: string, { key, events, more }: KeyEvents): string {
   const hasGroups = events.some(({ group }) => group !== undefined);
-  const rows = events.map(({ committedAt, id, state, position, type, group = '', row }) =>
-    [
-      committedAt,
-      id,
-      state,
-      position,
-      row === undefined ? (type ?? '') : `(row ${row})`,
-      ...(hasGroups ? [group] : []),
-    ].map(printable),
-  );
+  const rows = events.map(({ committedAt, id, state, position, type, group = '', row }) => [
+    committedAt,
+    id,
+    state,
+    position,
+    row === undefined ? (type ?? '') : `(row ${row})`,
+    ...(hasGroups ? [group] : []),
+  ]);
   const list =
     rows.length === 0
       ? ''
@@ -95,9 +93,7 @@ function eventsText(pipeline: string, { key, events, more }: KeyEvents): string 
 }
 
 function coverageText(pipeline: string, { retention, payloads, ranges }: HistoryCoverage): string {
-  const rows = ranges.map(({ since, after, through }) =>
-    [since ?? 'the first start', after, through].map(printable),
-  );
+  const rows = ranges.map(({ since, after, through }) => [since ?? 'the first start', after, through]);
   const list = rows.length === 0 ? '' : table([['SINCE', 'AFTER', 'THROUGH'], ...rows]);
   const kept = `kept for ${durationText(retention / 1_000)}, ${payloads ? 'with' : 'without'} payloads`;
   return `${list}${pipeline}: ${amount(ranges.length, 'range')} recorded, ${kept}\n`;

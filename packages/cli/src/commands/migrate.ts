@@ -2,6 +2,7 @@ import type { MigrationReport } from '@strandline/core';
 import type { Command } from 'commander';
 import { withJson, withPipeline, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
+import { verbatim } from '../output/escaping.js';
 import { written } from '../output/streams.js';
 import { json } from '../output/text.js';
 
@@ -29,10 +30,8 @@ export function addMigrate(program: Command, runner: CommandRunner): void {
         const apply = options.apply === true;
         const report = (await deadLetters?.migrate({ apply })) ?? null;
         const applied = apply && report !== null && report.sql !== '';
-        await written(
-          streams.stdout,
-          options.json === true ? json({ pipeline, applied, ...report }) : `${textOf(report, applied)}\n`,
-        );
+        if (options.json === true) await written(streams.stdout, json({ pipeline, applied, ...report }));
+        else await written(verbatim(streams.stdout), `${textOf(report, applied)}\n`);
       }),
     );
 }

@@ -109,9 +109,8 @@ function pruneText(pipeline: string, { outcome, figures, survey }: PruneReport):
   if (outcome === 'elsewhere')
     lines.push('! another process is pruning this outbox: a running pipeline, or another prune command');
   if (outcome === 'heldBack' && candidates > 0) lines.push(`! ${amount(candidates, 'old row')} held back`);
-  for (const { who, at, why } of heldBack)
-    lines.push(`! ${printable(who)}${at === null ? '' : ` is at ${printable(at)}`}: ${printable(why)}`);
-  return `${lines.join('\n  ')}\n`;
+  for (const { who, at, why } of heldBack) lines.push(`! ${who}${at === null ? '' : ` is at ${at}`}: ${why}`);
+  return `${lines.map(printable).join('\n  ')}\n`;
 }
 
 const PAUSES: Readonly<Record<string, string>> = {

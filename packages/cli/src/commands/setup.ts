@@ -15,9 +15,10 @@ import { isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
 import { query, valueOf } from '../inspect/query.js';
+import { styled, verbatim } from '../output/escaping.js';
 import { describeError } from '../output/print-error.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
-import { json } from '../output/text.js';
+import { json, printable } from '../output/text.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { findLogins, type Logins } from '../setup/login.js';
 import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
@@ -108,7 +109,7 @@ async function run(
   const { stdout } = streams;
   const setup = await Setup.open(pipelines, logins.admin?.url);
   if (flags.sql === true) {
-    await written(stdout, scriptText(await setup.script(), setup.report.notes));
+    await written(verbatim(stdout), scriptText(await setup.script(), setup.report.notes));
     return exitCodes.stopped;
   }
   // The config may take its URL from elsewhere.
@@ -148,7 +149,7 @@ async function run(
     .apply(flags.reset === true, knowsLogin, flags.newEnvironment)
     .catch(async (error: unknown) => {
       if (flags.json !== true && setup.report.steps.length > 0)
-        await written(stdout, reportText(setup.report, colors));
+        await written(styled(stdout), reportText(setup.report, colors));
       throw error;
     });
   const { isApplied } = setup;
@@ -182,11 +183,11 @@ async function run(
   const text = [
     reportText(report, colors),
     ...failures.map((one) => `\n${examinationText(one, colors)}`),
-    `\n${lastLine(setup.address, names, { isApplied, awaitsRestart, fits, knowsLogin })}\n`,
+    `\n${lastLine(printable(setup.address), names, { isApplied, awaitsRestart, fits, knowsLogin })}\n`,
   ];
   const canStart = applied.complete && !knowsLogin ? null : stopped.length === 0;
   await written(
-    stdout,
+    styled(stdout),
     flags.json === true
       ? json({ ...report, canStart, failures, ...(flags.reset && { reset: plans }) })
       : text.join(''),

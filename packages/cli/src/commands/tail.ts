@@ -1,7 +1,6 @@
 import { recordOf, type OutboxEvent } from '@strandline/core';
 import { shortKey, type LogTarget, type Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
-import { exitOnCrash } from '../process/crashes.js';
 import {
   withFullKey,
   parseLimit,
@@ -36,12 +35,11 @@ export function addTail(program: Command, runner: CommandRunner): void {
     .option('--payload', 'include payloads')
     .addOption(new Option('--limit <count>', 'exit after this many events').argParser(parseLimit))
     .addHelpText('after', HELP)
-    .action((options: TailCommandOptions) => {
-      exitOnCrash();
-      return runner.run(options, { needs: 'replay' }, ({ streams }, [pipeline]) =>
+    .action((options: TailCommandOptions) =>
+      runner.run(options, { needs: 'replay' }, ({ streams }, [pipeline]) =>
         tail(pipeline, options, streams, untilStopped()),
-      );
-    });
+      ),
+    );
 }
 
 interface TailCommandOptions extends PipelineFlags {

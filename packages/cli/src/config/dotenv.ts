@@ -4,7 +4,7 @@ import { CommanderError } from 'commander';
 import { CliError } from '../errors.js';
 import { exitCodes } from '../process/exit-codes.js';
 import { describeError } from '../output/print-error.js';
-import type { Streams } from '../output/streams.js';
+import { notify, type Streams } from '../output/streams.js';
 import { refuseContradiction } from './env-files/refusals.js';
 
 /** An assignment, whose quoted value may span lines, or any other line that is neither blank nor a comment. */
@@ -55,7 +55,7 @@ export function readDotenv(
 ): void {
   try {
     const { variables, ignoredLines } = parseEnvFile(textOf(file));
-    for (const line of ignoredLines) stderr.write(`strandline: ${ignoredLine(line, file)}\n`);
+    for (const line of ignoredLines) notify(stderr, ignoredLine(line, file));
     refuseContradiction(file, Object.fromEntries(variables), process.env);
     for (const [name, value] of variables) process.env[name] ??= value;
   } catch (error) {

@@ -1,5 +1,6 @@
 import type { Writable } from 'node:stream';
 import { CliError } from '../errors.js';
+import { terminalOf } from '../output/escaping.js';
 import type { Streams } from '../output/streams.js';
 import { printable } from '../output/text.js';
 
@@ -30,17 +31,18 @@ export interface TextOptions {
 export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null {
   if (stdin.isTTY !== true || stdout.isTTY !== true) return null;
   // Prompts go to stderr, because stdout carries the command's result and may be redirected.
-  const common = { input: stdin, output: stderr as unknown as Writable };
+  const common = { input: stdin, output: terminalOf(stderr) as unknown as Writable };
   return {
     async text(question, { initial, secret, check } = {}) {
       const { isCancel, password, text } = await import('@clack/prompts');
-      const validate = (value: string | undefined): string | undefined => check?.(value ?? '') ?? undefined;
+      const validate = (value: string | undefined): string | undefined =>
+        printable(check?.(value ?? '') ?? '') || undefined;
       const answer =
         secret === true
-          ? await password({ ...common, message: question, validate })
+          ? await password({ ...common, message: printable(question), validate })
           : await text({
               ...common,
-              message: question,
+              message: printable(question),
               validate,
               ...(initial === undefined ? {} : { initialValue: initial }),
             });
@@ -51,7 +53,7 @@ export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null 
       const { isCancel, select } = await import('@clack/prompts');
       const index = await select<number>({
         ...common,
-        message: question,
+        message: printable(question),
         options: answers.map(({ label, hint }, value) => ({
           value,
           label: printable(label),
@@ -64,7 +66,7 @@ export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null 
     },
     async confirm(question) {
       const { confirm, isCancel } = await import('@clack/prompts');
-      const answer = await confirm({ ...common, message: question, initialValue: false });
+      const answer = await confirm({ ...common, message: printable(question), initialValue: false });
       if (isCancel(answer)) throw cancelled();
       return answer;
     },

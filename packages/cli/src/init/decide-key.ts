@@ -1,5 +1,6 @@
 import { SetupError } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
+import { printable } from '../output/text.js';
 import { shellText } from './env-text.js';
 import { givenField } from './given-field.js';
 import { fieldLabel } from './guess/field.js';
@@ -98,6 +99,8 @@ function unsureKey(candidate: Candidate, isConfirmed: boolean): Error {
       ...choices.map(({ flags, why }) => `  ${flags.padEnd(width)}  ${why}`),
       usage,
       ...(isConfirmed ? [] : ['If this table is not your outbox, use --table or --create-table.']),
-    ].join('\n'),
+    ]
+      .map(printable)
+      .join('\n'),
   );
 }

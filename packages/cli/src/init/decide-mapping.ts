@@ -6,6 +6,7 @@ import {
   type TableFacts,
 } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
+import { printable } from '../output/text.js';
 import { decideKey, type DecidedKey } from './decide-key.js';
 import { givenField } from './given-field.js';
 import { fieldOf } from './guess/field.js';
@@ -90,7 +91,7 @@ function askColumn(table: TableFacts, role: 'id' | 'payload', asker: Asker | nul
     throw new CliError(
       'CLI_INIT_MISSING',
       `Cannot tell which column of ${tableText(table)} is the ${what}.`,
-      `Run init again with --${role} and one of ${table.columns.map(({ name }) => name).join(', ')}.${advice}`,
+      `Run init again with --${role} and one of ${table.columns.map(({ name }) => printable(name)).join(', ')}.${advice}`,
     );
   }
   const answers = table.columns.map(({ name, type }) => ({ value: name, label: name, hint: type }));

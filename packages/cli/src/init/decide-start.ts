@@ -1,4 +1,5 @@
 import { SetupError, type Choice, type MappedField, type TableFacts } from '@strandline/source-kit/setup';
+import { printable } from '../output/text.js';
 import { fieldLabel, fieldOf } from './guess/field.js';
 import { guessSnapshotOrder } from './guess/snapshot-order.js';
 import type { InitOptions } from './options.js';
@@ -34,7 +35,7 @@ export function decideStart(
     throw new SetupError(
       'SETUP_COLUMN',
       `The table ${table.name} has no column ${JSON.stringify(unknown)} for --snapshot-order.`,
-      `Use one of ${names.join(', ')}.`,
+      `Use one of ${names.map(printable).join(', ')}.`,
     );
   const order = snapshotOrder ?? guessSnapshotOrder(table, id);
   if (order === null)

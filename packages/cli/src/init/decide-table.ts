@@ -9,6 +9,7 @@ import {
   type TableFacts,
 } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
+import { printable } from '../output/text.js';
 import { shellText } from './env-text.js';
 import { outboxesAmong, surest, type Candidate } from './guess/guess.js';
 import { keyLabel } from './guess/key.js';
@@ -64,7 +65,9 @@ export async function decideTable(
         .slice(0, SHOWN)
         .map((one) => `  --table ${shellText(tableText(one.table))}  (${hintOf(one)})`),
       "To read several tables, repeat --table or give a pattern such as 'tenant_*.outbox'.",
-    ].join('\n'),
+    ]
+      .map(printable)
+      .join('\n'),
   );
 }
 
@@ -97,7 +100,7 @@ function noSuchTable(survey: Survey, text: string): Error {
   return new SetupError(
     'SETUP_TABLE',
     `No table matches ${JSON.stringify(text)}, or this user cannot see it.`,
-    `Correct --table; names are case-sensitive.${alike.length === 0 ? '' : ` Likely outboxes: ${alike.join(', ')}.`}`,
+    `Correct --table; names are case-sensitive.${alike.length === 0 ? '' : ` Likely outboxes: ${alike.map(printable).join(', ')}.`}`,
   );
 }
 

@@ -1,3 +1,4 @@
+import { shellWord } from '@strandline/core/remedy';
 import { parseEnvFile } from '../config/dotenv.js';
 
 export interface Variable {
@@ -52,7 +53,7 @@ const PLAIN = /^[\w%+,./:=@^~-]*$/;
 
 /** Quotes a word for a POSIX shell, if necessary. */
 export function shellText(value: string): string {
-  return PLAIN.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
+  return PLAIN.test(value) ? value : shellWord(value);
 }
 
 /** Adds a file, or a `/directory/`, to the text of a .gitignore. Null if it is already ignored; git applies the last matching line. */

@@ -4,6 +4,7 @@ import {
   type MappedField,
   type TableFacts,
 } from '@strandline/source-kit/setup';
+import { printable } from '../output/text.js';
 import { fieldLabel, fieldOf, parseField } from './guess/field.js';
 import { sampleValues } from './preview.js';
 
@@ -17,7 +18,7 @@ export function givenField(table: TableFacts, text: string, role: Role): MappedF
     throw new SetupError(
       'SETUP_COLUMN',
       `The table ${table.name} has no column ${JSON.stringify(text)}.`,
-      `Give --${role} one of ${table.columns.map(({ name }) => name).join(', ')}, or a JSON path such as column.member. Names are case-sensitive.`,
+      `Give --${role} one of ${table.columns.map(({ name }) => printable(name)).join(', ')}, or a JSON path such as column.member. Names are case-sensitive.`,
     );
   }
   const { column, path, as } = fieldOf(field);

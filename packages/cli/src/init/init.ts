@@ -10,7 +10,8 @@ import {
 } from '@strandline/source-kit/setup';
 import { searchConfig } from '../config/find-config.js';
 import { CliError } from '../errors.js';
-import { colorsFor, written, type Streams } from '../output/streams.js';
+import { styled } from '../output/escaping.js';
+import { colorsFor, notify, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
 import { frameworkNotes } from './application.js';
 import { askTarget } from './ask-target.js';
@@ -85,7 +86,7 @@ export async function init(
   const { survey, decision, steps } = plan;
   const colors = colorsFor(streams.stdout);
   const print = (text: string): Promise<void> =>
-    options.json === true ? Promise.resolve() : written(streams.stdout, text);
+    options.json === true ? Promise.resolve() : written(styled(streams.stdout), text);
 
   const planned = reportOf({ ...plan, out, connection, variable, existing });
   await print(foundText(planned, colors));
@@ -110,13 +111,14 @@ export async function init(
   });
   const files = writeFiles(options, out, planned.config.text, envName, variables);
   if (files.envFile !== null) amendInvocation({ dotenv: files.envFile.file });
-  searchConfig(process.cwd(), (message) => streams.stderr.write(`strandline: ${message}\n`));
+  searchConfig(process.cwd(), notify.bind(undefined, streams.stderr));
   const ignored = ignoredOffsets(decision, files);
   const tsconfig =
     files.config === 'written' && !out.isYaml ? excludeFromBuild(path.resolve(out.name)) : null;
   if (tsconfig !== null)
-    streams.stderr.write(
-      `strandline: added ${path.basename(out.name)} to "exclude" in ${tsconfig}, so that your build keeps its layout\n`,
+    notify(
+      streams.stderr,
+      `added ${path.basename(out.name)} to "exclude" in ${tsconfig}, so that your build keeps its layout`,
     );
 
   const done = new Set<Step>();

@@ -27,16 +27,14 @@ export function foundText(
       ? outbox.table
       : `${several.patterns.join(', ')}: ${amount(several.matches, 'table')}, mapped like ${outbox.table}`;
   const title = `${colors.bold('Outbox')}  ${printable(name)} (${framework}${score}${rows}${writes})\n`;
-  const columns = table(
-    [
-      ['  id', outbox.id, ''],
-      ['  key', outbox.key.join(' + '), outbox.keyWhy],
-      ...outbox.alternatives.map(({ columns, why }) => ['', `or ${columns.join(' + ')}`, why]),
-      ...(outbox.type === null ? [] : [['  type', outbox.type, '']]),
-      ...(outbox.payload === null ? [] : [['  payload', outbox.payload, '']]),
-      ...(outbox.headers === null ? [] : [['  headers', outbox.headers, '']]),
-    ].map((row) => row.map(printable)),
-  );
+  const columns = table([
+    ['  id', outbox.id, ''],
+    ['  key', outbox.key.join(' + '), outbox.keyWhy],
+    ...outbox.alternatives.map(({ columns, why }) => ['', `or ${columns.join(' + ')}`, why]),
+    ...(outbox.type === null ? [] : [['  type', outbox.type, '']]),
+    ...(outbox.payload === null ? [] : [['  payload', outbox.payload, '']]),
+    ...(outbox.headers === null ? [] : [['  headers', outbox.headers, '']]),
+  ]);
   return [
     `${NAMES[server.flavour]} ${printable(server.version)} at ${printable(server.target)}, as ${printable(server.user)}\n`,
     ...notes.map((note) => `${colors.yellow('note')}  ${printable(note)}\n`),

@@ -10,6 +10,6 @@ export function waitText(wait: KeyWait & { readonly key: string | null }, indent
     [`${QUESTIONS.resumes}:`, wait.resumes],
     [`${QUESTIONS.action}:`, action],
     ...more.map((line) => ['', line]),
-  ].map(([label = '', text = '']) => [`${indent}  ${label}`, printable(text)]);
+  ].map(([label = '', text = '']) => [`${indent}  ${label}`, text]);
   return `${indent}${name} (${wait.state})\n${table(rows)}`;
 }

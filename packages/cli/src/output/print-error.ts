@@ -1,4 +1,4 @@
-import { makePasteable, type RemedyCommand } from '@strandline/core/remedy';
+import { makePasteable, printable, type RemedyCommand } from '@strandline/core/remedy';
 import { withoutCredentials } from '@strandline/core';
 
 /** Limits the output for a cyclic chain of causes. */
@@ -31,7 +31,7 @@ export function describeError(error: unknown, { where, verbose, pipeline, json }
   // A broken invariant is a bug in Strandline. Print the stack, so that reporting it needs no reproduction.
   const needsStack = verbose || !isStrandlineError(error) || error.code === 'INVARIANT';
   if (needsStack && error instanceof Error) lines.push(...stackOf(error));
-  return `${lines.join('\n  ')}\n${json === true && isStrandlineError(error) ? jsonLine(error, pipeline) : ''}`;
+  return `${lines.map(printable).join('\n  ')}\n${json === true && isStrandlineError(error) ? jsonLine(error, pipeline) : ''}`;
 }
 
 function jsonLine(error: StrandlineErrorShape, pipeline: string | undefined): string {
@@ -66,8 +66,12 @@ function ownLines(error: StrandlineErrorShape): string[] {
     ...(position === undefined ? [] : [`position ${position}`]),
     ...(key === undefined ? [] : [`key ${key}`]),
   ];
-  const texts = [problemOf(error), ...(location.length === 0 ? [] : [`At ${location.join(', ')}.`]), remedy];
-  return texts.flatMap((text) => text.split('\n'));
+  // Only a remedy has lines of its own. A line feed in the problem comes from a key, a name or a server.
+  return [
+    problemOf(error),
+    ...(location.length === 0 ? [] : [`At ${location.join(', ')}.`]),
+    ...remedy.split('\n'),
+  ];
 }
 
 function stackOf(error: Error): string[] {

@@ -1,4 +1,5 @@
 import type { Readable } from 'node:stream';
+import { printable } from '@strandline/core/remedy';
 import { Ansis } from 'ansis';
 import { CliError } from '../errors.js';
 
@@ -15,6 +16,8 @@ export interface Output {
   readonly isTTY?: boolean;
   readonly columns?: number;
   readonly rows?: number;
+  /** The stream to which this one writes after escaping. Only that one has the terminal's size. */
+  readonly unescaped?: Output;
   /** @param done called when the text is flushed, or with the error of the write */
   write(text: string, done?: (error?: Error | null) => void): unknown;
 }
@@ -40,6 +43,11 @@ export async function writtenToReader(output: Output, text: string): Promise<boo
     'Free space on the disk, or send the output elsewhere.',
     { cause },
   );
+}
+
+/** Writes a one-line message that is no error. */
+export function notify(stderr: Output, message: string): void {
+  stderr.write(`strandline: ${printable(message)}\n`);
 }
 
 /** Enables colors only on a terminal, and not in files, pipes or build logs. */

@@ -1,13 +1,8 @@
 import { pasteable, strandline, type Order } from '@strandline/core';
+import { printable } from '@strandline/core/remedy';
 import { REPLAY_PROCESS } from '@strandline/pipeline';
 
-/** Control and bidirectional characters. A key must not be able to move the cursor or reorder text in a terminal. */
-const CONTROLS = /[\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
-
-/** Escapes untrusted text for one line of a terminal. */
-export function printable(text: string): string {
-  return text.replaceAll(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
-}
+export { printable };
 
 /** Like `printable`, for a key or type. It is quoted if it is empty, or has spaces around it that could not be seen. */
 export function visible(name: string): string {
@@ -28,8 +23,9 @@ export function amount(count: number, one: string, many = `${one}s`): string {
   return `${String(count)} ${count === 1 ? one : many}`;
 }
 
-/** Aligns rows in columns. The last column is not padded. */
-export function table(rows: readonly (readonly string[])[]): string {
+/** Escapes the cells, and aligns them in columns. The last column is not padded. */
+export function table(cells: readonly (readonly string[])[]): string {
+  const rows = cells.map((row) => row.map(printable));
   const widths: number[] = [];
   for (const row of rows)
     for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, cell.length);

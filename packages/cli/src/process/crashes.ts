@@ -4,8 +4,8 @@ import { describeError } from '../output/print-error.js';
 
 /**
  * Exits at once on an uncaught error, without draining: the state is unknown, and unsaved events are redelivered.
- * Node's default handler would print every field of the error, and drivers keep statements, parameters and passwords
- * there.
+ * Node's default handler would print every field of the error, unescaped, and drivers keep statements, parameters and
+ * passwords there.
  */
 export function exitOnCrash(): void {
   // Unhandled rejections also arrive here.

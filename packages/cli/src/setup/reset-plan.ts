@@ -55,7 +55,7 @@ export function resetPlanText(plans: readonly ResetPlan[], address: string): str
     `  ${pipeline}: ${counted(undelivered, 'undelivered event')}, ${counted(deadLetters, 'dead letter')}, and its history`,
     obstacle === null
       ? '    It can continue without a reset.'
-      : `    It cannot continue as it is: ${printable(obstacle)}`,
+      : `    It cannot continue as it is: ${obstacle}`,
     ...(canRepair
       ? [
           `    To keep its events, run ${pasteable(strandline('verify', '--repair'), pipeline).remedy} instead.`,
@@ -63,7 +63,7 @@ export function resetPlanText(plans: readonly ResetPlan[], address: string): str
       : []),
   ]);
   if (plans.length > 1) lines.push('To reset only one of them, add --pipeline with its name.');
-  return `A reset discards in ${address}:\n${lines.join('\n')}\n\n`;
+  return `A reset discards in ${printable(address)}:\n${lines.map(printable).join('\n')}\n\n`;
 }
 
 function counted(count: number | null, noun: string): string {

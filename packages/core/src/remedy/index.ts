@@ -30,6 +30,7 @@ export {
   resetting,
   resettingDatabase,
 } from './moved-or-copied.js';
+export { printable, printableOutput } from './printable.js';
 export { rememberVariable, variableWith } from './variables.js';
 export { RUN_SETUP } from './set-up.js';
 export { asSentence, gapRemedy, gapWaysOf, REPAIR_STEPS, type GapWays } from './gap-remedy.js';

@@ -1,3 +1,5 @@
+import { printableOutput } from '@strandline/core/remedy';
+
 /** Characters that may wait: about 25,000 ordinary lines. */
 export const MAX_WAITING = 4 * 1024 * 1024;
 /** Characters that are kept when an exit cannot wait for all lines: enough for a fatal error with its stacks. */
@@ -41,7 +43,9 @@ export class LineQueue {
     this.#destination = destination;
   }
 
-  write(line: string): void {
+  /** Escapes the characters that a terminal would act on. */
+  write(text: string): void {
+    const line = printableOutput(text);
     this.#lines.push(line);
     this.#size += line.length;
     this.#flushOrRetry();

@@ -1,4 +1,5 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
+import { printable } from '@strandline/core/remedy';
 import { describeField, hasIdPath, keyFields, type OutboxTable } from '@strandline/source-kit';
 import { PARTIAL_ID_REMEDY, partialIdProblem, UNIQUE_ID_CAVEAT } from '@strandline/source-kit/setup';
 import { quoteName } from '@strandline/sql';
@@ -95,7 +96,7 @@ function columnsVerdict({ facts, table, outbox }: Outbox): Verdict {
   if (missing.length > 0) {
     return fail(
       `${table.name} has no column ${missing.join(', ')}`,
-      `Correct the outbox options. The table's columns are ${[...columns.keys()].join(', ')}.`,
+      `Correct the outbox options. The table's columns are ${[...columns.keys()].map(printable).join(', ')}.`,
     );
   }
   const generated = mapped.filter((name) => columns.get(name)?.isPublishable === false);

@@ -71,12 +71,7 @@ export async function show(
     ...(typeof bookmark.usableUntil === 'string' ? [['usable until', bookmark.usableUntil]] : []),
     ...Object.entries(identity),
   ];
-  await written(
-    streams.stdout,
-    options.json === true
-      ? json({ pipeline, bookmark })
-      : table(fields.map((pair) => pair.map((text) => printable(text)))),
-  );
+  await written(streams.stdout, options.json === true ? json({ pipeline, bookmark }) : table(fields));
 }
 
 /** Throws `CLI_NOTHING_FOUND`. */
@@ -85,7 +80,7 @@ export async function remove(
   name: string,
   { yes, json: asJson }: DeleteOptions,
 ): Promise<void> {
-  await confirm(`Delete bookmark "${printable(name)}" of pipeline "${pipeline}"?`, yes, streams);
+  await confirm(`Delete bookmark "${name}" of pipeline "${pipeline}"?`, yes, streams);
   if (!(await client.delete(name))) throw noBookmark(pipeline, name);
   await written(
     streams.stdout,
@@ -97,7 +92,7 @@ export async function remove(
 
 function row(bookmark: BookmarkView): string[] {
   const { name, createdAt, position } = bookmark;
-  return [name, createdAt, reachText(bookmark), bookmark.usableUntil ?? '-', position].map(printable);
+  return [name, createdAt, reachText(bookmark), bookmark.usableUntil ?? '-', position];
 }
 
 function lifetimeText(view: BookmarkView | null): string {
@@ -125,7 +120,7 @@ function reachText({ bytes, reachable }: BookmarkView): string {
 function noBookmark(pipeline: string, name: string): CliError {
   return new CliError(
     'CLI_NOTHING_FOUND',
-    `Pipeline ${pipeline} has no bookmark named ${printable(name)}.`,
+    `Pipeline ${pipeline} has no bookmark named ${name}.`,
     advise`For the names, see ${strandline('bookmark', 'list')}.`,
   );
 }

@@ -2,7 +2,7 @@ import { cutChain, joinCauses } from '@strandline/core';
 import { summariesOf, type DeadLetterClient, type DeadLetterQuery } from '@strandline/pipeline';
 import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
-import { amount, json, printable, table } from '../../output/text.js';
+import { amount, json, table } from '../../output/text.js';
 import { letterSummary, countsLine, type LetterSummary } from './letter-record.js';
 import {
   filterOf,
@@ -72,9 +72,7 @@ function compareNumbers(a: string, b: string): number {
 
 function row(letter: LetterSummary): string[] {
   const { id, key, event, type, state, reason, attempts, parkedAt, group = [], error } = letter;
-  return [id, key, event, type ?? '', state, reason, String(attempts), parkedAt, group, line(error)]
-    .flat()
-    .map(printable);
+  return [id, key, event, type ?? '', state, reason, String(attempts), parkedAt, group, line(error)].flat();
 }
 
 function line(error: LetterSummary['error']): string {

@@ -3,7 +3,7 @@ import { errorText, letterRecord, shortKey, type LetterRecord } from '@strandlin
 import { CliError } from '../../errors.js';
 import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
-import { json, printable, printableLines, table } from '../../output/text.js';
+import { json, printableLines, table } from '../../output/text.js';
 import { countsLine } from './letter-record.js';
 import type { DeadLetterContext } from './options.js';
 
@@ -50,9 +50,7 @@ function describe({ event, failure, ...letter }: LetterRecord): string {
     ['last failed', failure?.lastFailedAt],
     ['code', failure?.error.code],
   ];
-  const known = fields.flatMap(([name, text]) =>
-    text === null || text === undefined ? [] : [[printable(name), printable(text)]],
-  );
+  const known = fields.flatMap(([name, text]) => (text === null || text === undefined ? [] : [[name, text]]));
   return [
     table(known),
     ...(failure === null ? [] : [attempts(failure.history), ...section('error', failure.error.stack)]),
@@ -69,7 +67,7 @@ function attempts(history: FailureHistory): string {
     const cells = [span(first, last), when, errorText(error)];
     return first === before + 1 ? [cells] : [[span(before + 1, first - 1), 'omitted', ''], cells];
   });
-  return `failures:\n${table(rows.map((row) => ['', ...row.map(printable)]))}`;
+  return `failures:\n${table(rows.map((row) => ['', ...row]))}`;
 }
 
 function span(first: number, last: number): string {

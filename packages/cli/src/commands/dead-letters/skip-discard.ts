@@ -24,12 +24,12 @@ export async function skip(
 ): Promise<void> {
   const { key, yes } = options;
   await confirm(
-    `Skip the first waiting dead letter of key ${printable(shortKey(key))}, and release the key?`,
+    `Skip the first waiting dead letter of key ${shortKey(key)}, and release the key?`,
     yes,
     streams,
   );
   const skipped = await client.skip(key);
-  if (skipped === null) throw noDeadLetter(`key ${printable(shortKey(key))}`);
+  if (skipped === null) throw noDeadLetter(`key ${shortKey(key)}`);
   const counts = await client.counts();
   await written(
     streams.stdout,

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
+import { styled } from '../../output/escaping.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
 import { examineAll } from '../../inspect/examine.js';
@@ -37,7 +38,7 @@ export function addDoctor(program: Command, runner: CommandRunner): void {
           const onlyProblems = options.onlyProblems === true;
           const texts = examinations.map((one) => examinationText(one, colors, onlyProblems));
           await written(
-            streams.stdout,
+            styled(streams.stdout),
             options.json === true
               ? json({ pipelines: examinations })
               : `${texts.join('\n')}\n${summaryText(examinations)}`,

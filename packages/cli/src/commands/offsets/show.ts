@@ -2,7 +2,7 @@ import { bytesText, makePasteable, remedyOf } from '@strandline/core';
 import type { OffsetView } from '@strandline/pipeline';
 import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
-import { amount, json, printable, table } from '../../output/text.js';
+import { amount, json, table } from '../../output/text.js';
 import type { OffsetContext } from './change.js';
 
 export async function show(
@@ -45,9 +45,5 @@ function describe(pipeline: string, { offset, former, replaced, log, trouble }: 
     ['previous offset', replaced && (replaced.offset?.watermark ?? 'none')],
     ['changed at', replaced?.replacedAt],
   ];
-  return table(
-    fields.flatMap(([name, text]) =>
-      text === null || text === undefined ? [] : [[printable(name), printable(text)]],
-    ),
-  );
+  return table(fields.flatMap(([name, text]) => (text === null || text === undefined ? [] : [[name, text]])));
 }

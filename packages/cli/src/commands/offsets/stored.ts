@@ -24,9 +24,7 @@ export async function list(
       found.set(JSON.stringify([pipeline.offsets.name, one.name, one.database, one.server]), one);
   const offsets = [...found.values()];
   const rows = offsets.map(({ name, isReplay, database, server, address, savedAt }) =>
-    [name, isReplay ? 'replay' : 'pipeline', database, server, address, savedAt].map((cell) =>
-      printable(cell ?? '-'),
-    ),
+    [name, isReplay ? 'replay' : 'pipeline', database, server, address, savedAt].map((cell) => cell ?? '-'),
   );
   const text =
     rows.length === 0

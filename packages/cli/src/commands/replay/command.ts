@@ -1,7 +1,6 @@
 import { currentInvocation } from '@strandline/core/remedy';
 import type { Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
-import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
 import { LOG_TARGET_HELP } from '../../command-kit/log-target.js';
@@ -119,7 +118,6 @@ function run<Options extends RebuildCommandOptions>(
     stop: AbortSignal,
   ) => Promise<ReplayOutcome>,
 ): Promise<void> {
-  exitOnCrash();
   const confirms = options.dryRun === true ? undefined : `A ${name}`;
   return runner.run(options, { needs: name, confirms }, async ({ streams }, [pipeline]) => {
     const outcome = await action(

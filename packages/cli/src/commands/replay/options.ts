@@ -122,20 +122,7 @@ export function commandOf(options: AnyCommandOptions): string {
   return [
     currentInvocation().program,
     from === undefined ? 'rebuild' : 'replay',
-    ...values.flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${quoted(value)}`])),
+    ...values.flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${shellWord(value)}`])),
     ...flags.flatMap(([name, is]) => (is === true ? [name] : [])),
   ].join(' ');
-}
-
-/**
- * A key can contain any character, and a replay takes no abbreviation of one. So `printf` supplies the control characters, which a
- * terminal would act on. A line feed stays as it is, because a command substitution drops it.
- */
-function quoted(text: string): string {
-  const octal = (char: string): string =>
-    [...Buffer.from(char)].map((byte) => `\\${byte.toString(8)}`).join('');
-  return shellWord(text).replaceAll(
-    /(?!\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
-    (char) => `'"$(printf '${octal(char)}')"'`,
-  );
 }

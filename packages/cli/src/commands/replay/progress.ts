@@ -1,7 +1,8 @@
 import { durationText } from '@strandline/core';
 import type { KeyCounts, ReplayStatus } from '@strandline/pipeline';
+import { terminalOf } from '../../output/escaping.js';
 import type { Output } from '../../output/streams.js';
-import { amount } from '../../output/text.js';
+import { amount, printable } from '../../output/text.js';
 
 /** Milliseconds between updates of the line on a terminal, and between lines elsewhere. */
 const TERMINAL_INTERVAL = 250;
@@ -17,7 +18,7 @@ export class ProgressLine {
 
   constructor(status: () => ReplayStatus, stderr: Output) {
     this.#status = status;
-    this.#stderr = stderr;
+    this.#stderr = terminalOf(stderr);
     this.#timer = setInterval(
       () => {
         this.#print();
@@ -37,7 +38,7 @@ export class ProgressLine {
   }
 
   #print(): void {
-    const line = progressText(this.#status());
+    const line = printable(progressText(this.#status()));
     // A line that wraps could not be cleared completely.
     const width = (this.#stderr.columns ?? DEFAULT_COLUMNS) - 1;
     this.#stderr.write(this.#isTerminal ? `${CLEAR_LINE}${line.slice(0, width)}` : `${line}\n`);
@@ -46,7 +47,7 @@ export class ProgressLine {
 
 /** Writes a line, after clearing any progress line. */
 export function printOverProgress(text: string, stderr: Output): void {
-  stderr.write(`${stderr.isTTY === true ? CLEAR_LINE : ''}${text}\n`);
+  terminalOf(stderr).write(`${stderr.isTTY === true ? CLEAR_LINE : ''}${printable(text)}\n`);
 }
 
 /** `orders-replay: 1200 events, 43 %, 310 events/s, 12 s left` */

@@ -73,9 +73,9 @@ export function previewText({
   return [
     ...warnings.map((warning) => `Warning: ${warning}`),
     ...(omissions.length === 0 ? [] : ['Warning: this replay is incomplete.']),
-    ...omissions.map((omission) => `  ${printable(omission)}`),
-    ...(tableOrder === null ? [] : [`Order of the rows from the table: ${printable(tableOrder)}`]),
+    ...omissions.map((omission) => `  ${omission}`),
+    ...(tableOrder === null ? [] : [`Order of the rows from the table: ${tableOrder}`]),
   ]
-    .map((line) => `${line}\n`)
+    .map((line) => `${printable(line)}\n`)
     .join('');
 }

@@ -35,6 +35,7 @@ interface RunCommandOptions {
 }
 
 export function addRun(program: Command, runner: CommandRunner): void {
+  const exported = { ...process.env };
   program
     .command('run')
     .description('run the pipelines of a config until SIGTERM or Ctrl-C')
@@ -90,6 +91,7 @@ export function addRun(program: Command, runner: CommandRunner): void {
           readOnly,
           level,
           watch: watch === true,
+          exported,
           loader: runner.loader,
         });
       },

@@ -4,7 +4,6 @@ import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { stderrQueue } from '@strandline/delivery/stderr';
-import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { createLog, isVerbose, type LogLevel } from '../../output/log.js';
 import { describeError } from '../../output/print-error.js';
@@ -33,6 +32,8 @@ export interface RunOptions {
   readonly readOnly: boolean;
   readonly level: LogLevel;
   readonly watch?: boolean;
+  /** The environment in which the command was started. */
+  readonly exported: NodeJS.ProcessEnv;
   readonly loader?: ConfigLoader | undefined;
 }
 
@@ -45,11 +46,11 @@ export async function run(options: RunOptions): Promise<ExitCode> {
   const report: Report = (error, where, pipeline) => {
     stderrQueue().write(describeError(error, { where, verbose, pipeline }));
   };
-  exitOnCrash();
 
   const log = createLog(level);
   const { drain = null, generatedToken = randomBytes(24).toString('hex') } = asWatchedChild() ?? {};
-  if (options.watch === true && drain === null) return watch(untilStopped(), log, generatedToken);
+  if (options.watch === true && drain === null)
+    return watch(untilStopped(), log, generatedToken, options.exported);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
   const loader = exitingAt(

@@ -41,13 +41,22 @@ export function asWatchedChild(): WatchedChild | null {
   return { drain: drain.signal, generatedToken };
 }
 
-/** Runs one child after the other until `stop` aborts. Resolves with the exit code of the last. */
-export async function watch(stop: AbortSignal, log: Logger, generatedToken: string): Promise<ExitCode> {
+/**
+ * Runs one child after the other until `stop` aborts. Resolves with the exit code of the last.
+ *
+ * @param exported the environment without the variables of `--dotenv`, whose former values would contradict an edited file
+ */
+export async function watch(
+  stop: AbortSignal,
+  log: Logger,
+  generatedToken: string,
+  exported: NodeJS.ProcessEnv,
+): Promise<ExitCode> {
   const files = new Files();
   const [, command = '', ...args] = process.argv;
   for (;;) {
     files.begin();
-    const env = { ...process.env, [WATCHED]: generatedToken };
+    const env = { ...exported, [WATCHED]: generatedToken };
     const child = fork(command, args, { env, stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe'] });
     // A second signal ends this process at once.
     const kill = (): void => void child.kill('SIGKILL');

@@ -4,6 +4,7 @@ import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandContext, CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
+import { styled } from '../../output/escaping.js';
 import { colorsFor, written } from '../../output/streams.js';
 import { json } from '../../output/text.js';
 import { collectStatus } from '../../inspect/collect.js';
@@ -68,7 +69,7 @@ async function status(
     display.done();
   } else {
     reports = await refresh();
-    await written(stdout, text(reports));
+    await written(styled(stdout), text(reports));
   }
   return reports.every(({ problems }) => problems.length === 0) ? exitCodes.stopped : exitCodes.fault;
 }

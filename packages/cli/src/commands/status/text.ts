@@ -51,7 +51,7 @@ export function statusText(report: StatusReport, colors: Ansis): string {
   ];
   return [
     `${colors.bold(printable(pipeline))}  ${ownerText(owners, colors)}\n`,
-    table(facts.map(([name, text]) => [`  ${name}`, printable(text)])),
+    table(facts.map(([name, text]) => [`  ${name}`, text])),
     ...section('types', details?.types ?? [], ({ type, handled, filtered, ignored }) => [
       visible(type ?? '(no type)'),
       `${String(handled)} handled`,
@@ -285,11 +285,9 @@ function moreKeys({ pipeline, stuckKeys, heldKeys, parkedKeys }: StatusReport): 
 /** A rate limit or a mistake is no reason to exit with 1, but it is the reason why nothing arrives. */
 function problemLines({ code, severity, message, action, error }: RootCause, colors: Ansis): string[] {
   if (severity === 'info' && !['THROTTLED', 'GROUPS_THROTTLED', 'MISTAKE'].includes(code)) return [];
-  // The message of another problem can name a key, whose line feed must not begin a line.
-  const isOfError = code === 'FAILED' || code === 'QUERY_FAILED';
-  const what = printableLines((isOfError ? message : printable(message)).replace(/\.$/, ''));
+  const what = printable(message).replace(/\.$/, '');
   const cause = error === null ? [] : [`Cause: ${printable(error)}`];
-  const lines = [...what, ...cause, ...printableLines(action)];
+  const lines = [what, ...cause, ...printableLines(action)];
   return [
     `  ${severity === 'info' ? ' ' : colors.red('!')} ${lines.join(lines.length === 2 ? '. ' : '\n    ')}\n`,
   ];
@@ -297,7 +295,7 @@ function problemLines({ code, severity, message, action, error }: RootCause, col
 
 function section<T>(name: string, items: readonly T[], row: (item: T) => string[]): string[] {
   if (items.length === 0) return [];
-  return [`  ${name}:\n`, table(items.map((item) => ['   ', ...row(item).map(printable)]))];
+  return [`  ${name}:\n`, table(items.map((item) => ['   ', ...row(item)]))];
 }
 
 /** The status lines that distinguish delivered events from merely settled ones. */

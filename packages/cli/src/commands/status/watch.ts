@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
+import { printableStyled, terminalOf } from '../../output/escaping.js';
 import { writtenToReader, type Output } from '../../output/streams.js';
 import type { StatusReport } from '../../inspect/report.js';
 import { fitted } from './fit.js';
@@ -16,7 +17,7 @@ interface Display {
 
 /** Redraws in place on a terminal. Elsewhere, appends a report whenever the status has changed. */
 export function createDisplay(output: Output, redraws: boolean): Display {
-  return redraws ? terminalDisplay(output) : appendingDisplay(output);
+  return redraws ? terminalDisplay(terminalOf(output)) : appendingDisplay(output);
 }
 
 function terminalDisplay(output: Output): Display {
@@ -25,8 +26,8 @@ function terminalDisplay(output: Output): Display {
   let last = '';
   return {
     show(text) {
-      last = text;
-      redraw(fitted(text, output.rows ?? Infinity, output.columns ?? Infinity));
+      last = printableStyled(text);
+      redraw(fitted(last, output.rows ?? Infinity, output.columns ?? Infinity));
       return Promise.resolve(true);
     },
     done: () => {

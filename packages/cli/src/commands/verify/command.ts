@@ -1,5 +1,4 @@
 import { Option, type Command } from 'commander';
-import { exitOnCrash } from '../../process/crashes.js';
 import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
@@ -53,10 +52,9 @@ export function addVerify(program: Command, runner: CommandRunner): void {
       ).conflicts('repair'),
     )
     .addHelpText('after', HELP)
-    .action((options: VerifyCommandOptions) => {
-      exitOnCrash();
-      return runner.run(options, { needs: 'verify' }, ({ streams }, [pipeline]) =>
+    .action((options: VerifyCommandOptions) =>
+      runner.run(options, { needs: 'verify' }, ({ streams }, [pipeline]) =>
         verify(pipeline, options, streams, untilStopped()),
-      );
-    });
+      ),
+    );
 }

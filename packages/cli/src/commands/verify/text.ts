@@ -41,7 +41,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     ...(missing === 0
       ? []
       : [
-          `The commit order of missing rows is unknown. They are listed and repaired in the order of ${printable(report.order)}.`,
+          `The commit order of missing rows is unknown. They are listed and repaired in the order of ${report.order}.`,
         ]),
     ...(undeliverable === 0
       ? []
@@ -50,14 +50,14 @@ export function reportText(pipeline: string, report: VerifyReport): string {
   return (
     `${pipeline}: ${amount(report.rows, 'row')} in ${printable(report.table)}\n` +
     table(shown.map(([count, meaning]) => ['', String(count), meaning])) +
-    `${notes.join('\n')}\n`
+    `${notes.map(printable).join('\n')}\n`
   );
 }
 
 function causeText({ gap, causeCode = gap?.code }: VerifyReport): string[] {
   if (gap === null) return causeCode === undefined ? [] : [`A start stops with ${causeCode}.`];
   const cause = causeCode === gap.code ? '' : `, caused by ${String(causeCode)}`;
-  return [`The log has a gap after the saved offset (${gap.code}${cause}). ${printable(gap.problem)}`];
+  return [`The log has a gap after the saved offset (${gap.code}${cause}). ${gap.problem}`];
 }
 
 export function adviceText(report: VerifyReport): string {
@@ -67,7 +67,7 @@ export function adviceText(report: VerifyReport): string {
   const { remedy: repair } = pasteable(asSentence(REPAIR_STEPS), undefined);
   // The risks come before the advice, because some of them need a step before the repair.
   const risks = report.risks.length === 0 ? '' : risksText(report);
-  return `${doubts.map(({ problem }) => `${problem}\n`).join('')}${risks}${remedy ?? repair}\n`;
+  return `${doubts.map(({ problem }) => `${printable(problem)}\n`).join('')}${risks}${remedy ?? repair}\n`;
 }
 
 export function risksText({ risks }: VerifyReport): string {
@@ -76,7 +76,7 @@ export function risksText({ risks }: VerifyReport): string {
 
 function doubtsText({ doubts, remedy }: Pick<VerifyReport, 'doubts' | 'remedy'>): string {
   if (doubts.length === 0) return '';
-  const problems = doubts.map(({ problem }) => `  ${problem}\n`).join('');
+  const problems = doubts.map(({ problem }) => `  ${printable(problem)}\n`).join('');
   return `Cannot tell whether every event was delivered:\n${problems}${remedy === undefined ? '' : `${remedy}\n`}`;
 }
 

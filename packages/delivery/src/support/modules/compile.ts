@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module';
+import { printable } from '@strandline/core/remedy';
 import type * as Oxc from 'oxc-transform';
 import type { Project } from './project.js';
 import { resolvedFrom } from './tsconfig.js';
@@ -63,7 +64,7 @@ function loadOxc(file: string): typeof Oxc | null {
     return createRequire(import.meta.url)('oxc-transform') as typeof Oxc;
   } catch {
     process.emitWarning(
-      `The binary of oxc-transform cannot be loaded, so the classes in ${file} and other modules do not follow tsconfig.json. A field without a value is set to undefined, decorators are called as experimentalDecorators, and decorated fields and JSX do not work. Run npm install --include=optional on this platform.`,
+      `The binary of oxc-transform cannot be loaded, so the classes in ${printable(file)} and other modules do not follow tsconfig.json. A field without a value is set to undefined, decorators are called as experimentalDecorators, and decorated fields and JSX do not work. Run npm install --include=optional on this platform.`,
       { code: 'STRANDLINE_COMPILER' },
     );
     return null;
@@ -94,7 +95,7 @@ function withStandardDecorators(
   if (output !== undefined)
     return { code: output.outputText, map: JSON.parse(output.sourceMapText) as object };
   process.emitWarning(
-    `The decorators in ${file} are called as experimentalDecorators, although tsconfig.json does not set that option. For standard decorators, install TypeScript 5 or 6, or install tsx and set NODE_OPTIONS='--import tsx'.`,
+    `The decorators in ${printable(file)} are called as experimentalDecorators, although tsconfig.json does not set that option. For standard decorators, install TypeScript 5 or 6, or install tsx and set NODE_OPTIONS='--import tsx'.`,
     { code: 'STRANDLINE_DECORATORS' },
   );
   return null;

@@ -1,4 +1,5 @@
 import type { Finding } from '@strandline/core';
+import { printable } from '@strandline/core/remedy';
 import type { BrokerError } from './errors.js';
 
 const CHECKS = {
@@ -77,7 +78,7 @@ const NAMES_SHOWN = 10;
 
 export function listed(names: Fault[0]): string {
   const more = names.length - NAMES_SHOWN;
-  return names.slice(0, NAMES_SHOWN).join(', ') + (more > 0 ? ` and ${String(more)} more` : '');
+  return printable(names.slice(0, NAMES_SHOWN).join(', ')) + (more > 0 ? ` and ${String(more)} more` : '');
 }
 
 /** A warning for each fault that anything has, or else one pass. */
