@@ -5,7 +5,7 @@ import { CliError } from '../errors.js';
 import { exitCodes } from '../process/exit-codes.js';
 import { describeError } from '../output/print-error.js';
 import { notify, type Streams } from '../output/streams.js';
-import { refuseContradiction } from './env-files/refusals.js';
+import { refuseContradiction } from './env-files/contradiction.js';
 
 /** An assignment, whose quoted value may span lines, or any other line that is neither blank nor a comment. */
 const ENTRY =

@@ -7,7 +7,7 @@ import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { parseEnvFile } from '../config/dotenv.js';
 import { addressesOf, isSameAddress, type Variables } from '../config/env-files/addresses.js';
 import { wordsOf } from '../config/env-files/env-file.js';
-import { refuseContradiction } from '../config/env-files/refusals.js';
+import { refuseContradiction } from '../config/env-files/contradiction.js';
 import { CliError } from '../errors.js';
 import { urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';

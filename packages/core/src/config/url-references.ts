@@ -2,7 +2,6 @@
  * Compose, dotenv-expand and Kubernetes expand a variable inside another one's value. Our env files, `docker --env-file` and single
  * quotes do not. If the reference stayed in a URL, `setup` would make its text, which is no secret, the password of a replication role.
  */
-import type { ConfigIssue } from './config-issues.js';
 
 const REFERENCES: readonly RegExp[] = [
   // ${NAME}, ${NAME:-default} and ${{ secrets.NAME }}. `URL` encodes braces and spaces, but never a dollar sign.
@@ -29,7 +28,10 @@ const URL_OPTION =
   /^(\w*url|uri|connection(String)?|endpoint|proxy|origins|brokers|postgres|mysql|cluster|nodes)$/i;
 
 /** An issue for each URL among a factory's options that has a reference. */
-export function referenceIssues(value: unknown, path: readonly string[] = []): ConfigIssue[] {
+export function referenceIssues(
+  value: unknown,
+  path: readonly string[] = [],
+): { readonly path: readonly string[]; readonly message: string }[] {
   if (typeof value === 'string') return hasReference(value) ? [{ path, message: REFERENCE_RULE }] : [];
   if (typeof value !== 'object' || value === null) return [];
   return Object.keys(value)

@@ -1,8 +1,9 @@
-/* The errors of a command that loads an env file, or could have. They name variables, and never their values. */
+/* The errors of a command that could have loaded an env file. They name variables, and never their values. */
 import { StrandlineError } from '@strandline/core';
 import { currentInvocation, shellWord } from '@strandline/core/remedy';
 import { isStrandlineError } from '../../output/print-error.js';
-import { contradicted, type Variables } from './addresses.js';
+import type { Variables } from './addresses.js';
+import { unsetCommand } from './contradiction.js';
 import type { EnvFile } from './env-file.js';
 
 /** The command as it was started. */
@@ -48,18 +49,6 @@ export function mixed(
   );
 }
 
-/** Throws `PIPELINE_CONFIG` if the exported variables would replace an address of the file. */
-export function refuseContradiction(file: string, saved: Variables, exported: Variables): void {
-  const names = contradicted(saved, exported);
-  if (names.length === 0) return;
-  throw new StrandlineError(
-    'PIPELINE_CONFIG',
-    `${file} contradicts the exported ${names.join(', ')}, so the command could act on another environment. Nothing was changed.`,
-    `Run ${unsetCommand(names, exported)}, also for any secret that you exported with it, and repeat the command. ` +
-      "To use the exported values, export all of the config's variables, and use no env file.",
-  );
-}
-
 /** @param holder the other file, if it has the variables */
 export function incomplete(file: EnvFile, names: readonly string[], holder: EnvFile | undefined): Error {
   const list = names.join(', ');
@@ -94,11 +83,6 @@ export function notLoaded(
       'Otherwise set the variable.',
     { cause },
   );
-}
-
-function unsetCommand(names: readonly string[], exported: Variables): string {
-  const set = names.flatMap((name) => [name, `${name}_FILE`]).filter((name) => name in exported);
-  return `\`unset ${set.join(' ')}\``;
 }
 
 /** This is text and no `RemedyCommand`, which must not have `--yes` and must say what it gives up. */
