@@ -14,6 +14,9 @@ const DECAY = 0.9;
 /**
  * Limits the dead letters in memory to about `window.events`, and aims for half of `window.bytes`. That rests on the size of earlier
  * pages, so each page must also reserve its bytes: thousands of keys may be loaded when their dead letters turn large.
+ *
+ * A _large_ page is one dead letter beyond the size of a page. Its call parses a second copy, and the window may be full of such
+ * events too. So large pages keep strictly to half of `window.bytes`, or run one at a time. They leave the other pages their room.
  */
 export class PageBudget {
   readonly #maxPage: number;
@@ -22,6 +25,8 @@ export class PageBudget {
   /** The bytes of each key's page, and their sum. */
   readonly #reserved = new Map<string, number>();
   #bytes = 0;
+  /** The part of that sum that is of large pages. */
+  #largeBytes = 0;
   /** The limit of a store's page is assumed until smaller pages have been seen. */
   #largestPage = PAGE_BYTES;
 
@@ -50,15 +55,23 @@ export class PageBudget {
     const isCovered = bytes <= (this.#reserved.get(key) ?? 0);
     this.free(key);
     if (bytes === 0) return true;
-    if (!isCovered && this.#isFull) return false;
+    if (!isCovered && (this.#isFull || this.mustWait(bytes))) return false;
     if (!isCovered) this.#largestPage = Math.max(bytes, this.#largestPage * DECAY);
     this.#reserved.set(key, bytes);
     this.#bytes += bytes;
+    if (bytes > PAGE_BYTES) this.#largeBytes += bytes;
     return true;
   }
 
+  /** Whether a page of this size must wait for a large one to end. */
+  mustWait(bytes: number): boolean {
+    return bytes > PAGE_BYTES && this.#largeBytes > 0 && this.#largeBytes + bytes > this.#window.bytes / 2;
+  }
+
   free(key: string): void {
-    this.#bytes -= this.#reserved.get(key) ?? 0;
+    const bytes = this.#reserved.get(key) ?? 0;
+    this.#bytes -= bytes;
+    if (bytes > PAGE_BYTES) this.#largeBytes -= bytes;
     this.#reserved.delete(key);
   }
 

@@ -1,4 +1,4 @@
-import type { Groups } from '@strandline/core';
+import { PAGE_BYTES, type Groups } from '@strandline/core';
 import type { StoredKey } from './stored-keys.js';
 
 /** Keys that are loaded while no call may start: enough to choose probes from. */
@@ -28,6 +28,8 @@ export class ReleaseQueue {
   /** The keys that were taken and are still being delivered, with the group that each was taken for, and their number by group. */
   readonly #taken = new Map<StoredKey, string | undefined>();
   readonly #loaded = new Map<string | undefined, number>();
+  /** Oldest first. They do not count in `size`. */
+  readonly #aside = new Set<StoredKey>();
   #maxKeys = Infinity;
 
   constructor(groups: Groups | null) {
@@ -40,6 +42,19 @@ export class ReleaseQueue {
     this.#lines.set(name, line);
     (stored.isPoison || (stored.attempts?.calls.attempt ?? 0) > 0 ? line.failing : line.healthy).push(stored);
     this.size += 1;
+  }
+
+  /** For a key whose large page has no room. In its line it would be taken and refused without a pause. */
+  setAside(stored: StoredKey): void {
+    this.#aside.add(stored);
+  }
+
+  /** Queues the oldest key that was set aside, if its page has room now. */
+  readmit(hasRoom: (stored: StoredKey) => boolean): void {
+    const [oldest] = this.#aside;
+    if (oldest === undefined || !hasRoom(oldest)) return;
+    this.#aside.delete(oldest);
+    this.push(oldest);
   }
 
   /**
@@ -70,6 +85,7 @@ export class ReleaseQueue {
 
   /** Whether a queued key would take the place of this loaded one. A group that has its share waits only for its own keys. */
   isAwaited(stored: StoredKey): boolean {
+    if (this.#aside.size > 0 && stored.pageBytes > PAGE_BYTES) return true;
     if (this.#groups === null || this.#taken.size >= this.#maxKeys) return this.size > 0;
     return this.#lines.has(this.#taken.get(stored));
   }

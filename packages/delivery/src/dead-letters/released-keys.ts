@@ -82,9 +82,11 @@ export class ReleasedKeys {
     this.enqueue(stored, progress.settled);
   }
 
-  enqueue(stored: StoredKey, settled: number): void {
+  /** @param lacksRoom see `ReleaseQueue.setAside` */
+  enqueue(stored: StoredKey, settled: number, lacksRoom = false): void {
     this.#parts.keys.set(stored.key, { is: 'queued', settled });
-    this.queue.push(stored);
+    if (lacksRoom) this.queue.setAside(stored);
+    else this.queue.push(stored);
   }
 
   recheckAll(): void {

@@ -79,6 +79,7 @@ export class Releaser {
 
   #fill(): void {
     const { keys, released } = this.#parts;
+    released.queue.readmit(({ pageBytes }) => !this.#budget.mustWait(pageBytes));
     if (released.queued === 0 || this.#isStopping()) return;
     const maxKeys = Math.min(this.#budget.keys, this.#context.gate.isPaused ? KEYS_WHILE_PAUSED : Infinity);
     while (keys.in('delivering').size < maxKeys) {
@@ -105,7 +106,7 @@ export class Releaser {
       keys.set(key, end === 'parked' ? PARKED : RELEASED);
       followers.resume(key);
     }
-    if (end === 'yielded') released.enqueue(stored, settled);
+    if (end === 'yielded') released.enqueue(stored, settled, this.#budget.mustWait(stored.pageBytes));
     this.#context.advance();
   }
 
@@ -116,7 +117,7 @@ export class Releaser {
     for (let count = 0; !this.#isStopping() && this.#context.executor.holds.mayRun(key); count += 1) {
       if (count >= PAGES_BEFORE_YIELD && released.queue.isAwaited(stored)) return 'yielded';
       const limit = this.#budget.letters(keys.in('delivering').size + released.queued);
-      const page = await this.#read(key, limit);
+      const page = await this.#read(stored, limit);
       if (page === 'changed') continue;
       if (typeof page === 'string') return page;
       // A store cuts the pages of many keys short. A wrong guess costs one write, because `unpark` checks the table.
@@ -135,10 +136,17 @@ export class Releaser {
   }
 
   /** The key's next page. Without room for that, the key queues again. `changed`: some of its dead letters have left the key. */
-  async #read(key: string, limit: number): Promise<readonly DeadLetter[] | 'changed' | 'yielded' | 'waits'> {
+  async #read(
+    stored: StoredKey,
+    limit: number,
+  ): Promise<readonly DeadLetter[] | 'changed' | 'yielded' | 'waits'> {
+    const { key } = stored;
     this.#budget.free(key);
     const room = { isGranted: true };
-    const hasRoom = (bytes: number): boolean => (room.isGranted = this.#budget.reserve(key, bytes));
+    const hasRoom = (bytes: number): boolean => {
+      stored.pageBytes = bytes;
+      return (room.isGranted = this.#budget.reserve(key, bytes));
+    };
     const read = await this.#parts.table.call((store, fence) => store.read(fence, key, limit, hasRoom));
     if (read === null) return 'waits';
     if (!room.isGranted) return 'yielded';

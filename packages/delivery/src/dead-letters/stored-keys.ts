@@ -55,6 +55,8 @@ export class StoredKey {
   furthest: Position | null = null;
   /** About how many of its dead letters wait. An operator's skip or discard is not seen. */
   letters = 0;
+  /** The bytes of the page that was last read for it, or refused. */
+  pageBytes = 0;
   /** As of when the key last had a strand, or was compared with the table. Null before either in this session. */
   head: StoredHead | null = null;
 

@@ -42,7 +42,8 @@ export class WaitingKeys {
   #now = 0;
   #flowedAt = -Infinity;
   #lastSuccess = 0;
-  #oldest: object | null = null;
+  /** The position of the oldest unsettled event. The event itself may be large, and would outlast its place in the window. */
+  #oldest: string | undefined;
 
   /** @param isHeldForWork see `ControlSync.isHeldForWork` */
   constructor(context: SessionContext, isHeldForWork: (key: string) => boolean) {
@@ -59,9 +60,10 @@ export class WaitingKeys {
       this.#flowedAt = this.#now;
     this.#lastSuccess = gate.lastSuccess;
     // While the watermark moves, a check costs no scan.
-    if (progress.oldest !== null && progress.oldest === this.#oldest)
+    const oldest = progress.oldest?.position;
+    if (oldest !== undefined && oldest === this.#oldest)
       for (const strand of strands.filter(isNotQueued)) this.#watch(strand);
-    this.#oldest = progress.oldest;
+    this.#oldest = oldest;
     const overdue: Strand[] = [];
     for (const [strand, wait] of this.#waits) {
       if (strand.length === 0) this.#waits.delete(strand);

@@ -154,8 +154,8 @@ export class Admission {
           if (this.#backpressure.isStopped()) return;
           known = this.#lookUp(event);
         }
-        if (!isFiltered && this.#backpressure.blocks(event.key)) {
-          await this.#backpressure.waitForCapacity(event.key);
+        if (!isFiltered && this.#backpressure.blocks(event)) {
+          await this.#backpressure.waitForCapacity(event);
           if (this.#backpressure.isStopped()) return;
           // A probe of the circuit breaker may have settled it meanwhile.
           known = this.#lookUp(event);

@@ -1,3 +1,4 @@
+import type { OutboxEvent } from '@strandline/core';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
@@ -55,22 +56,22 @@ export class Backpressure {
     this.#share = shared?.window.join(executor.progress, this.recheck);
   }
 
-  blocks(key: string): boolean {
-    return this.#limitReached(key, 0) !== null;
+  blocks(event: OutboxEvent): boolean {
+    return this.#limitReached(event, 0) !== null;
   }
 
-  /** Resolves when an event of the key fits, or after `stop`. */
-  async waitForCapacity(key: string): Promise<void> {
+  /** Resolves when the event fits, or after `stop`. */
+  async waitForCapacity(event: OutboxEvent): Promise<void> {
     const { config, executor, signals } = this.#context;
     const began = performance.now();
     const spare = Math.min(HYSTERESIS, Math.floor(config.window.events / 8));
-    this.publish(this.#limitReached(key, 0));
+    this.publish(this.#limitReached(event, 0));
     // The window may be full of this batch's earlier events.
     signals.dispatch();
     const report = setTimeout(this.#reportStall, REPORT_AFTER);
     await new Promise<void>((resolve) => {
       this.#waiter = () => {
-        const limit = this.#limitReached(key, spare);
+        const limit = this.#limitReached(event, spare);
         if (this.#stopped || limit === null) resolve();
         else this.publish(limit);
       };
@@ -123,7 +124,7 @@ export class Backpressure {
   }
 
   /** With `overflow: 'park'`, a key at its limit is diverted to the dead-letter table instead of blocking. */
-  #limitReached(key: string, spare: number): Limit | null {
+  #limitReached({ key, bytes }: OutboxEvent, spare: number): Limit | null {
     const { window, maxPerKey, overflow } = this.#context.config;
     const { strands, progress } = this.#context.executor;
     const catchUp = this.#deadLetters?.catchUp;
@@ -131,9 +132,12 @@ export class Backpressure {
       if (overflow === 'pause') return 'key';
       this.#deadLetters?.followers.overflow(key);
     }
+    // Each running call parses a second copy, so a window of large events must not overshoot. Below half of it any event passes, or
+    // one small halted event would keep a very large one out for good.
+    const needed = 2 * progress.bytes < window.bytes ? 0 : bytes;
     const isFull =
       this.#share?.isFull(spare) ??
-      (progress.unsettled + spare >= window.events || progress.bytes >= window.bytes);
+      (progress.unsettled + spare >= window.events || progress.bytes + needed > window.bytes);
     // A single event larger than the window must pass, and so must the events that a failed head waits for.
     if (isFull && progress.unsettled > 0 && catchUp?.waitsForLog !== true) return 'window';
     if (this.#committer.isBehind) return 'offsets';

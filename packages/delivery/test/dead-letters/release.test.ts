@@ -1,5 +1,5 @@
 import { DeferError, PermanentError } from '@strandline/core';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SessionHarness, type Options } from '../helpers/session-harness.js';
 import { keysOf } from '../helpers/fixtures.js';
 import { pass, sleep, useManualClock } from '../helpers/manual-clock.js';
@@ -143,6 +143,66 @@ it('does not count keys as parked that were released during a pause', async () =
   await harness.operator.retry('shop', {});
   await pass(2_000);
   expect([harness.session.deadLetters?.status().releasing, harness.calls]).toEqual([['a', 'b'], []]);
+});
+
+describe('dead letters of 30 MB', () => {
+  async function released(behave: SessionHarness['behave']): Promise<SessionHarness> {
+    const harness = await new SessionHarness().start();
+    harness.behave = () => Promise.reject(new PermanentError('no'));
+    harness.put(keysOf('large', 10), 2, 30e6);
+    harness.put(keysOf('small', 10));
+    await pass(5_000);
+    expect(await harness.waiting()).toBe(30);
+    harness.behave = behave;
+    harness.mostAtOnce = 0;
+    await harness.operator.retry('shop', {});
+    await pass(10_000);
+    return harness;
+  }
+
+  it('are loaded one at a time', async () => {
+    let [running, most] = [0, 0];
+    const harness = await released(async ({ bytes }) => {
+      most = Math.max(most, (running += bytes));
+      await sleep(100);
+      running -= bytes;
+    });
+    expect([harness.isComplete, Math.round(most / 30e6)]).toEqual([true, 1]);
+    await harness.stop();
+  });
+
+  it('that are deferred keep to the window, and are not read while they wait', async () => {
+    const harness = new SessionHarness();
+    const store = harness.table.store();
+    const read = store.read.bind(store);
+    let [payloads, most] = [0, 0];
+    store.read = (...args) => ((payloads += 1), read(...args));
+    store.first = async (fence, key) => (await read(fence, key, 1))[0] ?? null;
+    await harness.start({ deadLetters: store });
+    harness.behave = () => {
+      most = Math.max(most, harness.session.executor.progress.bytes);
+      throw new DeferError('1h');
+    };
+    harness.put(keysOf('large', 10), 1, 30e6);
+    await pass(300_000);
+    // The last two keep no other event waiting, and so stay in the window.
+    expect([await harness.waiting(), most, payloads]).toEqual([8, 60e6, 0]);
+    await harness.stop();
+  });
+
+  it('delay no small one', async () => {
+    const harness = await released(({ key }) => (key.startsWith('large') ? sleep(20_000) : undefined));
+    expect([harness.countOf('small'), harness.countOf('large')]).toEqual([10, 0]);
+    await pass(20_000);
+  });
+
+  it('pass one that keeps deferring itself', async () => {
+    const harness = await released(({ key }) =>
+      key === 'large0' ? Promise.reject(new DeferError(100)) : undefined,
+    );
+    expect(harness.countOf('large')).toBe(18);
+    await harness.stop();
+  });
 });
 
 it('loads about a window of bytes when the dead letters of many keys turn large', async () => {
