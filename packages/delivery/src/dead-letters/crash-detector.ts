@@ -35,6 +35,8 @@ export class CrashDetector {
   readonly #watched = new WeakSet<OutboxEvent>();
   #isWatching = false;
   #hasAnnounced = false;
+  /** The calls whose events are on record, or about to be. */
+  #onRecord = 0;
   /** The writes that the next call waits for. */
   #awaited = 0;
 
@@ -56,6 +58,11 @@ export class CrashDetector {
     return this.#left > 0;
   }
 
+  /** Whether the end of this session would count as a crash. */
+  get hasCalled(): boolean {
+    return this.#hasAnnounced && this.#awaited === 0;
+  }
+
   /** To be asked only when a call is ready to start. After a refusal, the session dispatches again by itself. */
   readonly mayCall = (): boolean => {
     if (!this.#hasAnnounced) void this.delayCalls(this.#table.announceCalls());
@@ -71,6 +78,13 @@ export class CrashDetector {
     this.#context.advance();
   }
 
+  /** Makes the next crash the first of its series. False while that would erase the record of a suspect. */
+  endSeries(): boolean {
+    if (this.active || this.#onRecord > 0) return false;
+    void this.delayCalls(this.#table.announceCalls(true));
+    return true;
+  }
+
   /** The head runs alone and on record, so that a crash makes it the suspect at once. */
   watch(strand: Strand): void {
     this.#isWatching = true;
@@ -84,7 +98,9 @@ export class CrashDetector {
       if (!this.active && !this.#isWatching) return handle(input, ctx);
       const [head] = eventsIn(input);
       if (head === undefined || !(this.active || this.#watched.has(head))) return handle(input, ctx);
+      this.#onRecord += 1;
       return this.#recorded(head, ctx, () => handle(input, ctx)).finally(() => {
+        this.#onRecord -= 1;
         if (this.#left === 1) this.#end();
         else if (this.active) this.#left -= 1;
       });
@@ -96,8 +112,8 @@ export class CrashDetector {
   }
 
   /**
-   * Called when nothing is pending. It has no effect before the first call, because the log may be slow to deliver the
-   * suspects.
+   * Called when nothing is pending but events that wait. It has no effect before the first call, because the log may be slow
+   * to deliver the suspects.
    */
   drained(): void {
     if (this.#left < this.#context.config.window.events) this.#end();

@@ -12,6 +12,7 @@ import { HeadWriter } from './head-writer.js';
 import { Isolation } from './isolation.js';
 import { LoadedPages } from './loaded-pages.js';
 import { LookAhead, type SettledAhead } from './look-ahead.js';
+import { ProgressAfterCrash } from './progress-after-crash.js';
 import { ReleasedKeys } from './released-keys.js';
 import { Releaser } from './releaser.js';
 import { RestingKeys } from './resting-keys.js';
@@ -75,6 +76,9 @@ export class DeadLetterQueue {
   readonly #writes = new Tasks();
   readonly #stopping = new AbortController();
   #timer: NodeJS.Timeout | undefined;
+  /** Null unless this session continues a series of crashes. */
+  #afterCrash: ProgressAfterCrash | null;
+  #isSavingProgress = false;
   #redelivered = 0;
   #isEnding = false;
 
@@ -96,6 +100,7 @@ export class DeadLetterQueue {
     this.catchUp = catchUp;
     this.followers = followers;
     this.crashes = crashes;
+    this.#afterCrash = claimed.crashes.unclean ? new ProgressAfterCrash(context, parts, claimed.keys) : null;
     this.heads = new HeadWriter(context, parts);
     this.#released = released;
     this.resting = new RestingKeys(parts);
@@ -272,6 +277,20 @@ export class DeadLetterQueue {
     if (!this.#stopping.signal.aborted) await this.#committer.commit();
   }
 
+  #checkProgress(progress: ProgressAfterCrash): void {
+    if (this.crashes.active && progress.isDrained()) this.crashes.drained();
+    if (!this.crashes.active && !this.#isSavingProgress && progress.isMade())
+      this.#writes.add(this.#endSeries());
+  }
+
+  /** The progress is saved first. Otherwise each session could make the same progress, and then die at the same event. */
+  async #endSeries(): Promise<void> {
+    this.#isSavingProgress = true;
+    const [isSaved] = await Promise.all([this.#committer.flush(), this.markHandled()]);
+    if (isSaved && !this.#stopping.signal.aborted && this.crashes.endSeries()) this.#afterCrash = null;
+    this.#isSavingProgress = false;
+  }
+
   #stopped(strand: Strand): void {
     if (strand.origin === 'table') this.#pages.stopped(strand);
     else if (strand.origin === 'ahead') this.probes.stopped(strand);
@@ -294,6 +313,7 @@ export class DeadLetterQueue {
     this.#released.recheckAll();
     this.#releaser.recheck();
     if (this.#isEnding) return;
+    if (this.#afterCrash !== null && this.crashes.hasCalled) this.#checkProgress(this.#afterCrash);
     this.resting.check();
     this.probes.check();
     this.#isolation.check();

@@ -211,10 +211,16 @@ export class DeadLetterTable {
   /**
    * Records that this session is about to call handlers, so that its end can count as a crash. It makes one attempt, because
    * delivery must not depend on the table. Without the record, one crash goes uncounted.
+   *
+   * @param endsSeries first ends the series of crashes as a graceful shutdown does, so that the next crash is the first
    */
-  async announceCalls(): Promise<void> {
+  async announceCalls(endsSeries = false): Promise<void> {
     const { store, fence } = this.#claimed;
-    const writing = store.suspect(fence, null).catch((error: unknown) => {
+    const write = async (): Promise<void> => {
+      if (endsSeries) await store.release(fence);
+      await store.suspect(fence, null);
+    };
+    const writing = write().catch((error: unknown) => {
       this.#context.log.debug({ err: errorFields(error) }, 'cannot record the first handler call');
     });
     await (this.#announcing = within(RECORD_WAIT, writing));
