@@ -145,7 +145,6 @@ export class Handlers {
     const wait = isQuiet ? undefined : scenario.waits?.[call.rows[0]?.event.key ?? ''];
     if (wait !== undefined && (wait.how !== 'defers once' || nth === 0)) return this.#wait(call, wait);
     const drawn = draws.unit('handler', n, nth);
-    const result = this.#drawResult(call, drawn, nth);
     const fatal = isQuiet ? undefined : call.rows.find((row) => row.n === poison);
     if (fatal !== undefined) {
       destination.needOperator.add(fatal.event.key);
@@ -157,6 +156,8 @@ export class Handlers {
     // A call that hangs ends as a success, so it cannot carry a 429.
     if (!isQuiet && style > 1 - behaviour.hangs && call.throttle === null)
       return this.#hang(call, drawn < 0.5);
+    // Not earlier: a failure may call `ctx.retryAfter`, which is a mistake in a call that succeeds.
+    const result = this.#drawResult(call, drawn, nth);
     if (slow === undefined && style < behaviour.answersAtOnce) return this.#endNow(call, result);
     return new Promise((resolve, reject) => {
       this.#world.clock.answer(this.#member, slow ?? style * behaviour.longest, () => {
