@@ -32,7 +32,14 @@ export type { Pool } from './owner/pool.js';
 export type { Connected, DriverSession } from './owner/session.js';
 export { ServerChange, View } from './owner/view.js';
 export { MYSQL_SERVER, reachedMysql } from './connect/mysql-server.js';
-export { MYSQL_TIME_LIMITS, NO_MYSQL_TIME_LIMITS, TIME_LIMIT_REMEDY } from './connect/mysql-limits.js';
+export { MYSQL_TIME_LIMITS, TIME_LIMIT_REMEDY } from './connect/mysql-limits.js';
+export {
+  MYSQL_SESSION,
+  POSTGRES_FORMATS,
+  postgresSession,
+  selectAtLogin,
+  setPostgresSession,
+} from './connect/session-settings.js';
 export { BLOCKED_REMEDY, lockSeconds, lockTimeout, watchSocket } from './connect/abandoned.js';
 export { MysqlClient, type MysqlClientSettings } from './connect/mysql-client.js';
 export { MysqlEndpoint } from './connect/mysql-endpoint.js';

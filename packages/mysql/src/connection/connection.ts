@@ -6,7 +6,6 @@ import {
   mysqlLiteral,
   type MysqlClientSettings,
   type MysqlEndpoint,
-  NO_MYSQL_TIME_LIMITS,
 } from '@strandline/sql';
 import { connectError, isTransient } from './connect-errors.js';
 
@@ -21,14 +20,10 @@ const LOSSLESS = {
   jsonStrings: true,
   decimalNumbers: false,
   timezone: 'Z',
-  charset: 'utf8mb4',
 } as const;
 
-/** Settings that fix how values are printed, and lift the server's defaults that would cut a scan short or keep a transaction open. */
-const SESSION_SETTINGS = `time_zone = '+00:00', sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES', autocommit = 1,
-  wait_timeout = 31536000, sql_select_limit = 18446744073709551615 ${NO_MYSQL_TIME_LIMITS}`;
-/** One statement then reads one snapshot of committed rows, whatever the server's default is. */
-const ISOLATION = 'set session transaction isolation level read committed';
+/** The server's default would end a session that waits in the pool, or beside the stream. */
+const SESSION_SETTINGS = "wait_timeout = 31536000, sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'";
 
 /** The default for a table's lock is a year on MySQL. */
 export function lockWaits(queryTimeout: number): string {
@@ -78,7 +73,7 @@ export function createConnector(
     prepare: async (client) => {
       await client.loggedIn();
       const limits = `${lockWaits(silenceTimeout)}, net_write_timeout = ${leaseSeconds(silenceTimeout)}`;
-      for (const sql of [`${limits}, ${SESSION_SETTINGS}`, ISOLATION]) await client.run(sql, connectTimeout);
+      await client.run(`${limits}, ${SESSION_SETTINGS}`, connectTimeout);
       // MariaDB lists the password's hash too. A server that is only compatible may refuse the statement.
       const grants = await queryRows(client, 'show grants', [], connectTimeout).catch((error: unknown) => {
         if (isTransient(error)) throw error;

@@ -1,4 +1,11 @@
-import { MYSQL_SERVER, mysqlErrorKind, reachedMysql, ServerChange, type MysqlClient } from '@strandline/sql';
+import {
+  MYSQL_SERVER,
+  MYSQL_SESSION,
+  mysqlErrorKind,
+  reachedMysql,
+  ServerChange,
+  type MysqlClient,
+} from '@strandline/sql';
 import ZongJi from '@vlasky/zongji';
 import type { Connection, RowDataPacket } from 'mysql2';
 import { connectError } from '../connection/connect-errors.js';
@@ -218,10 +225,11 @@ export class BinlogConnection {
       `set @source_binlog_checksum = '${checksum}', @master_binlog_checksum = '${checksum}', ` +
       `@source_heartbeat_period = ${nanoseconds}, @master_heartbeat_period = ${nanoseconds}, ` +
       `session net_write_timeout = ${String(NET_WRITE_TIMEOUT)}`;
-    connection.query(setting, (error: unknown) => {
-      if (error !== null && error !== undefined) this.fail(error);
-      else if (!this.#checked) this.fail(libraryChanged("mysql2's connection does not call handlePacket"));
-    });
+    for (const sql of [...MYSQL_SESSION, setting])
+      connection.query(sql, (error: unknown) => {
+        if (error !== null && error !== undefined) this.fail(error);
+        else if (!this.#checked) this.fail(libraryChanged("mysql2's connection does not call handlePacket"));
+      });
     // When an address moves, two logins can reach different servers, and only the session's was checked.
     connection.query(MYSQL_SERVER, (error, rows) => {
       this.#isOnServer = !error && reachedMysql(rows).server === this.#session.session.server;

@@ -40,12 +40,8 @@ import { LoadMonitor } from './load.js';
 import { logEnd } from './log-end.js';
 import { checkDeletePrivilege, prunedTable, tryLock } from './pruned-table.js';
 
-/** Waits at most a second for a row or table lock. Read committed avoids gap locks, which would block inserts. */
-const SESSION = [
-  'set session transaction isolation level read committed',
-  'set session innodb_lock_wait_timeout = 1',
-  'set session lock_wait_timeout = 1',
-] as const;
+/** Waits at most a second for a row or table lock. */
+const SESSION = ['set session innodb_lock_wait_timeout = 1', 'set session lock_wait_timeout = 1'] as const;
 
 /** Opens a dedicated connection. Returns null if other sessions are pruning all of the tables. */
 export async function openPruner(

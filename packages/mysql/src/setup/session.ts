@@ -4,13 +4,7 @@ import {
   STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
-import {
-  isRefusedLogin,
-  type MysqlClient,
-  MysqlEndpoint,
-  mysqlErrorKind,
-  NO_MYSQL_TIME_LIMITS,
-} from '@strandline/sql';
+import { isRefusedLogin, type MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
 import { lockWaits } from '../connection/connection.js';
 
 type Work<T> = (sql: MysqlClient) => Promise<T>;
@@ -34,13 +28,9 @@ async function withClient<T>(
   try {
     sql = await new MysqlEndpoint(url).open({
       // The types of the catalog's columns differ between servers, so every value is read as text.
-      options: { charset: 'utf8mb4', connectTimeout: QUERY_TIMEOUT, typeCast: (field) => field.string() },
+      options: { connectTimeout: QUERY_TIMEOUT, typeCast: (field) => field.string() },
       queryTimeout,
-      prepare: (client) =>
-        client.run(
-          `${lockWaits(queryTimeout)}, sql_mode = 'NO_BACKSLASH_ESCAPES' ${NO_MYSQL_TIME_LIMITS}`,
-          QUERY_TIMEOUT,
-        ),
+      prepare: (client) => client.run(lockWaits(queryTimeout), QUERY_TIMEOUT),
     });
   } catch (cause) {
     throw connectError(cause, target);

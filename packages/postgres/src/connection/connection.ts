@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { invariant } from '@strandline/core';
 import {
   endClient,
+  POSTGRES_FORMATS,
   postgresLiteral,
   type Connections,
   type PostgresEndpoint,
@@ -20,20 +21,6 @@ import {
   type Settings,
 } from './session-settings.js';
 
-/**
- * The SQL and replication connections must print values identically, whatever the server, database or role has set, so
- * that a row has the same key in the snapshot and in the stream.
- */
-const LOSSLESS_SETTINGS = {
-  datestyle: 'ISO,YMD',
-  intervalstyle: 'postgres',
-  timezone: 'UTC',
-  extra_float_digits: '1',
-  bytea_output: 'hex',
-  lc_monetary: 'C',
-  xmlbinary: 'base64',
-};
-
 /** Limits that a role or database may have set would end the snapshot, or the session that exports it. */
 const NO_LIMITS = {
   statement_timeout: '0',
@@ -42,7 +29,7 @@ const NO_LIMITS = {
   idle_in_transaction_session_timeout: '0',
 };
 
-const STARTUP = { ...LOSSLESS_SETTINGS, ...NO_LIMITS };
+const STARTUP = { ...POSTGRES_FORMATS, ...NO_LIMITS };
 
 /** The longest application_name that the server keeps (NAMEDATALEN - 1). */
 const NAME_LIMIT = 63;

@@ -8,6 +8,7 @@ import { within } from '@strandline/core/timing';
 import {
   endClient,
   postgresLiteral,
+  postgresSession,
   watchSocket,
   type PostgresEndpoint,
   type PostgresLogin,
@@ -70,6 +71,7 @@ export async function connectToApplication(
     const watch = await watchSocket(client, mayBePooled ? 'probe' : 'session');
     if (mayBePooled) pooled.set(client, setInEachTransaction(client));
     await setForSession(client, {
+      ...postgresSession(mayBePooled ? 'local' : 'session'),
       ...(mayBePooled && { ...startup, ...watch }),
       ...Object.fromEntries(timeouts.map((name) => [name, '0'])),
       ...(schemas.length > 0 && { search_path: [...schemas, ...namesIn(path)] }),

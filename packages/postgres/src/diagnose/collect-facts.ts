@@ -7,7 +7,7 @@ import {
   type OutboxTable,
   type StartOutcome,
 } from '@strandline/source-kit';
-import { endClient, postgresErrorKind, quoteName } from '@strandline/sql';
+import { endClient, selectAtLogin, setPostgresSession, postgresErrorKind, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { countWalSenders, readTransactions } from '../catalog/activity.js';
 import { readConnectionLimit } from '../catalog/connection-limit.js';
@@ -165,7 +165,7 @@ async function tryReplication({ connector, config }: SessionRequest): Promise<Po
   let client: pg.Client | undefined;
   try {
     ({ client } = await config.connection.open(settings));
-    await client.query(NO_TRANSACTION_LIMIT);
+    await selectAtLogin(client, NO_TRANSACTION_LIMIT);
     return await identifySystem(client);
   } catch (cause) {
     const { code, message, remedy } = connectError(cause, connector.target);
@@ -196,6 +196,7 @@ async function visitOtherHosts(
     let sql: pg.Client | undefined;
     try {
       sql = await host.connect(settings);
+      await sql.query(`begin; ${setPostgresSession('local')}`);
       if (!(await readServer(sql)).inRecovery) return [];
       return [
         { address, slot: { answer: await standbySlot(sql, slot, fork) }, listed: await readListedSlots(sql) },

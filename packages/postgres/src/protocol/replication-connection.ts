@@ -1,8 +1,8 @@
 import { StrandlineError } from '@strandline/core';
-import { endClient, postgresLiteral, quoteName } from '@strandline/sql';
+import { endClient, postgresLiteral, quoteName, selectAtLogin } from '@strandline/sql';
 import type pg from 'pg';
 import { LogicalReplicationService } from 'pg-logical-replication';
-import { queryRows, rawConnection, type Connector } from '../connection/connection.js';
+import { rawConnection, type Connector } from '../connection/connection.js';
 import { NO_TRANSACTION_LIMIT } from '../connection/session-settings.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
@@ -171,7 +171,7 @@ export class ReplicationConnection {
         this.fail(error instanceof StrandlineError ? error : undecodable(error));
       },
     });
-    this.#serverProcess = Number((await queryRows(client, NO_TRANSACTION_LIMIT))[0]?.['pid']);
+    this.#serverProcess = Number((await selectAtLogin(client, NO_TRANSACTION_LIMIT))?.['pid']);
     if (typeof options.slot !== 'string') {
       deadline.stop();
       await options.slot.create(client);

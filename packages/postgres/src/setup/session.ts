@@ -5,6 +5,7 @@ import {
   messageOf,
   PostgresEndpoint,
   postgresErrorKind,
+  setPostgresSession,
   watchSocket,
 } from '@strandline/sql';
 import type pg from 'pg';
@@ -37,7 +38,10 @@ export function withReadSession<T>(database: ConnectionTarget, read: Work<T>): P
 /** Opens a connection for the statements of a plan. The server commits each one separately, and they name their schemas. */
 export function withWriteSession<T>(database: ConnectionTarget, write: Work<T>): Promise<T> {
   return withClient(database, 'write', async (sql) => {
-    if (!isRelayed(sql, await readBackendPid(sql))) await watchSocket(sql, 'session');
+    if (!isRelayed(sql, await readBackendPid(sql))) {
+      await sql.query(setPostgresSession('session'));
+      await watchSocket(sql, 'session');
+    }
     return write(sql);
   });
 }

@@ -8,6 +8,7 @@
 import type pg from 'pg';
 import { isTransientKind } from '../errors/kinds.js';
 import { postgresErrorKind } from '../errors/postgres.js';
+import { selectAtLogin } from './session-settings.js';
 
 /** Milliseconds that the server may wait for a lock, so that its error arrives within the client's timeout. */
 export function lockTimeout(statementTimeout: number): number {
@@ -31,7 +32,7 @@ export async function watchSocket(
 ): Promise<Record<string, string>> {
   const [name, value] = ['client_connection_check_interval', '1000'];
   try {
-    await client.query(`select set_config('${name}', '${value}', ${String(scope === 'probe')})`);
+    await selectAtLogin(client, `select set_config('${name}', '${value}', ${String(scope === 'probe')})`);
     return { [name]: value };
   } catch (error) {
     if (isTransientKind(postgresErrorKind(error))) throw error;

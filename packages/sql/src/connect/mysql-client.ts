@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { DriverSession } from '../owner/session.js';
 import { MYSQL_SERVER, reachedMysql } from './mysql-server.js';
+import { MYSQL_SESSION } from './session-settings.js';
 
 /** See `MysqlEndpoint`, which opens the clients. */
 interface Endpoint {
@@ -21,7 +22,7 @@ export interface MysqlClientSettings {
   readonly queryTimeout: number;
   /** Cancels the attempt to connect. It has no effect on a client that is already open. */
   readonly signal?: AbortSignal;
-  /** Sets up the session. It is called before the login has finished, so that its timeouts can cover the login. */
+  /** Adds to `MYSQL_SESSION`. It is called before the login has finished, so that its timeouts can cover the login. */
   readonly prepare: (client: MysqlClient) => Promise<void>;
 }
 
@@ -75,7 +76,7 @@ export class MysqlClient {
     return endpoint.connect(async (current) => {
       signal?.throwIfAborted();
       // mysql2 allocates half a megabyte for its default cache of prepared statements, and none is prepared.
-      const options = { maxPreparedStatements: 16, ...current, ...settings.options };
+      const options = { maxPreparedStatements: 16, ...current, ...settings.options, charset: 'utf8mb4' };
       const client = new MysqlClient(driver.createConnection(options), options, queryTimeout);
       endpoint.negotiate(client.#connection);
       const abort = (): void => {
@@ -83,8 +84,9 @@ export class MysqlClient {
       };
       signal?.addEventListener('abort', abort, { once: true });
       try {
-        await prepare(client);
-        await client.#describe();
+        // The driver sends statements in order, so the timeouts of the later ones cover these.
+        const settled = MYSQL_SESSION.map((sql) => client.run(sql, Infinity));
+        await Promise.all([...settled, prepare(client).then(() => client.#describe())]);
         client.#endpoint = endpoint;
         client.#hasState = false;
         return client;

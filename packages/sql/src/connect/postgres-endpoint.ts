@@ -14,6 +14,7 @@ import { Endpoint } from './endpoint.js';
 import { postgresTlsIfOffered, unverifiedTls } from './offered-tls.js';
 import { codeOf, isFailedHandshake, messageOf, tlsFailureOf } from '../errors/driver-error.js';
 import { withMethodCheck, withPasswordRetry } from './postgres-login.js';
+import { selectAtLogin } from './session-settings.js';
 
 interface HostConnection extends PostgresConnection {
   readonly host: Address;
@@ -298,8 +299,8 @@ function isRefusedOverTls(error: unknown): boolean {
 async function logIn(client: pg.Client, wanted: ServerRole): Promise<void> {
   await client.connect();
   if (wanted === 'any') return;
-  const { rows } = await client.query<{ role: string; access: string }>(ROLES);
-  const { role = '', access = '' } = rows[0] ?? {};
+  const { role = '', access = '' } =
+    (await selectAtLogin<{ role: string; access: string }>(client, ROLES)) ?? {};
   if (wanted !== role && wanted !== access) throw new Error(`it is a ${access} ${role}`);
 }
 
@@ -332,8 +333,7 @@ interface Timeline {
 
 /** Null for a standby, and for a server that refuses the query. */
 async function timelineOf(client: pg.Client): Promise<Timeline | null> {
-  const result = await client.query<Timeline>(TIMELINE).catch(() => null);
-  return result?.rows[0] ?? null;
+  return (await selectAtLogin<Timeline>(client, TIMELINE).catch(() => null)) ?? null;
 }
 
 /** Whether `a` is a standby of `b`'s cluster that was promoted later than `b`. */

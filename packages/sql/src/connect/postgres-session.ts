@@ -1,6 +1,7 @@
 import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
 import type pg from 'pg';
 import type { Connected } from '../owner/session.js';
+import { selectAtLogin } from './session-settings.js';
 
 /** An SQL expression for the time at which the server started, in ISO 8601. */
 export const SERVER_START = `to_char(pg_postmaster_start_time() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')`;
@@ -26,11 +27,12 @@ export async function describe(
   const socket = client.connection.stream;
   try {
     // No parameters, since a replication session takes only simple queries.
-    const answer = client.query<Record<string, unknown>>(
+    const answer = selectAtLogin<Record<string, unknown>>(
+      client,
       `select pg_backend_pid() as pid, ${SERVER_START} as server, pg_is_in_recovery()::text as standby, ${columns}`,
     );
     const expired = (): Error => new Error(`timeout expired: no response within ${String(timeout)} ms`);
-    const [facts = {}] = (await withDeadline(timeout, unlessAborted(answer, signal), expired)).rows;
+    const facts = (await withDeadline(timeout, unlessAborted(answer, signal), expired)) ?? {};
     const session = {
       server: String(facts['server']),
       isPrimary: facts['standby'] === 'false',

@@ -8,7 +8,6 @@ import {
   type MysqlClient,
   mysqlErrorKind,
   type MysqlEndpoint,
-  NO_MYSQL_TIME_LIMITS,
 } from '@strandline/sql';
 import type { ConnectionOptions } from 'mysql2';
 import type { Dialect, Link, Row } from './dialect.js';
@@ -43,13 +42,12 @@ export class Mysql implements Dialect {
   readonly errorKind = mysqlErrorKind;
   readonly #endpoint: MysqlEndpoint;
   readonly #config: ConnectionOptions & { readonly connectTimeout: number };
-  readonly #session: readonly string[];
+  readonly #session: string;
 
   constructor(endpoint: MysqlEndpoint, { connectTimeout, statementTimeout }: Timeouts) {
     this.#endpoint = endpoint;
     this.#config = {
       connectTimeout,
-      charset: 'utf8mb4',
       supportBigNumbers: true,
       bigNumberStrings: true,
       enableKeepAlive: true,
@@ -58,17 +56,12 @@ export class Mysql implements Dialect {
     this.name = `mysql://${endpoint.address}/${endpoint.settings.options.database ?? ''}`;
     const seconds = Math.ceil(statementTimeout / 1_000);
     const lockWait = lockSeconds(statementTimeout);
-    this.#session = [
-      // Repeatable read would take gap locks, which block the inserts of other sessions.
-      'set session transaction isolation level read committed',
-      // The timeouts release the locks of a client that has vanished. The sql_mode must allow backslash escapes, which
-      // the driver uses. From 200 values on, a list is planned by statistics unless the dive limit is 0. After a burst those are
-      // stale, and the table is scanned.
-      `set session autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', eq_range_index_dive_limit = 0,
-        lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)},
-        net_write_timeout = ${String(3 * seconds)}
-        ${NO_MYSQL_TIME_LIMITS}`,
-    ];
+    // The timeouts release the locks of a client that has vanished. The sql_mode must allow backslash escapes, which
+    // the driver uses. From 200 values on, a list is planned by statistics unless the dive limit is 0. After a burst those are
+    // stale, and the table is scanned.
+    this.#session = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', eq_range_index_dive_limit = 0,
+      lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)},
+      net_write_timeout = ${String(3 * seconds)}`;
   }
 
   async link(signal: AbortSignal): Promise<Link> {
@@ -76,7 +69,7 @@ export class Mysql implements Dialect {
     let maxPacket = Infinity;
     const setUp = async (client: MysqlClient): Promise<void> => {
       await client.loggedIn();
-      for (const sql of this.#session) await client.run(sql);
+      await client.run(this.#session);
       await client.run(NAME_SERVER).catch((error: unknown) => {
         // A server that is only compatible with MySQL may refuse it.
         if (errnoOf(error) === 0) throw error;

@@ -5,6 +5,7 @@ import {
   POSTGRES_RECOVERY_IF_KNOWN,
   postgresErrorKind,
   quoteName,
+  setPostgresSession,
   watchSocket,
   type PostgresEndpoint,
   type PostgresLogin,
@@ -52,7 +53,7 @@ export class Postgres implements Dialect {
     ];
     // A stored event counts as settled and its log may be released, so the commit must be synchronous. The timeouts
     // release the locks of a client that has vanished.
-    this.begin = `begin isolation level read committed read write; ${this.#setLimits('local')}
+    this.begin = `begin isolation level read committed read write; ${this.#settings('local')}
       select set_config('synchronous_commit', case current_setting('synchronous_commit')
         when 'off' then 'on' else current_setting('synchronous_commit') end, true)`;
   }
@@ -61,7 +62,7 @@ export class Postgres implements Dialect {
     const login = await this.#endpoint.open(this.#session, signal);
     const link = linkOf(login);
     // A session that may be pooled gets no settings, because they would pass to other clients.
-    if (login.isRelayed) return { ...link, beginSingle: `begin; ${this.#setLimits('local')}` };
+    if (login.isRelayed) return { ...link, beginSingle: `begin; ${this.#settings('local')}` };
     try {
       const timeout = this.#session.connectionTimeoutMillis;
       return await withDeadline(timeout, unlessAborted(this.#setUp(login.client, link), signal), () =>
@@ -74,13 +75,13 @@ export class Postgres implements Dialect {
   }
 
   async #setUp(client: pg.Client, link: Link): Promise<Link> {
-    await link.run(this.#setLimits('session'));
+    await link.run(this.#settings('session'));
     await watchSocket(client, 'session');
     return link;
   }
 
-  #setLimits(scope: 'local' | 'session'): string {
-    return this.#limits.map((limit) => `set ${scope} ${limit};`).join(' ');
+  #settings(scope: 'local' | 'session'): string {
+    return [setPostgresSession(scope), ...this.#limits.map((limit) => `set ${scope} ${limit};`)].join(' ');
   }
 
   insertNew(table: string, columns: readonly string[], rows: number): string {
