@@ -135,7 +135,9 @@ async function* recordsOfKey(
     entry.key === key && entry.transaction.commitTime > keysChangedAt;
   for (const { id: span } of (await store.state(pipeline))?.spans ?? [])
     for await (const page of store.read(pipeline, { span, key, content: false })) yield* page.filter(isOfKey);
-  for await (const page of lettersOf(context, pipeline, key)) yield* page.map(entryOfLetter).filter(isOfKey);
+  // The store finds a dead letter under its key even if the key's text is damaged there.
+  for await (const page of lettersOf(context, pipeline, key))
+    yield* page.map((letter) => ({ ...entryOfLetter(letter), key })).filter(isOfKey);
 }
 
 async function* rowsOf(

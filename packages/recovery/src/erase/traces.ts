@@ -44,9 +44,15 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
   const ownIds = new Map([...listing.ids].map((id) => [reader.idOf(id), id]));
   const recorded = await context.store.lookUp(pipeline, [...ownIds.keys()], { entries: true });
   const stored: (EventTrace & { readonly key: string; readonly letter: string })[] = [];
+  // These have the key even if its text is damaged in the store.
+  const ofKey = new Set<string>();
+  for await (const page of lettersOf(context, pipeline, listing.key))
+    for (const { id } of page) ofKey.add(id);
   for await (const page of lettersOf(context, pipeline))
-    for (const letter of page)
-      if (ownIds.has(letter.event.id)) stored.push({ ...entryOfLetter(letter), letter: letter.id });
+    for (const letter of page) {
+      const key = ofKey.has(letter.id) ? listing.key : letter.event.key;
+      if (ownIds.has(letter.event.id)) stored.push({ ...entryOfLetter(letter), key, letter: letter.id });
+    }
   const [lettersById, listedById] = [byId(stored), byId(listing.records)];
   const found = { marks: [] as ErasureMark[], entries: [] as EntryPlace[], letters: [] as typeof stored };
   for (const [id, ownId] of ownIds) {

@@ -17,6 +17,11 @@ export type LettersErrorCode =
    * `max_allowed_packet`, or check its log.
    */
   | 'LETTERS_REFUSED'
+  /**
+   * A stored dead letter is damaged. A retry reads its event from the outbox again. If the key itself is damaged, run the statement
+   * that the error prints.
+   */
+  | 'LETTERS_DAMAGED'
   /** The call came after `close()`, or was interrupted by it. Create a new store. */
   | 'LETTERS_CLOSED';
 

@@ -2,8 +2,9 @@ import { chunksOf, LIST } from '../database/chunks.js';
 import type { Row, SqlSession } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { runForList } from '../database/multi-row.js';
-import { integerOf, textOf } from '../database/row.js';
+import { integerOf } from '../database/row.js';
 import { hashOf } from '../database/text.js';
+import { damagedKey, keyOf } from './damaged.js';
 import { headsOf } from './first-letters.js';
 import { AT_ONCE, KeyRows, stateOf } from './key-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
@@ -24,9 +25,18 @@ export async function resolveById(
   action: 'retry' | 'discard',
 ): Promise<{ readonly letters: number; readonly released: readonly string[] }> {
   const byKey = new Map<string, OfKey>();
+  const ofUnknownKeys: string[] = [];
   let [lowest, highest] = [Infinity, -Infinity];
-  for await (const row of unresolved(session, tables, owner, ids)) {
-    const key = textOf(row, 'event_key');
+  for await (const { row, key } of unresolved(session, tables, owner, ids)) {
+    if (key === null) {
+      const isWaiting = row['state'] === 'waiting';
+      if (action === 'retry')
+        throw await damagedKey(session, tables, isWaiting ? tables.keys : tables.letters, row);
+      ofUnknownKeys.push(String(row['id']));
+      const sql = `update ${tables.keys} set waiting = waiting - 1 where pipeline = ? and key_hash = ?`;
+      if (isWaiting) await session.run(sql, [owner.id, row['key_hash'] as Buffer]);
+      continue;
+    }
     const ofKey = byKey.get(key) ?? { waiting: [], skipped: [] };
     byKey.set(key, ofKey);
     ofKey[row['state'] as keyof OfKey].push(String(row['id']));
@@ -36,7 +46,7 @@ export async function resolveById(
   }
   const released = await updateKeys(session, tables, owner, byKey, action);
   const skipped = [...byKey.values()].flatMap((ofKey) => ofKey.skipped);
-  const all = [...byKey.values()].flatMap(({ waiting }) => waiting).concat(skipped);
+  const all = [...byKey.values()].flatMap(({ waiting }) => waiting).concat(skipped, ofUnknownKeys);
   const update = (change: string) => (count: number) =>
     `update ${tables.letters} set ${change} where id in (${marks(count)})`;
   if (action === 'discard') {
@@ -59,8 +69,8 @@ export async function eraseById(
   ids: readonly string[],
 ): Promise<'erased' | 'released'> {
   const keys = new Set<string>();
-  for await (const row of unresolved(session, tables, owner, ids))
-    if (row['state'] === 'waiting') keys.add(textOf(row, 'event_key'));
+  for await (const { row, key } of unresolved(session, tables, owner, ids))
+    if (row['state'] === 'waiting' && key !== null) keys.add(key);
   const rows = await KeyRows.read(session, tables, owner, [...keys]);
   if ([...keys].some((key) => stateOf(rows.get(key)?.releaseAt ?? null) === 'released')) return 'released';
   await resolveById(session, tables, owner, ids, 'discard');
@@ -70,22 +80,32 @@ export async function eraseById(
   return 'erased';
 }
 
+/** `key` is null if it is damaged, also in the key's own row. */
 async function* unresolved(
   session: SqlSession,
-  { letters }: Tables,
+  { letters, keys }: Tables,
   owner: Owner,
   ids: readonly string[],
-): AsyncGenerator<Row> {
+): AsyncGenerator<{ readonly row: Row; readonly key: string | null }> {
+  const inKeyRow = async (hash: Buffer): Promise<string | null> => {
+    const sql = `select event_key, key_hash from ${keys} where pipeline = ? and key_hash = ?`;
+    const [row] = (await session.run(sql, [owner.id, hash])).rows;
+    return row === undefined ? null : keyOf(owner.pipeline, row);
+  };
   for (const chunk of chunksOf([...new Set(ids)], LIST)) {
     // Found by id alone: without statistics, Postgres may prefer an index that begins with the pipeline.
     const { rows } = await session.run(
-      `select id, pipeline, state, place, event_key from ${letters} where id in (${marks(chunk.length)})`,
+      `select id, pipeline, state, place, event_key, key_hash from ${letters} where id in (${marks(chunk.length)})`,
       chunk,
     );
-    yield* rows.filter(
-      (row) =>
-        integerOf(row, 'pipeline') === owner.id && (row['state'] === 'waiting' || row['state'] === 'skipped'),
-    );
+    for (const row of rows) {
+      if (
+        integerOf(row, 'pipeline') !== owner.id ||
+        (row['state'] !== 'waiting' && row['state'] !== 'skipped')
+      )
+        continue;
+      yield { row, key: keyOf(owner.pipeline, row) ?? (await inKeyRow(row['key_hash'] as Buffer)) };
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 import type { CrashRecord, DeadLetterFence, ParkedKey } from '@strandline/core';
 import { CHUNK } from '../database/chunks.js';
 import type { SqlSession } from '../database/dialect.js';
+import { damagedKey, keyOf } from './damaged.js';
 import { headsOf } from './first-letters.js';
 import { stateOf } from './key-row.js';
 import { toProgressColumn } from './owner-progress.js';
@@ -19,7 +20,7 @@ export async function claim(
   const owner =
     (await lockOwner(session, tables, fence.pipeline)) ?? (await insertOwner(session, tables, fence));
   if (owner.epoch > fence.epoch) return 'fenced';
-  const { keys, oldestReleased } = await parkedKeys(session, tables, owner.id);
+  const { keys, oldestReleased } = await parkedKeys(session, tables, owner);
   const taken = owner.epoch === fence.epoch ? owner : takenBy(owner, fence.epoch, watermark, oldestReleased);
   if (taken !== owner) {
     await session.run(
@@ -78,7 +79,7 @@ async function insertOwner(
 async function parkedKeys(
   session: SqlSession,
   tables: Tables,
-  pipeline: number,
+  owner: Owner,
 ): Promise<{ keys: ParkedKey[]; oldestReleased: number | undefined }> {
   const keys: ParkedKey[] = [];
   let oldestReleased: number | undefined;
@@ -86,19 +87,22 @@ async function parkedKeys(
     const { rows } = await session.run(
       `select key_hash, event_key, waiting, release_at from ${tables.keys}
         where pipeline = ? and key_hash > ? order by key_hash limit ?`,
-      [pipeline, after, CHUNK],
+      [owner.id, after, CHUNK],
     );
     const hashes = rows.map((row) => row['key_hash'] as Buffer<ArrayBuffer>);
     const heads = await headsOf(session, tables, hashes);
-    rows.forEach((row, index) => {
+    for (const [index, row] of rows.entries()) {
       // If its dead letters were deleted manually, the key is not parked.
       const head = heads[index];
-      if (head === undefined) return;
+      if (head === undefined) continue;
+      const key = keyOf(owner.pipeline, row);
+      // Otherwise the new events of the true key would pass its dead letters.
+      if (key === null) throw await damagedKey(session, tables, tables.keys, head);
       const [id, position] = [integerOf(head, 'id'), textOf(head, 'log_position')];
       const state = stateOf(textOrNull(row, 'release_at'));
       if (state === 'released') oldestReleased = Math.min(oldestReleased ?? id, id);
-      keys.push({ key: textOf(row, 'event_key'), state, letters: integerOf(row, 'waiting'), position });
-    });
+      keys.push({ key, state, letters: integerOf(row, 'waiting'), position });
+    }
     const last = hashes.at(-1);
     if (last === undefined || hashes.length < CHUNK) return { keys, oldestReleased };
     after = last;

@@ -6,7 +6,6 @@ import {
   splitCauses,
   type DeadLetter,
   type Failure,
-  type FailureHistory,
   type DeadLetterReason,
   type DeadLetterState,
   type NewDeadLetter,
@@ -14,9 +13,10 @@ import {
   type PayloadFormat,
 } from '@strandline/core';
 import type { Row, Value } from '../database/dialect.js';
+import { asUndeliverable, columnsIn, historyOf } from './damaged.js';
 import type { Owner } from './owner-row.js';
 import { integerOf, textOf, textOrNull } from '../database/row.js';
-import { hashOf, toStored, toStoredOrNull } from '../database/text.js';
+import { fromStored, hashOf, toStored, toStoredOrNull } from '../database/text.js';
 
 /** A dead letter with its sequence number (`place`) and state, ready to insert. */
 interface NumberedLetter extends NewDeadLetter {
@@ -83,6 +83,8 @@ const NO_CONTENT: Readonly<Record<string, string>> = {
 
 export const SELECTED_WITHOUT_CONTENT = ['id', ...READ]
   .map((column) => (column in NO_CONTENT ? `${String(NO_CONTENT[column])} as ${column}` : column))
+  // Short ones are read nevertheless, so that a listing shows their damage.
+  .concat('case when octet_length(extra_columns) <= 4096 then extra_columns end as short_columns')
   .join(', ');
 
 export function toRow({ event, owner, ...letter }: NumberedLetter): Value[] {
@@ -128,19 +130,24 @@ export function toFailureColumns(failure: Failure | null): Value[] {
   ];
 }
 
+/** Never throws for a damaged row. */
 export function fromRow(row: Row): DeadLetter {
-  return {
+  const columns = columnsIn(textOf(row, 'extra_columns'));
+  const letter = {
     id: String(row['id']),
     place: integerOf(row, 'place'),
-    event: eventOf(row),
+    event: eventOf(row, columns ?? {}),
     reason: textOf(row, 'reason') as DeadLetterReason,
     state: textOf(row, 'state') as DeadLetterState,
     failure: failureOf(row),
     parkedAt: textOf(row, 'parked_at'),
   };
+  const short = row['short_columns'];
+  const isDamaged = columns === null || (typeof short === 'string' && columnsIn(fromStored(short)) === null);
+  return isDamaged ? asUndeliverable(letter, 'extra_columns') : letter;
 }
 
-function eventOf(row: Row): OutboxEvent {
+function eventOf(row: Row, columns: OutboxEvent['columns']): OutboxEvent {
   return restoreEvent({
     id: textOf(row, 'event_id'),
     key: textOf(row, 'event_key'),
@@ -148,7 +155,7 @@ function eventOf(row: Row): OutboxEvent {
     payloadText: textOrNull(row, 'payload'),
     payloadFormat: textOf(row, 'payload_format') as PayloadFormat,
     headersText: textOrNull(row, 'headers'),
-    columns: JSON.parse(textOf(row, 'extra_columns')) as Record<string, string | null>,
+    columns,
     position: textOf(row, 'log_position'),
     table: textOf(row, 'event_table'),
     transaction: {
@@ -172,6 +179,6 @@ export function failureOf(row: Row): Failure | null {
     attempts: integerOf(row, 'attempts'),
     firstFailedAt: textOf(row, 'first_failed_at'),
     lastFailedAt: textOf(row, 'last_failed_at'),
-    history: JSON.parse(textOrNull(row, 'failure_history') ?? '[]') as FailureHistory,
+    history: historyOf(row),
   };
 }

@@ -2,12 +2,12 @@ import type {
   DeadLetterFailure,
   DeadLetterOutcome,
   DeadLetterOverview,
-  FailureHistory,
   ShortError,
   WaitingKey,
 } from '@strandline/core';
 import { chunksOf } from '../database/chunks.js';
 import type { Row } from '../database/dialect.js';
+import { historyOf } from './damaged.js';
 import { marks } from '../database/insert.js';
 import { integerOf, textOf, textOrNull } from '../database/row.js';
 import type { Tables } from './tables.js';
@@ -41,7 +41,8 @@ export class SqlLetterOverview implements DeadLetterOverview {
 
   async failures(pipeline: string, after: string | null): Promise<readonly DeadLetterFailure[]> {
     const rows = await this.#transactions.rows(
-      `select id, event_key, event_id, error_name, error_code, error_message, failure_history from ${this.#tables.letters}
+      `select id, event_key, event_id, error_name, error_code, error_message,
+          attempts, first_failed_at, last_failed_at, failure_history from ${this.#tables.letters}
         where ${this.#ofPipeline} and state = 'waiting' and error_name is not null and id > ? order by id limit ?`,
       [hashOf(pipeline), after ?? '0', FAILURES_PAGE],
     );
@@ -50,7 +51,7 @@ export class SqlLetterOverview implements DeadLetterOverview {
       key: textOf(row, 'event_key'),
       eventId: textOf(row, 'event_id'),
       error: errorOf(row),
-      history: JSON.parse(textOrNull(row, 'failure_history') ?? '[]') as FailureHistory,
+      history: historyOf(row),
     }));
   }
 

@@ -1,11 +1,12 @@
 import { PAGE_BYTES, pagesOf, type DeadLetter, type DeadLetterFence } from '@strandline/core';
 import type { Statement, Row } from '../database/dialect.js';
+import { asUndeliverable } from './damaged.js';
 import { firstLetters } from './first-letters.js';
 import { marks } from '../database/insert.js';
 import { fromRow, SELECTED, SELECTED_WITHOUT_CONTENT } from './letter-rows.js';
-import { integerOf } from '../database/row.js';
+import { integerOf, textOf } from '../database/row.js';
 import type { Tables } from './tables.js';
-import { hashOf } from '../database/text.js';
+import { hashOf, toStored } from '../database/text.js';
 import type { Transactions } from '../database/transactions.js';
 
 /** Dead letters that the keys of one batch share. */
@@ -31,7 +32,7 @@ export async function readPage(
 ): Promise<DeadLetter[]> {
   const ids = idsWithin(await transactions.rows(find.sql, find.values), hasContent ? PAGE_BYTES : Infinity);
   const byId = await readLetters(transactions, tables, ids, { sql: '', values: [] }, hasContent);
-  return ids.flatMap((id) => byId.get(id) ?? []);
+  return ids.flatMap<Row>((id) => byId.get(id) ?? []).map(fromRow);
 }
 
 /** The next waiting dead letters of several keys, which share one page but get at least one each. A former owner gets none. */
@@ -66,7 +67,15 @@ export async function readWaiting(
     },
     hasContent,
   );
-  return idsOf.map((ids) => ids.flatMap((id) => byId.get(id) ?? []));
+  return requests.map(({ key }, at) =>
+    (idsOf[at] ?? []).flatMap<Row>((id) => byId.get(id) ?? []).map((row) => letterOfKey(row, key)),
+  );
+}
+
+/** The row was found by the key's hash. If it has another key, its other texts cannot be trusted either. */
+function letterOfKey(row: Row, key: string): DeadLetter {
+  if (textOf(row, 'event_key') === key) return fromRow(row);
+  return asUndeliverable(fromRow({ ...row, event_key: toStored(key), extra_columns: '{}' }), 'event_key');
 }
 
 /** The first row is always included, unless the caller has no room. */
@@ -82,11 +91,11 @@ async function readLetters(
   ids: readonly string[],
   condition: Statement,
   hasContent: boolean,
-): Promise<Map<string, DeadLetter>> {
+): Promise<Map<string, Row>> {
   if (ids.length === 0) return new Map();
   const rows = await transactions.rows(
     `select ${hasContent ? SELECTED : SELECTED_WITHOUT_CONTENT} from ${letters} where id in (${marks(ids.length)}) ${condition.sql}`,
     [...ids, ...condition.values],
   );
-  return new Map(rows.map((row) => [String(row['id']), fromRow(row)]));
+  return new Map(rows.map((row) => [String(row['id']), row]));
 }

@@ -2,6 +2,7 @@ import type { DeadLetterFilter } from '@strandline/core';
 import { updateMatching } from './update-matching.js';
 import { chunksOf, LIST } from '../database/chunks.js';
 import type { SqlSession } from '../database/dialect.js';
+import { damagedKey, keyOf } from './damaged.js';
 import { conditionsOf } from './filter.js';
 import { marks } from '../database/insert.js';
 import { AT_ONCE } from './key-row.js';
@@ -78,12 +79,14 @@ async function requeueSkipped(
   const found: MatchedKey[] = [];
   for (const chunk of chunksOf(rows.map((row) => String(row['one'])))) {
     const texts = await session.run(
-      `select event_key, key_hash from ${letters} where id in (${marks(chunk.length)})`,
+      `select id, event_key, key_hash from ${letters} where id in (${marks(chunk.length)})`,
       chunk,
     );
-    found.push(
-      ...texts.rows.map((row) => ({ key: textOf(row, 'event_key'), hash: row['key_hash'] as Buffer })),
-    );
+    for (const row of texts.rows) {
+      const key = keyOf(owner.pipeline, row);
+      if (key === null) throw await damagedKey(session, tables, letters, row);
+      found.push({ key, hash: row['key_hash'] as Buffer });
+    }
   }
   return found;
 }
