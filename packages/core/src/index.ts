@@ -239,7 +239,8 @@ export type {
 } from './ports/source/source.js';
 export { Strand, type Group, type HeadAttempts, type StrandState } from './scheduler/strands/strand.js';
 export { decodeTextFile } from './config/text-file.js';
-export { readThrown, type Thrown } from './errors/thrown.js';
+export { withoutBoundValues } from './errors/bound-values.js';
+export { readThrown, readVerbatim, type Thrown } from './errors/thrown.js';
 export {
   bytesOf,
   bytesText,

@@ -1,3 +1,4 @@
+import { withoutBoundValues } from './bound-values.js';
 import { readThrown, type Thrown } from './thrown.js';
 import { withoutCredentials } from './without-credentials.js';
 
@@ -82,7 +83,7 @@ export function cutChain(message: string, longest: number): string {
 /** The name, code and message, as far as each adds something. Of a value other than an error or a string, see `Thrown`. */
 function describe(cause: unknown): string[] {
   const { isError, name, code, message } = readThrown(cause);
-  const whole = typeof cause === 'string' ? cause : message;
+  const whole = typeof cause === 'string' ? withoutBoundValues(cause) : message;
   const quotesJson = name === 'SyntaxError' && whole.endsWith(QUOTES_JSON);
   const text = quotesJson ? 'invalid JSON' : withoutCredentials(whole.slice(0, READ_OF_CAUSE));
   const line = cut(firstLine(text.trimStart()), LONGEST_CAUSE);

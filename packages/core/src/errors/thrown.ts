@@ -1,3 +1,5 @@
+import { withoutBoundValues } from './bound-values.js';
+
 /** What was thrown, as texts. */
 export interface Thrown {
   /** Whether it was an error. Another value may be a payload, so only its type is told, and a `code` and `message` that are strings. */
@@ -15,11 +17,34 @@ export interface Thrown {
 
 const MAX_MEMBERS = 8;
 
+const FRAME = /^\s+at .*[\d)]$/;
+
+/** Like `readVerbatim`, but fit to be reported: the message and the stack lack the values of a failed statement. */
+export function readThrown(thrown: unknown): Thrown {
+  const read = readVerbatim(thrown);
+  // Our own errors have no values, and their remedies have statements.
+  if (typeof fieldOf(thrown, 'remedy') === 'string') return read;
+  const { name, code, stack } = read;
+  const facts = {
+    name,
+    code,
+    severity: fieldOf(thrown, 'severity'),
+    sqlMessage: fieldOf(thrown, 'sqlMessage'),
+  };
+  const message = withoutBoundValues(read.message, facts);
+  if (stack === null) return { ...read, message };
+  // A stack keeps the message with which its error was created, and MikroORM appends the driver's stack to its own.
+  const rest = stack.replaceAll(read.message, '');
+  if (message === read.message && withoutBoundValues(rest) === rest) return read;
+  const frames = rest.split('\n').filter((line) => FRAME.test(line) && !read.message.includes(line));
+  return { ...read, message, stack: [`${name}: ${message}`, ...frames].join('\n') };
+}
+
 /**
  * Reads what was thrown, and never throws. Whoever throws chooses what it is: clients fill errors with what a server has
  * answered, so that a message may be a record and a name be missing, and a field may throw when it is read.
  */
-export function readThrown(thrown: unknown): Thrown {
+export function readVerbatim(thrown: unknown): Thrown {
   if (!isError(thrown)) {
     // Some clients report errors as plain objects.
     const [code, message] = [textOf(fieldOf(thrown, 'code')), textOf(fieldOf(thrown, 'message'))];

@@ -8,6 +8,7 @@ import {
   timedBy,
   withAttempt,
   withCauses,
+  withoutBoundValues,
   type Failure,
   type DeadLetterError,
   type NewDeadLetter,
@@ -37,7 +38,7 @@ export function deadLetterError(thrown: unknown): DeadLetterError {
 /** A thrown value that is not an error is stored as its string form, which the handler controls. */
 function textOf(thrown: unknown): string {
   try {
-    return String(thrown);
+    return withoutBoundValues(String(thrown));
   } catch {
     return `(a value of type ${typeof thrown} that cannot be printed)`;
   }

@@ -2,6 +2,7 @@ import {
   MAX_CAUSES,
   readThrown,
   StrandlineError,
+  withoutBoundValues,
   withoutCredentials,
   type RemedyCommand,
 } from '@strandline/core';
@@ -30,7 +31,10 @@ export function errorFields(error: unknown, seen = new Set<unknown>()): ErrorFie
   if (!isError && name !== 'Error') {
     return {
       type: name,
-      message: typeof error === 'string' ? withoutCredentials(error) : 'the thrown value is not an Error',
+      message:
+        typeof error === 'string'
+          ? withoutCredentials(withoutBoundValues(error))
+          : 'the thrown value is not an Error',
     };
   }
   const follow = (next: unknown): ErrorFields[] =>

@@ -1,7 +1,8 @@
 import { createHmac } from 'node:crypto';
-import type { Logger } from '@strandline/core';
+import { causesOf, readThrown, type Logger } from '@strandline/core';
 import pino from 'pino';
 import type { LogKeys } from '../config/options.js';
+import { errorFields } from '../support/error-fields.js';
 import { shortKey } from '../support/short-key.js';
 import { GroupingLog, LineGroups } from './grouping-log.js';
 import { RemedyLog } from './remedy-log.js';
@@ -155,7 +156,8 @@ function replaceKey(text: string, key: string, replacement: string): string {
   );
 }
 
-function plainError({ name, message, stack, cause }: Error): Record<string, unknown> {
+function plainError(error: Error): Record<string, unknown> {
+  const { name, message, stack, cause } = readThrown(error);
   return { type: name, message, stack, ...(cause === undefined ? {} : { cause }) };
 }
 
@@ -172,9 +174,31 @@ export function defaultLogger(): Logger {
 }
 
 /** pino takes an error's `type` from its constructor, which is `Object` for the result of `errorFields`. */
-function serializeError(error: unknown): unknown {
+function serializeError(given: unknown): unknown {
+  // A handler may log the error itself, and pino would print all its fields.
+  const error =
+    given instanceof Error && [given, ...causesOf(given)].some(hasStatement) ? errorFields(given) : given;
   const serialized = pino.stdSerializers.err(error as Error);
   return isRecord(error) && 'type' in error ? { ...serialized, type: error['type'] } : serialized;
+}
+
+/** The fields by which the errors of drivers and ORMs are known. They keep a statement's values in these or others. */
+const STATEMENT_FIELDS = [
+  'sql',
+  'sqlState',
+  'severity',
+  'params',
+  'parameters',
+  'criteria',
+  'entity',
+  'clientVersion',
+];
+
+function hasStatement(error: unknown): boolean {
+  return (
+    error instanceof Error &&
+    (STATEMENT_FIELDS.some((name) => name in error) || readThrown(error).message !== error.message)
+  );
 }
 
 const ignore = (): void => undefined;

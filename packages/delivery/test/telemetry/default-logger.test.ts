@@ -10,6 +10,14 @@ afterEach(() => {
 
 const error = new RangeError('too far', { cause: new Error('the cause') });
 
+test("the default logger leaves out the values in an ORM's error that a handler logs itself", () => {
+  vi.stubEnv('LOG_LEVEL', 'info');
+  const write = vi.spyOn(stderrQueue(), 'write').mockReturnValue();
+  const failed = Object.assign(new Error('deadlock detected'), { parameters: ['private'] });
+  defaultLogger().warn({ err: failed }, 'failed');
+  expect(String(write.mock.calls[0]?.[0])).toMatch(/^(?!.*private).*deadlock detected/);
+});
+
 test.each([
   ['the fields of an error', errorFields(error), { type: 'RangeError', message: 'too far: the cause' }],
   ['an error', error, { type: 'RangeError', message: 'too far: the cause' }],

@@ -7,6 +7,7 @@ import {
   MAX_CAUSES,
   PermanentError,
   readThrown,
+  readVerbatim,
 } from '@strandline/core';
 
 /** A thrown value in the JSON form in which it is sent between threads. */
@@ -52,7 +53,10 @@ export function decodeThrown(text: string): unknown {
 
 function recordOf(thrown: unknown, left: { causes: number }): ThrownRecord {
   const delay = deferralOf(thrown);
-  const { isError, name, message, stack, cause, errors } = readThrown(thrown);
+  // `retry.retryable` gets the error as it was. A text that must be cut loses its values first, since they could not be found afterwards.
+  const whole = readVerbatim(thrown);
+  const fits = Math.max(whole.message.length, whole.stack?.length ?? 0) <= MAX_TEXT_LENGTH;
+  const { isError, name, message, stack, cause, errors } = fits ? whole : readThrown(thrown);
   const follow = (next: unknown): ThrownRecord[] =>
     next === undefined || (left.causes -= 1) < 0 ? [] : [recordOf(next, left)];
   if (delay !== null)

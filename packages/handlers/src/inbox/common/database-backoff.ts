@@ -1,4 +1,10 @@
-import { inboxWait, warning, type DeferError, type HandlerContext } from '@strandline/core';
+import {
+  inboxWait,
+  warning,
+  withoutBoundValues,
+  type DeferError,
+  type HandlerContext,
+} from '@strandline/core';
 import { isContention, isRefusedLogin, mayPass, messageOf, type SqlErrorKind } from '@strandline/sql';
 import { errorKind } from './driver-errors.js';
 
@@ -41,7 +47,7 @@ export class DatabaseBackoff {
     if (this.#refusals === 0 || state !== this.#state)
       ctx.log.warn(
         {
-          reason: messageOf(cause),
+          reason: withoutBoundValues(messageOf(cause)),
           ...(isRefusedLogin(errorKind(cause)) &&
             warning('INBOX_CONFIG', "If the password has changed, give the inbox's pool the new one.")),
         },

@@ -1,4 +1,4 @@
-import { causesOf, readThrown, StrandlineError } from '@strandline/core';
+import { causesOf, readVerbatim, StrandlineError } from '@strandline/core';
 import {
   codeOf,
   errnoOf,
@@ -54,7 +54,7 @@ export function isConflict(error: unknown): boolean {
   const found = serverErrorIn(error);
   if (found !== null) return isContention(errorKind(found));
   // Prisma 6 has only a code of its own for a deadlock in a model's method, and only a text for a lock timeout.
-  const { code, message } = readThrown(error);
+  const { code, message } = readVerbatim(error);
   return code === 'P2034' || /code: "(?:55P03|40P01)"/.test(message);
 }
 
@@ -73,7 +73,7 @@ export function unwrapped(error: unknown, statement = ''): Error {
 function serverErrorIn(error: unknown): Error | null {
   let next = error;
   for (let depth = 0; depth < DEPTH && !(next instanceof StrandlineError); depth += 1) {
-    if (readThrown(next).isError && isFromServer(next)) return next as Error;
+    if (readVerbatim(next).isError && isFromServer(next)) return next as Error;
     const { cause, original, driverError, meta, originalCode, originalMessage, state } = fieldsOf(next);
     // Prisma keeps only a description: that of its driver adapter, or before version 7 the engine's in `meta`.
     const { driverAdapterError, code, message } = fieldsOf(meta);

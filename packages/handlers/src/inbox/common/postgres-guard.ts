@@ -1,4 +1,4 @@
-import { causesOf, readThrown } from '@strandline/core';
+import { causesOf, readVerbatim } from '@strandline/core';
 import { codeOf, postgresErrorKind } from '@strandline/sql';
 import type { StatementLimit } from './database.js';
 import { isFromServer } from './driver-errors.js';
@@ -50,7 +50,7 @@ export const TRIP_GUARD = 'FETCH strandline_inbox';
 
 /** Whether the error, or one that it wraps, is that of a commit which the guard has refused. */
 export function isRefusedCommit(error: unknown): boolean {
-  return [error, ...causesOf(error)].some((one) => readThrown(one).message.includes(REFUSAL.join('')));
+  return [error, ...causesOf(error)].some((one) => readVerbatim(one).message.includes(REFUSAL.join('')));
 }
 
 export function isInFailedTransaction(error: unknown): boolean {

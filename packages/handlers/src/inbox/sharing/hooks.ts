@@ -1,5 +1,6 @@
 import {
   warning,
+  withoutBoundValues,
   withoutCredentials,
   withoutEventText,
   type HandlerContext,
@@ -21,7 +22,7 @@ export function confining(event: OutboxEvent, ctx: HandlerContext): (hook: Metho
         if (!hasFailed) await hook.apply(this, args);
       } catch (error) {
         hasFailed = true;
-        const reason = withoutCredentials(messageOf(withoutEventText(error, [event])));
+        const reason = withoutCredentials(withoutBoundValues(messageOf(withoutEventText(error, [event]))));
         ctx.log.warn({ reason, ...warning('INBOX_COMMIT', BY_HAND) }, FAILED);
       }
     };
