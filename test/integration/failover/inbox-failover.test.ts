@@ -1,6 +1,7 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { startMariadb, startMysql, startPgBouncer, startPostgres } from '@strandline/servers';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import type { Pool } from 'pg';
 import { deadLetters, DeferError, PermanentError, route, type Handler, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
@@ -114,7 +115,8 @@ test('an inbox on Postgres notices another server behind a pooler that keeps its
   pooled.port = new URL(bouncer.url).port;
   const connections = new Set<object>();
   const { pool } = database.open(1, pooled.href);
-  const handle = database.handlerOn(pool, ({ raw }) => connections.add(raw));
+  (pool as Pool).on('acquire', (client: object) => connections.add(client));
+  const handle = database.handlerOn(pool, () => undefined);
   const direct = database.handler(() => undefined, { name: 'direct' });
   const old = context({ sessionId: 'old' });
   // Enough new records for the inbox to stop asking for the server in each transaction.

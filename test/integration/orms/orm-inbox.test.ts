@@ -107,6 +107,27 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect(await rowsOf(event)).toEqual([1, 2]);
     });
 
+    test.runIf(orm === 'drizzle')(
+      'rejects the queries of a nested transaction that outlives its effect',
+      async () => {
+        const [event, entered, resumed] = [next(), gate(), gate()];
+        let branch: Promise<unknown> = Promise.resolve();
+        const handle = app.inbox(async (tx) => {
+          branch = app.nested(tx, async (inner) => {
+            entered.open();
+            await resumed.promise;
+            await app.pay(inner, event.key, 1);
+          });
+          await entered.promise;
+          throw new Error('no');
+        });
+        await expect(handle(event, context())).rejects.toThrow('no');
+        resumed.open();
+        await expect(branch).rejects.toThrow(Error);
+        expect(await rowsOf(event)).toEqual([]);
+      },
+    );
+
     // Prisma has a driver of its own. The others share mysql2, so one ORM and one adapter show what MariaDB does differently.
     if (kind === 'mariadb' && !['prisma', 'typeorm', 'mikro'].includes(orm)) return;
 

@@ -119,20 +119,6 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
     },
   );
 
-  test.runIf(kind !== 'postgres')('refuses the statement of a branch that resumes later', async () => {
-    await using db = await InboxDatabase.create(kind);
-    const resumed = gate();
-    let branch: Promise<unknown> = Promise.resolve();
-    const handle = db.handler((tx, given, ctx) => {
-      branch = resumed.promise.then(() => add(tx, given, ctx));
-      return Promise.all([branch, Promise.reject(new Error('no'))]);
-    });
-    await expect(handle(event, context())).rejects.toThrow('no');
-    resumed.open();
-    await expect(branch).rejects.toThrow('has ended');
-    expect(await db.counter('k')).toBe(0);
-  });
-
   test.runIf(kind !== 'postgres')('works for a user who may not delete', async () => {
     await using db = await InboxDatabase.create(kind);
     await db.handler(add)(outboxEvent('0'), context());

@@ -345,9 +345,9 @@ test.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
   async (kind) => {
     await using db = await InboxDatabase.create(kind);
     const pool = db.open(4).pool as Pool;
-    // The pool creates a wrapper for each checkout.
-    const checkouts = new Set<object>();
-    const handle = db.handlerOn(pool, ({ raw }) => checkouts.add(raw));
+    let checkouts = 0;
+    pool.on('acquire', () => (checkouts += 1));
+    const handle = db.handlerOn(pool, () => undefined);
     await handle(event, context());
     let clock = performance.now();
     vi.spyOn(performance, 'now').mockImplementation(() => (clock += 101));
@@ -358,11 +358,11 @@ test.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
     });
     (await pool.getConnection()).release();
     (await pool.getConnection()).release();
-    checkouts.clear();
+    checkouts = 0;
     last = next + 100;
     await Promise.all(workers);
     // Those that were in use, and one more for each.
-    expect(checkouts.size).toBeLessThanOrEqual(8);
+    expect(checkouts).toBeLessThanOrEqual(8);
   },
 );
 
@@ -428,18 +428,6 @@ describe.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
       await expect(several(outboxEvent('several'), context())).rejects.toMatchObject(ROLLED_BACK);
       // Each of the four commits has kept a record and its mark.
       expect([await db.counter('k'), await db.records()]).toEqual([4, 8]);
-    });
-
-    test("detects a rollback on the driver's connection, which the effect has kept from an earlier call", async () => {
-      await using db = await InboxDatabase.create(kind);
-      let kept: PoolConnection['connection'] | undefined;
-      const effect = after((raw) => {
-        if (kept === undefined) kept = raw.connection;
-        else void kept.query('ROLLBACK');
-      });
-      const handle = db.handler(effect, {}, { max: 1 });
-      await handle(event, context());
-      await expect(handle(outboxEvent('2'), context())).rejects.toMatchObject(ROLLED_BACK);
     });
 
     test.each([

@@ -29,6 +29,7 @@ import { inboxNeeds, sessionOf } from './statements/needs.js';
 import { validate, type InboxOptions, type ValidOptions } from './common/options.js';
 import { OrmDatabase } from './orms/database.js';
 import { OrmAddress } from './orms/address.js';
+import { fencing } from './common/fencing.js';
 import { isMysqlPool, isPostgresPool, unsupportedClient } from './pools/recognize.js';
 import { PostgresDatabase } from './pools/postgres.js';
 import { inboxResources } from './common/resources.js';
@@ -62,8 +63,8 @@ type UntypedEffect<Input, Context> = <Other extends never>(
  * A handler whose SQL effect happens exactly once for each event: the effect and a record of the event commit in one
  * transaction. A recorded event is skipped. If another process is handling the event, this one waits for the outcome.
  *
- * The effect must not run COMMIT, ROLLBACK or DDL on `tx`, nor use `tx` after it returns. If `ctx.signal` aborts
- * during the effect, the transaction is rolled back and `tx` is closed.
+ * The effect must not run COMMIT, ROLLBACK or DDL on `tx`. A query on `tx` after the effect has ended is rejected. If
+ * `ctx.signal` aborts during the effect, the transaction is rolled back and `tx` is closed.
  *
  * @param client the application's client of Prisma, Drizzle, Kysely, TypeORM, Knex or Sequelize; an `InboxAdapter` for another
  * library; or a pg or mysql2/promise pool. The inbox does not close it.
@@ -101,8 +102,8 @@ export function inbox<Tx>(
   given: Effect<Tx>,
   options: InboxOptions = {},
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
-  const { opened, parts, listeners } = open<Tx>(client, given, options);
-  const effect = warningIfUnused(checkedEffect(given));
+  const { opened, parts, listeners, database } = open<Tx>(client, given, options);
+  const effect = warningIfUnused(fencing(database, checkedEffect(given)));
   const sharing = options.shareTransactions === true ? new SharingInbox(opened, effect) : null;
   const handle = (event: OutboxEvent, ctx: HandlerContext & Partial<BatchContext>): Promise<void> => {
     listeners.add();
@@ -156,12 +157,12 @@ export function batchInbox<Tx>(
   given: BatchEffect<Tx, BatchContext>,
   options: InboxOptions = {},
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
-  const { opened, parts, listeners } = open<Tx>(client, given, options);
+  const { opened, parts, listeners, database } = open<Tx>(client, given, options);
   if (options.shareTransactions === true)
     throw configError(
       'shareTransactions is an option of inbox(). The events of batchInbox() share a transaction already.',
     );
-  const effect = warningIfUnused(checkedEffect(given));
+  const effect = warningIfUnused(fencing(database, checkedEffect(given)));
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
     listeners.add();
     return runBatch(opened, eventsIn(events), ctx, effect);
@@ -175,7 +176,12 @@ function open<Tx>(
   client: unknown,
   effect: unknown,
   options: InboxOptions,
-): { readonly opened: Inbox<Tx>; readonly parts: HandlerParts; readonly listeners: Listeners } {
+): {
+  readonly opened: Inbox<Tx>;
+  readonly parts: HandlerParts;
+  readonly listeners: Listeners;
+  readonly database: Database<Tx>;
+} {
   const valid = validate(options);
   checkEffect(effect);
   // A Knex instance is a function. Anything else that is no object has none of the members that are looked for.
@@ -204,7 +210,7 @@ function open<Tx>(
     resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
     ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
-  return { opened: new Inbox(database, valid, watch, known), parts, listeners };
+  return { opened: new Inbox(database, valid, watch, known), parts, listeners, database };
 }
 
 function checkEffect(effect: unknown): void {

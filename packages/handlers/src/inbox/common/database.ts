@@ -131,6 +131,11 @@ export interface OpenTransaction {
   readonly unrecordFrom: (event: OutboxEvent) => Promise<void>;
 }
 
+/** Between an effect and its connection. It closes when the effect ends. */
+export interface Fence {
+  readonly isClosed: boolean;
+}
+
 /** The database that holds the effects and the inbox table. */
 export interface Database<Tx> {
   /**
@@ -153,6 +158,8 @@ export interface Database<Tx> {
   /** Finds the table, or the place for it. Changes nothing. */
   table(): Promise<InboxTable>;
   readonly listen?: Listen | undefined;
+  /** Returns the `tx` for one effect. An ORM's connection does that by itself. */
+  fence?(tx: Tx, fence: Fence): Tx;
 }
 
 /** Milliseconds for a question or a cancellation beside the transactions. Its server may be gone. */

@@ -1,6 +1,5 @@
 import { errnoOf } from '@strandline/sql';
 import type { PoolConnection, ResultSetHeader } from 'mysql2/promise';
-import { transactionOver } from '../common/database.js';
 import { NO_SAVEPOINT } from '../statements/mysql-send.js';
 
 /** Flags of the protocol. */
@@ -18,12 +17,6 @@ type Send = (statement: unknown, values?: unknown) => Promise<unknown>;
 
 /** `reported-open` rests on the reported status alone, which a proxy may have guessed. */
 export type TransactionState = 'open' | 'reported-open' | 'ended';
-
-/** Shared by the connections of an inbox. */
-export interface DriverAccess {
-  /** An effect has had the driver's connection, and may use it at any time without passing the wrapper. */
-  isExposed: boolean;
-}
 
 /**
  * Detects an effect that ends its transaction, by a savepoint that can then no longer be released.
@@ -48,7 +41,6 @@ export class MysqlSavepoint {
   /** Set once that has happened, because the effect may swallow the error. */
   refusal: Error | null = null;
   readonly #tx: PoolConnection;
-  readonly #access: DriverAccess;
   readonly #allowsSeveralStatements: boolean;
   #isWatching = false;
   /** The transaction's state when the savepoint was set. Null while there is no savepoint. */
@@ -57,7 +49,6 @@ export class MysqlSavepoint {
   #running = 0;
   /** Whether one of those has failed. */
   #hasFailed = false;
-  #isClosed = false;
   /** True while the wrapper's own `query` or `execute` is on the stack. */
   #isSending = false;
   #marks: () => readonly string[] = () => [];
@@ -67,12 +58,11 @@ export class MysqlSavepoint {
   }
 
   /** @param tx the wrapper that the pool has created for this checkout. It is modified. */
-  constructor(tx: PoolConnection, access: DriverAccess) {
+  constructor(tx: PoolConnection) {
     const { connection } = tx;
     const { clientFlags = CLIENT_MULTI_STATEMENTS } = tx.config as { clientFlags?: number };
     savepoints.set(tx, this);
     this.#tx = tx;
-    this.#access = access;
     this.#allowsSeveralStatements = (clientFlags & CLIENT_MULTI_STATEMENTS) !== 0;
     Object.assign(tx, {
       query: this.#watched(tx.query.bind(tx) as Send),
@@ -86,10 +76,7 @@ export class MysqlSavepoint {
     Object.defineProperty(tx, 'connection', {
       get: () => {
         this.uses += 1;
-        if (!this.#isSending && (this.#isWatching || this.#stateAtSavepoint !== null)) {
-          access.isExposed = true;
-          this.#set();
-        }
+        if (!this.#isSending) this.#set();
         return connection;
       },
     });
@@ -105,7 +92,7 @@ export class MysqlSavepoint {
     this.refusal = null;
     this.#isWatching = true;
     this.#hasFailed = false;
-    if (this.#allowsSeveralStatements || this.#access.isExposed) this.#set();
+    if (this.#allowsSeveralStatements) this.#set();
   }
 
   /** @returns the state of the transaction that was open at `begin` */
@@ -130,15 +117,8 @@ export class MysqlSavepoint {
     this.#stateAtSavepoint = null;
   }
 
-  /** Refuses further statements. Part of a failed effect may go on, as in `Promise.all`, and would commit them by themselves. */
-  close(): void {
-    this.cancel();
-    this.#isClosed = true;
-  }
-
   #watched(send: Send): Send {
     return (statement, values) => {
-      if (this.#isClosed) return Promise.reject(transactionOver());
       if (this.isShared && matches(COMMITS, statement)) return this.#refuse();
       if (this.#isWatching && (this.#running > 0 || !matches(PLAIN, statement))) this.#set();
       let result: Promise<unknown>;

@@ -23,7 +23,8 @@ import {
   selectExisting,
   type RecordSession,
 } from '../statements/mysql-records.js';
-import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
+import { fenceMysql } from './fence.js';
+import { MysqlSavepoint } from './mysql-savepoint.js';
 import { driverOf, isReadOnly, send, sqlOn } from '../statements/mysql-send.js';
 import { breakOff, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
 import { lacks, MYSQL_TABLE } from '../statements/mysql-table.js';
@@ -33,10 +34,10 @@ import { InboxTable, type Pruning } from '../common/table.js';
 export class MysqlDatabase implements Database<PoolConnection> {
   readonly needsSpare = false;
   readonly #pool: Pool;
+  readonly fence = fenceMysql;
   readonly #table: InboxTable;
   readonly #create: boolean;
   readonly #servers = new MysqlServers();
-  readonly #access: DriverAccess = { isExposed: false };
   #mayMark = true;
 
   constructor(pool: Pool, { table, create }: ValidOptions) {
@@ -58,7 +59,7 @@ export class MysqlDatabase implements Database<PoolConnection> {
 
   async open(): Promise<InboxConnection<PoolConnection>> {
     const tx = await this.#pool.getConnection();
-    return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#access, this.#mayMark);
+    return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#mayMark);
   }
 
   async tryLock(records: InboxRecords): Promise<void> {
@@ -103,16 +104,15 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
     readonly tx: PoolConnection,
     table: string,
     servers: MysqlServers,
-    access: DriverAccess,
     mayMark: boolean,
   ) {
     this.driverConnection = driverOf(tx);
     this.#servers = servers;
-    this.#savepoint = new MysqlSavepoint(tx, access);
+    this.#savepoint = new MysqlSavepoint(tx);
     this.#mayMark = mayMark;
     this.#session = {
       table,
-      // A wrapper of its own, because the effect's is closed after a failure.
+      // A wrapper of its own, because the effect's is watched.
       sql: (text) => sqlOn(this.driverConnection.promise())(text),
       send: (text) => send(this.driverConnection, text),
       restart: 'ROLLBACK',
@@ -181,7 +181,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
 
   /** If the effect has committed, the next attempt finds the mark. */
   async rollback(): Promise<boolean> {
-    this.#savepoint.close();
+    this.#savepoint.cancel();
     await this.#session.send('ROLLBACK');
     return false;
   }

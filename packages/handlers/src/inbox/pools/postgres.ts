@@ -21,6 +21,7 @@ import {
   TRIP_GUARD,
 } from '../common/postgres-guard.js';
 import { deleteRecords, PostgresRecords, selectRelated } from '../statements/postgres-records.js';
+import { fencePostgres } from './fence.js';
 import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
 import { POSTGRES_TABLE } from '../statements/postgres-table.js';
 import { cellsOf, type Script } from '../common/sql.js';
@@ -30,6 +31,7 @@ export class PostgresDatabase implements Database<PoolClient> {
   readonly needsSpare = false;
   readonly listen: Listen | undefined;
   readonly #pool: Pool;
+  readonly fence = fencePostgres;
   readonly #table: InboxTable;
   readonly #create: boolean;
   readonly #records: PostgresRecords;
@@ -170,10 +172,9 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     const hasGoneOn = this.#outside > 1;
     // Without the status, an earlier effect of a shared transaction may have ended it unseen.
     const mustAsk = this.#isShared && !('getTransactionStatus' in (this.tx as object));
-    const isGone =
-      (mustAsk || isBusy(this.tx)) && (await this.tx.query(TRIP_GUARD).then(() => false, isGuardGone));
+    const isGone = mustAsk && (await this.tx.query(TRIP_GUARD).then(() => false, isGuardGone));
     await this.tx.query('ROLLBACK');
-    return hasGoneOn || (mustAsk && isGone);
+    return hasGoneOn || isGone;
   }
 
   async isReadOnly(): Promise<boolean> {

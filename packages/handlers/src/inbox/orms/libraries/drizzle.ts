@@ -28,7 +28,7 @@ export const DRIZZLE: Orm<Drizzle> = {
   tested: ['0.34.0', '0.45.4'],
   privateMembers: {
     session:
-      "It has the driver's connection, which shows an adapter's COMMIT and whether an effect has sent anything.",
+      "It has the driver's connection, which shows an adapter's COMMIT and whether an effect has sent anything, and on which late queries are refused.",
   },
   open: (client) =>
     offers(client, 'transaction', 'execute', 'selectDistinct') ? open(client as object as Drizzle) : null,
@@ -67,17 +67,36 @@ function open(db: Drizzle): Library<Drizzle> {
     outside: db,
     connections: limit === 0 ? undefined : limit,
     atTimeout: listen !== undefined || offers(pool, 'getConnection') ? 'disconnect' : undefined,
-    // It does not cover a nested transaction, or a query that was built earlier.
-    fence: (tx, check) =>
-      new Proxy(tx, {
-        get(target, name): unknown {
-          check();
-          return Reflect.get(target, name);
-        },
-      }),
+    fence,
     listen,
     hazard: db.$client === undefined ? unprotected(DRIZZLE, NO_POOL) : undefined,
   };
+}
+
+/**
+ * A nested transaction, and a query that was built earlier, do not pass `tx` again. They keep its session, so the effect gets a
+ * session of its own, whose connection refuses statements too.
+ */
+function fence(tx: Drizzle, check: () => void): Drizzle {
+  const client = tx.session?.client;
+  const checked = (connection: object, name: PropertyKey): unknown => {
+    const member: unknown = Reflect.get(connection, name);
+    if (typeof member !== 'function' || (name !== 'query' && name !== 'execute')) return member;
+    return (...args: unknown[]): unknown => {
+      check();
+      return Reflect.apply(member, connection, args);
+    };
+  };
+  const session: unknown =
+    typeof client === 'object' && client !== null
+      ? Object.create(tx.session ?? null, { client: { value: new Proxy(client, { get: checked }) } })
+      : tx.session;
+  return new Proxy(tx, {
+    get(target, name): unknown {
+      check();
+      return name === 'session' ? session : Reflect.get(target, name);
+    },
+  });
 }
 
 /**
