@@ -128,6 +128,22 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       },
     );
 
+    // Prisma's driver for MySQL does not tell with which database a connection began.
+    test.runIf(kind === 'postgres' || orm !== 'prisma')(
+      "finds its table from a connection in a tenant's schema",
+      async () => {
+        const [event, tenant] = [next(), `${new URL(db.url).pathname.slice(1)}_t`];
+        await app.handle(event, context());
+        await db.run(`CREATE SCHEMA ${tenant}`);
+        await using small = await openApp(orm, db.url, { connections: 1 });
+        await small.runAlone(db.isPostgres ? `SET search_path TO ${tenant}` : `USE ${tenant}`);
+        const effect = vi.fn();
+        await small.inbox(effect)(event, context());
+        await db.run(`DROP SCHEMA ${tenant}`);
+        expect(effect).not.toHaveBeenCalled();
+      },
+    );
+
     // Prisma has a driver of its own. The others share mysql2, so one ORM and one adapter show what MariaDB does differently.
     if (kind === 'mariadb' && !['prisma', 'typeorm', 'mikro'].includes(orm)) return;
 

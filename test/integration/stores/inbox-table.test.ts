@@ -1,8 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { databaseKinds } from '@strandline/test-kit';
+import type { Pool, PoolClient } from 'pg';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { inboxGrants } from '../../../packages/handlers/src/inbox/statements/needs.js';
-import { context, increment, InboxDatabase, outboxEvent, type Handle } from '../shared/inbox-database.js';
+import {
+  context,
+  increment,
+  InboxDatabase,
+  outboxEvent,
+  type Handle,
+  type Tx,
+} from '../shared/inbox-database.js';
 
 const event = outboxEvent('1');
 
@@ -98,6 +106,57 @@ describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
     await expect(handle(event, context())).rejects.toBeDefined();
     await handle(event, context());
     expect([await db.counter('k'), await db.records()]).toEqual([2, 1]);
+  });
+
+  describe('with a schema for each tenant', () => {
+    /** Returns the statement that enters the tenant's schema. */
+    async function addTenant(db: InboxDatabase): Promise<{ enter: string; name: string } & AsyncDisposable> {
+      const name = `${new URL(db.url).pathname.slice(1)}_t`;
+      await db.run(`CREATE SCHEMA ${name}`);
+      const drop = async (): Promise<void> => void (db.isPostgres || (await db.run(`DROP SCHEMA ${name}`)));
+      return {
+        name,
+        enter: db.isPostgres ? `SET search_path TO ${name}` : `USE ${name}`,
+        [Symbol.asyncDispose]: drop,
+      };
+    }
+
+    test('stays where it is when an effect enters one', async () => {
+      await using db = await InboxDatabase.create(kind);
+      await using tenant = await addTenant(db);
+      const effect = vi.fn((tx: Tx) => tx.run(tenant.enter));
+      const handle = db.handler(effect, {}, { max: 1 });
+      for (const id of ['1', '2', '1']) await handle(outboxEvent(id), context());
+      expect([effect.mock.calls.length, await db.records()]).toEqual([2, 2]);
+    });
+
+    test.each([true, false])(
+      'is the usual one if the first connection is in one (exists: %s)',
+      async (exists) => {
+        await using db = await InboxDatabase.create(kind);
+        await using tenant = await addTenant(db);
+        const effect = vi.fn();
+        if (exists) await db.handler(effect)(event, context());
+        const { pool } = db.open(1);
+        await (pool as Pool).query(tenant.enter);
+        for (const handle of [db.handlerOn(pool, effect), db.handler(effect)]) await handle(event, context());
+        expect([effect.mock.calls.length, await db.records()]).toEqual([1, 1]);
+      },
+    );
+
+    test('is the one in the schema that a hook gives each new connection', async () => {
+      await using db = await InboxDatabase.create(kind);
+      await using tenant = await addTenant(db);
+      const effect = vi.fn();
+      await db.handler(effect, { table: `${tenant.name}.strandline_inbox` })(event, context());
+      // Another service's.
+      if (db.isPostgres) await db.handler(() => undefined)(outboxEvent('2'), context());
+      const { pool } = db.open(1);
+      const hook = (connection: PoolClient): void => void connection.query(tenant.enter);
+      (pool as Pool).on((db.isPostgres ? 'connect' : 'connection') as 'connect', hook);
+      await db.handlerOn(pool, effect)(event, context());
+      expect(effect).toHaveBeenCalledOnce();
+    });
   });
 
   describe('is pruned', () => {

@@ -4,7 +4,7 @@ import { unprotected, type Library } from './libraries/orm.js';
 import { recognizeAll } from './libraries/recognize.js';
 import { literal } from '../statements/mysql-send.js';
 import { MYSQL_TABLE } from '../statements/mysql-table.js';
-import { mysql2Finder } from './libraries/mysql2.js';
+import { configuredDatabase, mysql2Finder } from './libraries/mysql2.js';
 import type { OrmDialect } from './dialect.js';
 import { canHoldCommit } from './held-ending.js';
 import { HeldSession, TwoStepSession } from './mysql-commits.js';
@@ -74,14 +74,16 @@ export async function ormMysql<Tx>(
     hazard,
 
     async schemas(sql, { schema, name }) {
-      const [[database = '', login = ''] = []] = await sql(
-        'SELECT DATABASE() AS db, CURRENT_USER() AS login',
-      );
-      const target = schema ?? ownDatabaseOf(database);
+      const [[current = '', login = ''] = []] = await sql('SELECT DATABASE() AS db, CURRENT_USER() AS login');
       const exists = async (where: string): Promise<boolean> =>
         (await sql(`SELECT 1 AS found FROM information_schema.${where}`)).length > 0;
       const hasTable = (within: string): Promise<boolean> =>
         exists(`TABLES WHERE TABLE_SCHEMA = ${literal(within)} AND TABLE_NAME = ${literal(name)}`);
+      // After USE, the current database is a tenant's. A table that is created there would lack the records of the first one.
+      const isFound =
+        schema !== null || (await hasTable(current)) || (await hasTable(ownDatabaseOf(current)));
+      const database = isFound ? current : (await configuredDatabase(sql)) || current;
+      const target = schema ?? ownDatabaseOf(database);
       const at = login.lastIndexOf('@');
       return {
         visible: (await hasTable(database)) ? database : null,

@@ -62,9 +62,11 @@ const POSTGRES: Omit<OrmDialect, 'session'> = {
   async schemas(sql, { schema, name }) {
     const target = schema ?? OWN_SCHEMA;
     // The catalog shows a table also to a user who may not use its schema. A pool had the default search path, if the ORM has another.
+    // `reset_val` is the path with which the connection began, before anybody set one for a tenant.
     const [[visible = '', targetExists, targetHasTable, user = ''] = []] = await sql(`SELECT
       (SELECT nspname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-        WHERE relname = ${postgresLiteral(name)} AND (pg_table_is_visible(c.oid) OR nspname IN (current_user, 'public'))
+        WHERE relname = ${postgresLiteral(name)} AND (pg_table_is_visible(c.oid) OR nspname IN (current_user, 'public')
+          OR nspname IN (SELECT btrim(unnest(string_to_array(reset_val, ',')), ' "') FROM pg_settings WHERE name = 'search_path'))
         ORDER BY pg_table_is_visible(c.oid) DESC, nspname = 'public' LIMIT 1) AS visible,
       (to_regnamespace(${postgresLiteral(quoteName(target))}) IS NOT NULL)::text AS target,
       EXISTS (SELECT FROM pg_class WHERE relnamespace = to_regnamespace(${postgresLiteral(quoteName(target))})

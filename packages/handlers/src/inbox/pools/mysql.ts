@@ -24,6 +24,7 @@ import {
   type RecordSession,
 } from '../statements/mysql-records.js';
 import { fenceMysql } from './fence.js';
+import { placeOnMysql } from './home.js';
 import { MysqlSavepoint } from './mysql-savepoint.js';
 import { driverOf, isReadOnly, send, sqlOn } from '../statements/mysql-send.js';
 import { breakOff, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
@@ -35,37 +36,46 @@ export class MysqlDatabase implements Database<PoolConnection> {
   readonly needsSpare = false;
   readonly #pool: Pool;
   readonly fence = fenceMysql;
-  readonly #table: InboxTable;
-  readonly #create: boolean;
+  readonly #options: ValidOptions;
   readonly #servers = new MysqlServers();
+  /** Set once the table is known to exist. */
+  #table: InboxTable | null = null;
   #mayMark = true;
 
-  constructor(pool: Pool, { table, create }: ValidOptions) {
+  constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
-    this.#table = new InboxTable(MYSQL_TABLE, sqlOn(pool), table);
-    this.#create = create;
+    this.#options = options;
   }
 
-  table(): Promise<InboxTable> {
-    return Promise.resolve(this.#table);
+  async table(): Promise<InboxTable> {
+    return this.#table ?? this.#find();
   }
 
   async prepare(): Promise<void> {
-    const { sql, name } = this.#table;
-    await this.#table.prepare(this.#create);
+    const table = await this.#find();
+    const { sql, name } = table;
+    await table.prepare(this.#options.create);
+    this.#table = table;
     // An inbox has always worked without this privilege, apart from its pruning. Another failure says nothing about it.
     this.#mayMark = !(await lacks(sql, name, 'delete').catch(() => false));
   }
 
   async open(): Promise<InboxConnection<PoolConnection>> {
-    const tx = await this.#pool.getConnection();
-    return new MysqlInboxConnection(tx, this.#table.name, this.#servers, this.#mayMark);
+    const { name } = await this.table();
+    return new MysqlInboxConnection(await this.#pool.getConnection(), name, this.#servers, this.#mayMark);
+  }
+
+  async #find(): Promise<InboxTable> {
+    const { table } = this.#options;
+    const placed = table.schema === null ? await placeOnMysql(this.#pool, table) : table;
+    return new InboxTable(MYSQL_TABLE, sqlOn(this.#pool), placed);
   }
 
   async tryLock(records: InboxRecords): Promise<void> {
+    const { name } = await this.table();
     const tx = await this.#pool.getConnection();
     try {
-      await MYSQL_TABLE.tryLock(sqlOn(tx), this.#table.name, records);
+      await MYSQL_TABLE.tryLock(sqlOn(tx), name, records);
     } finally {
       // The pool's sessions may be without `autocommit`.
       await tx.query('ROLLBACK').then(tx.release.bind(tx), tx.destroy.bind(tx));

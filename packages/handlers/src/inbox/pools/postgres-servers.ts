@@ -24,13 +24,21 @@ export async function selectServer(client: ClientBase): Promise<string | null> {
   return rows[0]?.server ?? null;
 }
 
-/** The server that a new connection reaches. It is opened outside the pool, which may be full. */
-export async function serverAtAddress(pool: Pool, tx: PoolClient): Promise<string | null> {
-  // A wrapper around a pool may hide its settings.
+/** The server that a new connection reaches. */
+export function serverAtAddress(pool: Pool, tx: PoolClient): Promise<string | null> {
+  return askNewConnection(pool, tx, selectServer);
+}
+
+/** The connection is opened outside the pool, which may be full. Null if the pool is a wrapper that hides its settings. */
+export async function askNewConnection<Answer>(
+  pool: Pool,
+  tx: PoolClient,
+  ask: (side: Client) => Promise<Answer>,
+): Promise<Answer | null> {
   if ((pool as Partial<Pool>).options === undefined) return null;
   const side = new (tx.constructor as typeof Client)(pool.options).on('error', ignore);
   try {
-    const asked = side.connect().then(() => selectServer(side));
+    const asked = side.connect().then(() => ask(side));
     return await withDeadline(SIDE_TIMEOUT, asked, sideTimedOut);
   } catch (error) {
     (side as object as Internals).connection?.stream.destroy();

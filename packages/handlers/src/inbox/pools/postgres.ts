@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { invariant } from '@strandline/core';
 import type { Pool, PoolClient } from 'pg';
 import {
   DISCONNECTED,
@@ -22,6 +23,7 @@ import {
 } from '../common/postgres-guard.js';
 import { deleteRecords, PostgresRecords, selectRelated } from '../statements/postgres-records.js';
 import { fencePostgres } from './fence.js';
+import { placeOnPostgres } from './home.js';
 import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
 import { POSTGRES_TABLE } from '../statements/postgres-table.js';
 import { cellsOf, type Script } from '../common/sql.js';
@@ -32,41 +34,44 @@ export class PostgresDatabase implements Database<PoolClient> {
   readonly listen: Listen | undefined;
   readonly #pool: Pool;
   readonly fence = fencePostgres;
-  readonly #table: InboxTable;
-  readonly #create: boolean;
-  readonly #records: PostgresRecords;
+  readonly #options: ValidOptions;
+  /** Set once the table is known to exist. */
+  #prepared: { readonly table: InboxTable; readonly records: PostgresRecords } | null = null;
 
-  constructor(pool: Pool, { table, create, detectFailover }: ValidOptions) {
+  constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
     // A wrapper around a pool may have no events.
     if (pool instanceof EventEmitter) this.listen = () => hearErrors(pool);
-    this.#table = new InboxTable(POSTGRES_TABLE, sqlOn(pool), table);
-    this.#create = create;
-    this.#records = new PostgresRecords(this.#table.name, detectFailover);
+    this.#options = options;
   }
 
-  table(): Promise<InboxTable> {
-    return Promise.resolve(this.#table);
+  async table(): Promise<InboxTable> {
+    return this.#prepared?.table ?? this.#find();
   }
 
-  prepare(): Promise<void> {
-    return this.#table.prepare(this.#create);
+  async prepare(): Promise<void> {
+    const table = await this.#find();
+    await table.prepare(this.#options.create);
+    this.#prepared = { table, records: new PostgresRecords(table.name, this.#options.detectFailover) };
   }
 
   async open(): Promise<PostgresInboxConnection> {
-    return new PostgresInboxConnection(
-      await this.#pool.connect(),
-      this.#pool,
-      this.#table.name,
-      this.#records,
-    );
+    invariant(this.#prepared !== null, 'the table is prepared before it is used');
+    const { table, records } = this.#prepared;
+    return new PostgresInboxConnection(await this.#pool.connect(), this.#pool, table.name, records);
+  }
+
+  async #find(): Promise<InboxTable> {
+    const { table } = this.#options;
+    const placed = table.schema === null ? await placeOnPostgres(this.#pool, table) : table;
+    return new InboxTable(POSTGRES_TABLE, sqlOn(this.#pool), placed);
   }
 
   async tryLock(records: InboxRecords): Promise<void> {
     const connection = await this.open();
     try {
       await connection.tx.query('BEGIN');
-      await POSTGRES_TABLE.tryLock(sqlOn(connection.tx), this.#table.name, records);
+      await POSTGRES_TABLE.tryLock(sqlOn(connection.tx), (await this.table()).name, records);
     } finally {
       await connection
         .rollback()

@@ -1,7 +1,8 @@
+import { randomUUID } from 'node:crypto';
 import nodeModule from 'node:module';
 import { beforeCall } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
-import { offers } from '../../common/members.js';
+import { fieldsOf, offers } from '../../common/members.js';
 import type { Sql } from '../../common/sql.js';
 import { UNKNOWN, watchSocket } from '../../common/use-watch.js';
 import type { Orm } from './orm.js';
@@ -55,6 +56,27 @@ export function mysql2Finder(): FindConnection {
     // Of two connections, either could be the transaction's.
     return found.size === 1 ? driverSite([...found][0] as object) : null;
   };
+}
+
+/** The database with which the ORM's connections begin, which no statement tells. Empty if its driver is not mysql2. */
+export async function configuredDatabase(sql: Sql): Promise<string> {
+  // The application's statements pass meanwhile, perhaps to other servers.
+  const marked = `SELECT '${randomUUID()}' AS mark`;
+  let database: unknown;
+  const listener = ([statement]: readonly unknown[], connection: unknown): null => {
+    if (String(fieldsOf(statement)['sql'] ?? statement).includes(marked))
+      database = fieldsOf(fieldsOf(connection)['config'])['database'];
+    return null;
+  };
+  const removals = loadedPrototypes().flatMap((owner) =>
+    METHODS.map((name) => beforeCall(owner, name, listener)),
+  );
+  try {
+    await sql(marked);
+  } finally {
+    for (const remove of removals) remove();
+  }
+  return typeof database === 'string' ? database : '';
 }
 
 /** A query without a callback returns an emitter, and cannot be made to wait. */
