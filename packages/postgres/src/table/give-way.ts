@@ -24,7 +24,7 @@ const PAUSE = 100;
 
 /** Runs a short query, and repeats it for as long as the table is locked. */
 export async function whenUnlocked<T>(sql: pg.Client, query: () => Promise<T>): Promise<T> {
-  for (; ; await sleep(PAUSE)) {
+  for (;;) {
     await sql.query(`begin read only; ${LOCK_TIMEOUT}`);
     try {
       return await query();
@@ -33,6 +33,7 @@ export async function whenUnlocked<T>(sql: pg.Client, query: () => Promise<T>): 
     } finally {
       await sql.query('rollback');
     }
+    await sleep(PAUSE);
   }
 }
 
@@ -90,13 +91,14 @@ class Steps {
 
   /** The rollback is part of the same message, so the server releases the locks without waiting for this process. */
   async run(select: string): Promise<(string | null)[][]> {
-    for (; ; await sleep(PAUSE)) {
+    for (;;) {
       await this.#endIfAwaited();
       try {
         return (await pickRows(this.#sql, { text: `${select}; rollback to step` }, (cells) => cells)).rows;
       } catch (error) {
         if (postgresErrorKind(error) !== 'locked') throw error;
         await this.#sql.query('rollback to step');
+        await sleep(PAUSE);
       }
     }
   }

@@ -181,7 +181,7 @@ export class PostgresOutboxSession implements OutboxSession {
     });
   }
 
-  snapshot(): AsyncGenerator<string[]> {
+  snapshot(): AsyncGenerator<readonly string[]> {
     return this.scan('insertion');
   }
 
@@ -238,7 +238,11 @@ export class PostgresOutboxSession implements OutboxSession {
     return `from ${this.#facts.sqlName} where ${quoteName(this.#outbox.id)} is distinct from null and ${await this.#published()}`;
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+  async *scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
+    if (this.#givesWay && rows === 'all' && (await this.horizon()) !== null) {
+      for await (const { ids } of this.scanSince(null)) if (ids.length > 0) yield ids;
+      return;
+    }
     const id = quoteName(this.#outbox.id);
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';

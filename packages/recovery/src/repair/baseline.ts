@@ -4,6 +4,7 @@ import {
   keyChecksumOf,
   UNDELIVERABLE_CHECKSUM,
   warning,
+  type HorizonOutbox,
   type IdListStore,
   type Logger,
   type Offset,
@@ -228,6 +229,7 @@ export class Baseline {
     const outbox = await config.source.outbox({ pipeline, signal, log });
     const join = new IdJoin();
     try {
+      await (outbox as Partial<HorizonOutbox> | null)?.giveWay?.();
       let first: readonly string[] = [];
       const note: Sample & { mayHaveUnread?: true } = {};
       if (outbox)

@@ -28,8 +28,9 @@ export interface HorizonOutbox {
   /** The present horizon, and the server as `CheckpointStore.instance` names it. Null if an event can change while its row does not, or no index finds a row by its id. */
   horizon(): Promise<{ readonly horizon: bigint; readonly server: string } | null>;
   /**
-   * For a reader in the background. From now on, `scanSince` and the queries by id hold a lock only for an instant, and do not queue
-   * for one. The scan is slower, lists its rows in any order, and throws `PG_TABLE_CHANGED` if a migration has forced it to end.
+   * For a reader in the background. From now on, `scanSince`, `scan('all')` and the queries by id hold a lock only for an instant, and
+   * do not queue for one, if the table can have a horizon. A scan is slower, lists its rows in any order, and throws `PG_TABLE_CHANGED`
+   * if a migration has forced it to end.
    */
   giveWay?(): Promise<void>;
   /** An `insertion` scan of the recent rows. Without a horizon all rows are recent, and come in any order. */
