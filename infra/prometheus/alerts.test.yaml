@@ -169,6 +169,19 @@ tests:
         eval_time: 22m
         exp_samples: []
 
+  - name: rows are undelivered until a repair
+    interval: 30s
+    input_series:
+      - { series: 'strandline_undelivered_rows{pipeline="shop",instance="a"}', values: '0x10 2x10 0x10' }
+    promql_expr_test:
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="StrandlineUndeliveredRows"}', value: 1 }
+      - expr: 'sum by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 13m
+        exp_samples: []
+
   - name: keys are in trouble
     interval: 30s
     input_series:

@@ -125,6 +125,14 @@ groups:
           summary: Every event of {{ $labels.pipeline }} is being parked, skipped or rate-limited
           description: No handler has succeeded for five minutes. Run `strandline status` for the error. Once parked keys can succeed, run `strandline retry-all`.
 
+      - alert: StrandlineUndeliveredRows
+        expr: max by (pipeline, cluster, namespace, job, environment, env) (strandline_undelivered_rows) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} outbox rows of {{ $labels.pipeline }} were never delivered'
+          description: The log will not deliver them. Stop the pipeline, run `strandline verify --repair`, and start it again.
+
       # A small log or a low limit is always within 1 GB, so the margin must also be under half of the retained log.
       # Both figures must come from one process, because each polls at its own time.
       - alert: StrandlinePurgeNear

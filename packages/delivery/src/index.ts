@@ -134,7 +134,7 @@ export { KeyExplainer, type KeySources, type StuckKey } from './status/key-facts
 export type { DeadLetterView, KeyView, WaitingEvent } from './status/key-view.js';
 export { QUESTIONS, startOrAbandon, type KeyActions, type KeyWait } from './status/key-wait.js';
 export { NO_DETAILS } from './status/observer.js';
-export type { Problem, ProblemCode, Severity } from './support/problem-codes.js';
+export { REPAIR_ROWS, type Problem, type ProblemCode, type Severity } from './support/problem-codes.js';
 export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
 export { type PauseKind, type PrunePause, type PruneState, type PruneStatus } from './status/prune-status.js';
 export { besideActions } from './status/one-advice.js';

@@ -68,9 +68,10 @@ export class OwnerRecovery implements RunnerRecovery {
   readonly #start: StartProgress | undefined;
   readonly #tasks = new Tasks();
   readonly #checked = new WeakSet<Session>();
-  /** The history and the pruner of the latest session. */
+  /** The history, the pruner and the check of the latest session. */
   #history: OpenedHistory | null = null;
   #pruning: Pruning | null = null;
+  #keeper: HorizonKeeper | null = null;
   /** A new server has passed its check, and no session has run on it yet. */
   #isNewServer = false;
   #isRepairing = false;
@@ -199,7 +200,7 @@ export class OwnerRecovery implements RunnerRecovery {
       history &&
         this.#lists &&
         this.#onGap &&
-        ((signal) => new HorizonKeeper(config, session, signal, log).run()),
+        ((signal) => (this.#keeper = new HorizonKeeper(config, session, signal, log)).run()),
     ];
     return work.flatMap((one) => one ?? []);
   }
@@ -223,6 +224,7 @@ export class OwnerRecovery implements RunnerRecovery {
 
   status(session: Session | null): RecoveryStatus {
     const [last, startFrom] = [this.#lastRepair, this.#start?.status(session)];
+    const undelivered = this.#keeper?.undelivered;
     return {
       prune: this.#pruning?.status ?? null,
       repairing: this.#isRepairing,
@@ -230,6 +232,7 @@ export class OwnerRecovery implements RunnerRecovery {
       repairs: last?.number ?? 0,
       lastRepair: last && { at: last.at, code: last.code, rows: last.rows },
       ...(startFrom && { startFrom }),
+      ...(undelivered !== undefined && { undelivered }),
     };
   }
 

@@ -165,15 +165,13 @@ export class Site extends Deployment {
   /** Adds a row, and waits for a check that follows it. The horizon then stays. Returns the rows that it has, or why there is none. */
   async check(): Promise<number | string> {
     await this.resumes();
-    const [lacksRows, from] = [(await this.undelivered()).length > 0, this.log.lines.length];
-    // Otherwise the check has only come before the checkpoint, and is repeated.
-    const isFinal = ({ reason }: Checked): boolean => lacksRows || !reason?.endsWith('were not delivered');
+    const from = this.log.lines.length;
     const last = (): Checked | undefined =>
       this.log.lines
         .slice(from)
         .filter(({ message }) => message.endsWith('ahead of a failover'))
         .map(({ fields }): Checked => fields)
-        .findLast(isFinal);
+        .at(-1);
     HORIZON_SCHEDULE.rows = 1;
     // A check needs a later transaction than the last one, and can miss the rows that follow its start.
     const found = await waitUntil('the owner has checked the outbox', async () => {

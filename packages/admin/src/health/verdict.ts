@@ -16,7 +16,7 @@ export interface PipelineHealth {
   readonly ready: boolean;
   /** False while the pipeline is stalled, or its backlog keeps growing. */
   readonly advancing: boolean;
-  /** False while the breaker stays open, or events fail and none succeeds. */
+  /** False while the breaker stays open, events fail and none succeeds, or rows are known to be undelivered. */
   readonly delivering: boolean;
   /** Events whose handler succeeded since the takeover. Parked and ignored ones do not count. */
   readonly succeeded: number;
@@ -38,6 +38,7 @@ const FIELDS: Partial<Record<ProblemCode, 'advancing' | 'delivering'>> = {
   BACKLOG_GROWING: 'advancing',
   BREAKER_OPEN: 'delivering',
   NOTHING_SUCCEEDS: 'delivering',
+  ROWS_UNDELIVERED: 'delivering',
 };
 
 export function healthOf(status: PipelineStatus, details: InstanceDetails): PipelineHealth {

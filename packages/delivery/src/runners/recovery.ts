@@ -31,7 +31,10 @@ export interface EarlierLog {
   readonly relationTo: (saved: OffsetSeed) => Promise<LogRelation>;
 }
 
-export type RecoveryStatus = Pick<RunnerStatus, 'prune' | 'startFrom' | 'compared' | keyof typeof NO_REPAIRS>;
+export type RecoveryStatus = Pick<
+  RunnerStatus,
+  'prune' | 'startFrom' | 'compared' | 'undelivered' | keyof typeof NO_REPAIRS
+>;
 
 /** The hooks of one log's runner, in the order in which it calls them for each session. */
 export interface RunnerRecovery {

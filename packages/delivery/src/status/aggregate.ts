@@ -115,7 +115,10 @@ function commonFields(all: readonly Pick<InstanceDetails, Common>[]): Pick<Runne
   };
 }
 
-type OfRecovery = Pick<RunnerStatus, 'repairing' | 'compared' | 'repairs' | 'lastRepair' | 'startFrom'>;
+type OfRecovery = Pick<
+  RunnerStatus,
+  'repairing' | 'compared' | 'undelivered' | 'repairs' | 'lastRepair' | 'startFrom'
+>;
 
 function recoveryFields(all: readonly OfRecovery[]): Required<OfRecovery> {
   const newest = largest([...all], 'repairs');
@@ -123,7 +126,7 @@ function recoveryFields(all: readonly OfRecovery[]): Required<OfRecovery> {
   return {
     ...repairs,
     repairing: all.some((one) => one.repairing),
-    ...firstOf(all, ['compared', 'startFrom']),
+    ...firstOf(all, ['compared', 'undelivered', 'startFrom']),
   };
 }
 

@@ -245,6 +245,7 @@ const detailsSchema = z.object({
   /** See `PipelineStatus`. */
   repairing: z.boolean().default(false),
   compared: number.optional(),
+  undelivered: number.optional(),
   /** The open transaction for which a start or a repair waits. */
   waitsFor: z.object({ name: text, remedy: text }).optional(),
   repairs: number.default(0),

@@ -120,6 +120,7 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
           details,
           keys.some(({ severity }) => severity !== 'info'),
         )),
+    ...(details?.undelivered === undefined ? [] : [undelivered(details.undelivered)]),
     ...refusedLogin(facts),
     ...keys,
     ...(details?.startFrom?.caughtUp === false && (stores !== undefined || facts.state !== 'standby')
@@ -414,6 +415,10 @@ function adviceInOutage(details: InstanceDetails): Overrides {
       ? FIX_IN_TIME
       : `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`,
   };
+}
+
+function undelivered(rows: number): Problem {
+  return problem('ROWS_UNDELIVERED', `${count(rows, 'outbox row was', 'outbox rows were')} never delivered`);
 }
 
 function catchingUp({ pipeline, remaining }: StartFromStatus): Problem {

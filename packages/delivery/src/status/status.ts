@@ -43,6 +43,8 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   /** The automatic repairs of all processes, and the latest one with its error code, as of the last ownership. */
   readonly repairs: number;
   readonly lastRepair: { readonly at: string; readonly code: string; readonly rows: number } | null;
+  /** Present while the outbox has rows that the owner's check has found undelivered: their number. */
+  readonly undelivered?: number | undefined;
   /** Present if the pipeline began, or will begin, in the history of another one. */
   readonly startFrom?: StartFromStatus | undefined;
   readonly source: SourceStatus | null;

@@ -38,6 +38,7 @@ export const RESUMES_AFTER_OUTAGE = 'delivery resumes by itself when the outage 
 export const AWAITS_SOURCE = `${NO_ACTION_HERE}: ${RESUMES_AFTER_OUTAGE}`;
 
 export const NO_ACTION = 'No action needed';
+export const REPAIR_ROWS = advise`List them with ${strandline('verify')}. Stop the pipeline, run ${strandline('verify', '--repair')}, and start it again.`;
 const DOCTOR = strandline('doctor');
 const KEYS_LIST = strandline('keys', 'list');
 const RETRY_ALL = advise`Fix the cause. For keys that do not resume by themselves, run ${strandline('retry-all')}`;
@@ -106,6 +107,11 @@ export const PROBLEMS = {
     'critical',
     'Events have arrived faster than they were handled for the limit. A shorter burst and a start snapshot do not count. A longer burst does, also while its log is still being read. A warning if stuck keys can explain it.',
     'Speed up the handler, use batches, or raise concurrency if many keys are waiting',
+  ],
+  ROWS_UNDELIVERED: [
+    'critical',
+    "The owner's [check of the outbox](repairs.md#undelivered-rows) has found rows that were never delivered, and that the log will not deliver. Other events continue.",
+    REPAIR_ROWS,
   ],
   NO_OWNER: [
     'critical',

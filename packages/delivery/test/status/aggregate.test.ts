@@ -20,6 +20,7 @@ const RECOVERY = {
   repairing: true,
   compared: 7,
   repairs: 2,
+  undelivered: 2,
   lastRepair: { at: '2026-01-01T00:00:00Z', code: 'PG_SLOT_LOST', rows: 3 },
   startFrom: {
     pipeline: 'old',

@@ -1,5 +1,5 @@
-import { pass, warn, type LogReaderRequest, type TableSize, type Verdict } from '@strandline/core';
-import type { PipelineConfig } from '@strandline/delivery';
+import { fail, pass, warn, type LogReaderRequest, type TableSize, type Verdict } from '@strandline/core';
+import { REPAIR_ROWS, type PipelineConfig } from '@strandline/delivery';
 import { horizonOutlook, listsOf, type HorizonOutlook } from '@strandline/recovery';
 
 /** The slowest rate after a lost log in the benchmark's part `repair`, and a slow one for the server's scan of checked rows. */
@@ -26,6 +26,13 @@ export async function checkRepairCost(
   const rows = tables.reduce((sum, table) => sum + table.rows, 0);
   const outlook = await horizonOutlook(config, request);
   const { seconds, cost } = costOf(rows, outlook);
+  if (outlook?.undelivered !== undefined)
+    return fail(
+      `the owner has found outbox rows that were never delivered (${String(outlook.undelivered)})`,
+      REPAIR_ROWS,
+    );
+  if (outlook?.failure !== undefined)
+    return warn(`the owner cannot check the rows beforehand: ${outlook.failure.problem}`, outlook.failure);
   for (const { table, slowLookUp } of tables)
     if (slowLookUp !== null)
       return warn(`${cost}; far longer for ${table}, because ${slowLookUp.problem}`, slowLookUp.remedy);

@@ -209,6 +209,10 @@ const horizonState = z.object({
   horizon: horizon.nullable(),
   /** Why the last check has stored no horizon. */
   problem: text.optional(),
+  /** The error that has ended the last check. Since 0.8.0. */
+  failure: z.object({ problem: text, remedy: text }).optional(),
+  /** The rows that a check has found undelivered, some of their ids, and the `subject` at that time. Since 0.8.0. */
+  undelivered: z.object({ rows: number, ids: texts, subject: text }).optional(),
   /**
    * Unix milliseconds: when the last check ended, and the earliest times for the next check of the recent rows and of
    * all rows.
@@ -219,6 +223,7 @@ const horizonState = z.object({
 /** The rows that a comparison after a failover need not read, as `verify/horizon.ts` explains. The owner, 0.7.0. */
 export const HORIZON = kind('horizon', { note: orNull(json(horizonState)) });
 export type HorizonState = NonNullable<NoteOf<typeof HORIZON>>;
+export type Undelivered = NonNullable<HorizonState['undelivered']>;
 export type Horizon = NonNullable<HorizonState['horizon']>;
 
 // A first start.

@@ -4,7 +4,7 @@ import { openGaps } from '../coverage/gaps.js';
 import { Erasures } from '../history/erasures.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { Timeline } from '../history/timeline.js';
-import type { Horizon } from '../ledger/records.js';
+import type { Horizon, Undelivered } from '../ledger/records.js';
 import { idsOf } from '../repair/baseline.js';
 import { IdJoin } from '../support/id-join.js';
 import { loadBaseline, loadOffset } from './context.js';
@@ -12,9 +12,19 @@ import { NoShortcut, type HorizonContext, type Setting } from './horizon.js';
 import { IdTypes } from './id-types.js';
 import { areMany, RecentRows, requireUnchanged } from './recent-rows.js';
 import { RowCheck, wholeHistory, type HistoryPart } from './row-check.js';
+import { confirmUndelivered } from './undelivered-rows.js';
 
 /** The new horizon is not possible yet, and the stored one is as good as before. */
 export class NotYet extends NoShortcut {}
+
+/** The check has come before the checkpoint. Nothing is wrong, and the next one will pass. */
+export class TooEarly extends NotYet {}
+
+export class RowsUndelivered extends NotYet {
+  constructor(readonly undelivered: Undelivered) {
+    super('the outbox has rows that were not delivered');
+  }
+}
 
 /** The tally of all rows in the table, and whether the baseline has an id whose row is gone. */
 type Found = Pick<Horizon, 'lacksOlderRows'> & { readonly all: RowTally };
@@ -172,8 +182,11 @@ export class HorizonAdvance {
       const owed = new Set(ids);
       for await (const [rows] of rowsWithIds(context.outbox, ids))
         for (const { id } of await erasures.among(rows.filter((row) => row !== null))) owed.delete(id);
-      if (owed.size > 0 && (await context.outbox.tally([...owed], present)).rows !== owed.size)
-        throw new NotYet('the outbox has rows that were not delivered');
+      if (owed.size === 0 || (await context.outbox.tally([...owed], present)).rows === owed.size) continue;
+      const found = await confirmUndelivered(this.#setting, () => this.#join.unmatched(ROWS_PER_QUERY));
+      throw found === null
+        ? new TooEarly('some rows had not settled at the last check')
+        : new RowsUndelivered(found);
     }
     return tally;
   }

@@ -5,7 +5,7 @@ import type { OpenGap } from '../coverage/gaps.js';
 import { HistoryNotes } from '../history/notes.js';
 import type { Step } from '../history/sequence.js';
 import type { Timeline } from '../history/timeline.js';
-import { HORIZON, type Horizon } from '../ledger/records.js';
+import { HORIZON, type Horizon, type HorizonState } from '../ledger/records.js';
 import { loadBaseline, type VerifyContext } from './context.js';
 import type { HistoryPart } from './row-check.js';
 
@@ -35,7 +35,7 @@ export const UNCHECKED = 'the pipeline has not got to that yet';
 export type HorizonContext = VerifyContext & { readonly outbox: HorizonOutbox };
 
 /** The stored horizon, if it is still valid, and the present facts with which a new one would be stored. */
-export interface Setting {
+export interface Setting extends Pick<HorizonState, 'failure' | 'undelivered'> {
   readonly context: HorizonContext;
   /** The transaction id that a horizon taken now would have, and the server's name. */
   readonly present: bigint;
@@ -54,7 +54,7 @@ export async function readSetting(context: VerifyContext): Promise<Setting | str
   const found = await (context.outbox as Partial<HorizonOutbox>).horizon?.();
   if (found === undefined || (found === null && source.name !== 'postgres')) return null;
   if (found === null)
-    return 'the id is a field of a document, an event has a large object, or the role may select only some columns';
+    return 'the id has no index or is a field of a document, an event has a large object, or the role may select only some columns';
   if (config.prune !== undefined) return 'prune deletes rows';
   // The horizon must be stored on the outbox's server, so that a failover or restore takes both back together.
   // Otherwise new rows could get the ids and `xmin` of lost rows, and pass as checked.
@@ -62,7 +62,10 @@ export async function readSetting(context: VerifyContext): Promise<Setting | str
     return 'deadLetters is on another server than the outbox';
   const notes = await HistoryNotes.read(lists, pipeline);
   const subject = await subjectOf(context, notes);
+  const { horizon = null, problem, failure, undelivered } = notes.all.get(HORIZON) ?? {};
   const setting = {
+    failure,
+    undelivered,
     context: context as HorizonContext,
     present: found.horizon,
     server: found.server,
@@ -74,7 +77,6 @@ export async function readSetting(context: VerifyContext): Promise<Setting | str
     problem,
     hasFailed,
   });
-  const { horizon = null, problem } = notes.all.get(HORIZON) ?? {};
   if (horizon === null) return without(problem ?? UNCHECKED, problem !== undefined);
   if (horizon.subject !== subject)
     return without('the mapping or the history has changed since the last check');

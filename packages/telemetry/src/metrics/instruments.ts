@@ -376,6 +376,14 @@ const GAUGES: readonly Instrument[] = [
     read: (snapshot) => (isOwner(snapshot) ? flag(snapshot.status.offsetsAvailable) : []),
   },
   {
+    name: 'strandline_undelivered_rows',
+    kind: 'gauge',
+    unit: '{row}',
+    labels: [],
+    help: 'Outbox rows that the check of the owner has found undelivered, until they are repaired',
+    read: (snapshot) => (isOwner(snapshot) ? one(snapshot.status.undelivered ?? 0) : []),
+  },
+  {
     name: 'strandline_letters_available',
     kind: 'gauge',
     unit: '1',
