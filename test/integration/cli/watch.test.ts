@@ -43,3 +43,25 @@ test.each(['ts', 'mjs'])(
     expect(run.stderr.match(/^(begins|ends) \w+/gm)).toEqual(['ends one', 'begins two', 'ends two']);
   },
 );
+
+test(
+  'run --watch takes an edited address of --dotenv at the next restart',
+  { timeout: 120_000 },
+  async () => {
+    await using folder = new CommandFolder();
+    const edit = (host: string): void => {
+      writeFileSync(folder.file('.env.qa'), `RECEIVER_URL=http://${host}.invalid\n`);
+      writeFileSync(
+        folder.file('strandline.config.mjs'),
+        `throw new Error('${host} has ' + process.env.RECEIVER_URL);`,
+      );
+    };
+    edit('one');
+    const run = folder.start(['run', '--watch', '--dotenv', '.env.qa'], { program: [process.execPath, BIN] });
+    await run.says('waiting for a file to change');
+    run.stderr = '';
+    edit('two');
+    await run.says('waiting for a file to change');
+    expect(run.stderr).toContain('two has http://two.invalid');
+  },
+);
