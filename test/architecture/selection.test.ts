@@ -49,6 +49,7 @@ const NAMES = [
   'rebuilds of release eaeb910 on mysql its killed rebuild of all keys starts over',
   'checks of release 9cf288a on mysql its unfinished comparison continues',
   'ids of release 9cf288a on mysql a repair repeats none of its expired events',
+  'copies of release 3493b3b on mysql a refused copy stays refused',
   ...Object.values(FEATURES).flatMap(({ tests }) => tests),
 ];
 

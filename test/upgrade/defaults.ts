@@ -6,14 +6,17 @@ import path from 'node:path';
 import type { Pipeline } from 'strandline';
 import type { loadConfig } from '../../packages/cli/src/config/load-config.js';
 import type { withDefaults } from '../../packages/delivery/src/config/defaults.js';
+import type { parseOptions } from '../../packages/delivery/src/config/schema.js';
 import type { internalsOf } from '../../packages/pipeline/src/api/internals.js';
 import type { Library } from './database.js';
+import type { DefaultsFixture } from './fixtures.js';
 
 /** Of a release, or of the working tree. */
 export interface DefaultsParts {
   readonly library: Library;
   readonly loadConfig: typeof loadConfig;
   readonly internalsOf: typeof internalsOf;
+  readonly parseOptions: typeof parseOptions;
   readonly withDefaults: typeof withDefaults;
 }
 
@@ -35,22 +38,29 @@ export async function loadYaml(
 /** By name, the options with which the pipelines of this YAML file and some that are defined in code end up. */
 export async function optionsWithDefaults(
   parts: DefaultsParts,
-  yaml: readonly string[],
+  { yaml, sets = ['0.6'] }: Pick<DefaultsFixture, 'yaml' | 'sets'>,
 ): Promise<Record<string, unknown>> {
-  const pipelines = [...definedInCode(parts.library), ...(await loadYaml(parts.loadConfig, yaml))];
+  const inCode = sets.flatMap((set) => definedInCode(parts.library, set));
+  const pipelines = [...inCode, ...(await loadYaml(parts.loadConfig, yaml))];
   const entries = pipelines.map((pipeline): [string, unknown] => {
     const given = parts.internalsOf(pipeline)?.options;
     if (given === undefined) throw new Error(`${pipeline.name} does not tell its options.`);
     const options = parts.withDefaults(given);
     const { deadLetters: store } = options;
-    const plain = { ...options, source: undefined, offsets: undefined, log: undefined };
+    // In releases up to 3493b3b, only `defaults` made it `fail`.
+    const { onMistake } = parts.parseOptions(options);
+    const plain = { ...options, onMistake, source: undefined, offsets: undefined, log: undefined };
     const deadLetters = store && { name: store.name, schema: schemaOf(store) };
     return [pipeline.name, JSON.parse(JSON.stringify({ ...plain, deadLetters }))];
   });
   return Object.fromEntries(entries);
 }
 
-function definedInCode({ definePipeline, memoryOffsets, mysql, postgres }: Library): Pipeline[] {
+function definedInCode(
+  { definePipeline, memoryOffsets, mysql, postgres }: Library,
+  defaults: '0.6' | '0.7',
+): Pipeline[] {
+  const suffix = defaults === '0.6' ? '' : `-${defaults.replace('.', '_')}`;
   const outbox = { preset: 'strandline' } as const;
   const sources = {
     postgres: postgres({ url: 'postgres://localhost/shop', outbox }),
@@ -58,6 +68,12 @@ function definedInCode({ definePipeline, memoryOffsets, mysql, postgres }: Libra
     'mysql-long-name': mysql({ url: `mysql://localhost/${'shop'.repeat(16)}`, outbox }),
   };
   return Object.entries(sources).map(([name, source]) =>
-    definePipeline({ name, defaults: '0.6', source, offsets: memoryOffsets(), handle: () => undefined }),
+    definePipeline({
+      name: name + suffix,
+      defaults,
+      source,
+      offsets: memoryOffsets(),
+      handle: () => undefined,
+    }),
   );
 }

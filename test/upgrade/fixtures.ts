@@ -89,6 +89,35 @@ export interface StoredPipeline {
   readonly log?: UnreadLog;
   /** Only for a pipeline with `defaults`: the statements of its set-up, which need the outbox and precede the rest of the dump. */
   readonly setup?: readonly string[];
+  /** How the set-up's records name the outbox table. Absent before 3493b3b. */
+  readonly stamp?: Stamp;
+  /** Where the dump was taken, if the offset's owner was elsewhere. */
+  readonly place?: Partial<Place>;
+}
+
+/** A database as an offset names that of its owner: the URL's host and port, and the running server. */
+export interface Place {
+  readonly address: string;
+  readonly server: string;
+}
+
+export interface Stamp {
+  readonly identity: string;
+  readonly storage: string;
+}
+
+/** A set of `defaults`, or else `deadLetters` without a history, or no SQL store. */
+export type Config = '0.7' | '0.6' | 'deadLetters' | 'none';
+
+/** The whole contents of an offset store, by Redis key (without its prefix) or file path. */
+export type RawOffsets =
+  | { readonly redis: StoreFixture<Record<string, string>>['raw'] }
+  | { readonly files: StoreFixture<string>['raw'] };
+
+/** A pipeline that has run with a real offset store. Its `offsets` are what the release read from `raw`. */
+export interface ConfiguredFixture extends StoredPipeline {
+  readonly config: Config;
+  readonly raw: RawOffsets;
 }
 
 export interface UnreadLog {
@@ -163,7 +192,41 @@ export interface EnvironmentsFixture {
   readonly running: StoredPipeline;
 }
 
+/** `generate/configs.ts` describes these pipelines. */
+export type ConfigsFixture = Readonly<Record<string, ConfiguredFixture>>;
+
+/** `generate/records.ts` describes these pipelines. */
+export interface RecordsFixture {
+  readonly empty: ConfiguredFixture;
+  readonly line: ConfiguredFixture;
+  readonly planned: ConfiguredFixture;
+  readonly erased: ConfiguredFixture;
+  /** Only on Postgres. */
+  readonly horizon?: ConfiguredFixture & { readonly transaction: string };
+  /** Only on MySQL. A transaction of MariaDB has one time. */
+  readonly delayed?: ConfiguredFixture & { readonly entries: readonly HistoryEntry[] };
+}
+
+/** `generate/copies.ts` describes these pipelines. */
+export interface CopiesFixture {
+  readonly refused: ConfiguredFixture;
+  /** Not on MariaDB, where a copy has an offset of its own. */
+  readonly fenced?: ConfiguredFixture;
+  readonly promoted?: ConfiguredFixture;
+}
+
+/** `generate/partition.ts` describes this pipeline. */
+export interface PartitionFixture {
+  readonly identity: Offset['identity'];
+  readonly records: readonly { readonly key: string; readonly value: string }[];
+  /** The SQL store, on Postgres. */
+  readonly dump: readonly string[];
+  readonly raw: RawOffsets;
+}
+
 export interface DefaultsFixture {
+  /** The sets of `defaults` in the pipelines that are defined in code. Absent in 9cf288a, which has only `'0.6'`. */
+  readonly sets?: readonly ('0.6' | '0.7')[];
   readonly yaml: readonly string[];
   /** By the name of a pipeline in that file or in `defaults.ts`. */
   readonly options: Readonly<Record<string, unknown>>;
@@ -217,6 +280,16 @@ export interface Fixtures {
   readonly 'postgres-environments': EnvironmentsFixture;
   readonly 'mysql-environments': EnvironmentsFixture;
   readonly 'mariadb-environments': EnvironmentsFixture;
+  readonly 'postgres-configs': ConfigsFixture;
+  readonly 'mysql-configs': ConfigsFixture;
+  readonly 'mariadb-configs': ConfigsFixture;
+  readonly 'postgres-records': RecordsFixture;
+  readonly 'mysql-records': RecordsFixture;
+  readonly 'mariadb-records': RecordsFixture;
+  readonly 'postgres-copies': CopiesFixture;
+  readonly 'mysql-copies': CopiesFixture;
+  readonly 'mariadb-copies': CopiesFixture;
+  readonly partition: PartitionFixture;
   readonly defaults: DefaultsFixture;
   readonly relays: RelaysFixture;
   readonly yaml: YamlFixture;

@@ -6,6 +6,7 @@ import type { GoldenDatabase } from './database.js';
 import { EnvironmentPipeline } from './environment-pipeline.js';
 import { PIPELINE, type StoredPipeline, type UnreadLog } from './fixtures.js';
 import { OUTBOX, RecoveryPipeline } from './recovery-pipeline.js';
+import { withPlace, withStamp } from './place.js';
 import { withField } from './stored-text.js';
 
 /** Fields of a Postgres identity that cannot be set on another server. */
@@ -32,38 +33,48 @@ const MYSQL_NAME = `select concat(@@server_id, if(@@innodb_flush_log_at_trx_comm
   from /*!50700 performance_schema.global_status */ /*M! information_schema.global_status */
   where variable_name = 'Uptime'`;
 
+/** Restores a fixture with `restoreServer`, and returns its pipeline, whose offsets are in memory. */
+export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promise<RecoveryPipeline> {
+  const { offsets, bookmarks = [] } = await restoreServer(db, golden);
+  const storage = new Map(Object.entries(offsets));
+  for (const bookmark of bookmarks)
+    await db.library.memoryOffsets({ storage }).bookmarks.create(offsetName(golden), bookmark);
+  return new (golden.setup === undefined ? RecoveryPipeline : EnvironmentPipeline)(db, storage);
+}
+
 /**
  * Loads a fixture into an empty database, and makes the server's log continue where the fixture's does, so that every stored
- * position is valid as it is. The server must be new, and the test's own.
+ * position is valid as it is. The server must be new, and the test's own. Returns the fixture as it now applies to this server.
  *
  * It takes the place of the fixture's `storeServer`. Without that field, the pipeline sees a failover of its SQL store.
  */
-export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promise<RecoveryPipeline> {
-  // With `defaults`, the name has a scope.
-  const name = Object.keys(golden.offsets).find((one) => one.startsWith(`${PIPELINE}/`)) ?? PIPELINE;
-  const { identity, watermark, completed } = golden.offsets[name] ?? assert.fail('no offset');
+export async function restoreServer<Stored extends StoredPipeline>(
+  db: GoldenDatabase,
+  golden: Stored,
+): Promise<Stored> {
+  const { identity, watermark, completed } = golden.offsets[offsetName(golden)] ?? assert.fail('no offset');
   // A new event at a position inside a completed range would count as settled.
   const through = inLog(completed.at(-1)?.last ?? watermark);
   const log = golden.log ?? { after: inLog(watermark), events: [], through };
-  const stored = await withStoreServer(db, golden);
-  const { offsets, bookmarks = [] } = await (db.kind === 'postgres'
-    ? intoPostgres(db, stored, identity, log)
-    : intoMysql(db, stored, identity, log));
+  const here = await withPlace(db, await withStoreServer(db, golden), identity);
+  const stored = await (db.kind === 'postgres' ? intoPostgres : intoMysql)(db, here, identity, log);
   const schema = golden.setup === undefined ? '' : `${db.ownSchema}.`;
   // Otherwise the history would expire as the fixture ages. A pipeline that has delivered nothing has no history yet.
   for (const table of ['strandline_history_segments', 'strandline_history_spans'])
     if (golden.dump.some((statement) => statement.includes(table)))
       await db.run(`update ${schema}${table} set written_at = ${String(Date.now())}`);
-  const storage = new Map(Object.entries(offsets));
-  for (const bookmark of bookmarks)
-    await db.library.memoryOffsets({ storage }).bookmarks.create(name, bookmark);
-  return new (golden.setup === undefined ? RecoveryPipeline : EnvironmentPipeline)(db, storage);
+  return stored;
 }
 
 /** Loads a fixture that has no position yet, and leaves the server's log as it is. */
 export async function restoreTables(db: GoldenDatabase, golden: StoredPipeline): Promise<void> {
   await restoreOutbox(db, golden);
   await restoreStore(db, golden);
+}
+
+/** With `defaults`, the name has a scope. */
+function offsetName({ offsets }: StoredPipeline): string {
+  return Object.keys(offsets).find((one) => one.startsWith(`${PIPELINE}/`)) ?? PIPELINE;
 }
 
 function isOutbox(statement: string): boolean {
@@ -74,7 +85,8 @@ async function restoreOutbox(db: GoldenDatabase, { dump, setup = [] }: StoredPip
   for (const statement of [...dump.filter(isOutbox), ...setup]) await db.run(statement);
 }
 
-async function restoreStore(db: GoldenDatabase, { dump }: StoredPipeline): Promise<void> {
+async function restoreStore(db: GoldenDatabase, golden: StoredPipeline): Promise<void> {
+  const { dump } = await withStamp(db, golden);
   for (const statement of dump.filter((one) => !isOutbox(one))) await db.run(statement);
 }
 
@@ -85,7 +97,10 @@ function inLog(watermark: string): string {
   return (JSON.parse(watermark.slice(prefix.length)) as string[]).at(-1) ?? '';
 }
 
-async function withStoreServer(db: GoldenDatabase, stored: StoredPipeline): Promise<StoredPipeline> {
+async function withStoreServer<Stored extends StoredPipeline>(
+  db: GoldenDatabase,
+  stored: Stored,
+): Promise<Stored> {
   const { storeServer } = stored;
   if (storeServer === undefined) return stored;
   const [row] = await db.run(db.kind === 'postgres' ? POSTGRES_NAME : MYSQL_NAME);
@@ -93,24 +108,25 @@ async function withStoreServer(db: GoldenDatabase, stored: StoredPipeline): Prom
   return STORE_SERVER_FIELDS.reduce((done, field) => withField(done, field, storeServer, name), stored);
 }
 
-async function intoMysql(
+async function intoMysql<Stored extends StoredPipeline>(
   db: GoldenDatabase,
-  golden: StoredPipeline,
+  golden: Stored,
   from: SourceIdentity,
   log: UnreadLog,
-): Promise<StoredPipeline> {
-  const stored = db.kind === 'mariadb' ? await withMariadbServer(db, golden, from) : golden;
+): Promise<Stored> {
+  const isOwners = db.kind === 'mariadb' && golden.place === undefined;
+  const stored = isOwners ? await withMariadbServer(db, golden, from) : golden;
   await restoreTables(db, stored);
   await continueBinlog(db, log);
   return stored;
 }
 
 /** Under another name the pipeline sees a change of server, across which only MySQL's GTIDs guarantee continuity. */
-async function withMariadbServer(
+async function withMariadbServer<Stored extends StoredPipeline>(
   db: GoldenDatabase,
-  golden: StoredPipeline,
+  golden: Stored,
   from: SourceIdentity,
-): Promise<StoredPipeline> {
+): Promise<Stored> {
   const [to] = await db.run('select @@server_uid as server, @@server_id as serverId');
   return ['server', 'serverId'].reduce(
     (done, field) => withField(done, field, from[field] ?? '', String(to?.[field])),
@@ -118,12 +134,12 @@ async function withMariadbServer(
   );
 }
 
-async function intoPostgres(
+async function intoPostgres<Stored extends StoredPipeline>(
   db: GoldenDatabase,
-  golden: StoredPipeline,
+  golden: Stored,
   from: SourceIdentity,
   log: UnreadLog,
-): Promise<StoredPipeline> {
+): Promise<Stored> {
   const slot = from['slot'] ?? assert.fail('no slot');
   await restoreOutbox(db, golden);
   const to = await createSlot(db, slot);

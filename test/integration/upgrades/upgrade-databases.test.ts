@@ -55,7 +55,9 @@ function asStoredBy(golden: Offset, live: Offset | undefined): Offset {
   if (live === undefined) return expect.fail('no offset');
   // The live pipeline has read no event.
   const local: Offset['identity'] = { lastEvent: live.watermark, ...live.identity };
-  const fields = Object.entries(golden.identity).map(([field, value]): [string, string] => [
+  // Its pipeline has no SQL store either, and would be refused while dead letters wait. `upgrade-configs` tests that.
+  const { lettersWait: _, ...identity } = golden.identity;
+  const fields = Object.entries(identity).map(([field, value]): [string, string] => [
     field,
     LOCAL_FIELDS.has(field) ? (local[field] ?? expect.fail(`no ${field}`)) : value,
   ]);

@@ -2,17 +2,18 @@ import * as library from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { loadConfig } from '../../../packages/cli/src/config/load-config.js';
 import { withDefaults } from '../../../packages/delivery/src/config/defaults.js';
+import { parseOptions } from '../../../packages/delivery/src/config/schema.js';
 import { internalsOf } from '../../../packages/pipeline/src/api/internals.js';
 import { slotInDatabase } from '../../../packages/postgres/src/continuity/environment.js';
 import { optionsWithDefaults } from '../../upgrade/defaults.js';
 import { fixture, releases } from '../../upgrade/fixtures.js';
 
 describe.each(releases('defaults'))('defaults of release %s', (release) => {
-  const { yaml, options, slots } = fixture(release, 'defaults');
+  const { options, slots, ...configs } = fixture(release, 'defaults');
 
   test('stand for exactly the same options and SQL store, in code and in YAML', async () => {
-    const parts = { library, loadConfig, internalsOf, withDefaults };
-    expect(await optionsWithDefaults(parts, yaml)).toEqual(options);
+    const parts = { library, loadConfig, internalsOf, parseOptions, withDefaults };
+    expect(await optionsWithDefaults(parts, configs)).toEqual(options);
   });
 
   test.each(slots)('give $pipeline in $database the same slot', ({ pipeline, database, slot }) => {

@@ -1,34 +1,14 @@
 import { databaseKinds, TestLog } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, mysql } from 'strandline';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { DATABASE, type GoldenDatabase, type Kind } from '../../upgrade/database.js';
-import { EnvironmentPipeline, ROLE } from '../../upgrade/environment-pipeline.js';
+import { DATABASE, type GoldenDatabase } from '../../upgrade/database.js';
+import { EnvironmentPipeline } from '../../upgrade/environment-pipeline.js';
 import { fixture, PIPELINE, releases } from '../../upgrade/fixtures.js';
-import { OUTBOX, OUTBOX_DDL, type RecoveryPipeline } from '../../upgrade/recovery-pipeline.js';
+import { OUTBOX, OUTBOX_DDL } from '../../upgrade/recovery-pipeline.js';
 import { restore, restoreTables } from '../../upgrade/restore.js';
-import { ownDatabases } from '../shared/own-databases.js';
-import { expectWhole, verified } from './upgrade-stage.js';
+import { deliver, expectWhole, roleDatabases, verified } from './upgrade-stage.js';
 
-const ownDatabase = ownDatabases();
-
-/** The next test on a MySQL server restores the same set-up. */
-async function database(kind: Kind): Promise<GoldenDatabase> {
-  const db = await ownDatabase(kind);
-  if (kind !== 'postgres')
-    onTestFinished(async () => {
-      await db.run(`drop database if exists ${db.ownSchema}`);
-      await db.run(`drop user if exists ${ROLE.user}`);
-    });
-  return db;
-}
-
-/** Runs the pipeline until it has handled a new row of the key a. */
-async function deliver(golden: RecoveryPipeline, id: number): Promise<void> {
-  await using pipeline = golden.define();
-  await pipeline.start();
-  await golden.insert({ [id]: 'a' });
-  await golden.untilHandled(id);
-}
+const database = roleDatabases();
 
 async function slotsOf(db: GoldenDatabase): Promise<unknown[]> {
   if (db.kind !== 'postgres') return [];

@@ -21,6 +21,16 @@ pipelines:
     source:
       mysql: { url: 'mysql://localhost/shop', outbox: { preset: strandline } }
   - <<: *common
+    name: yaml-newest
+    defaults: '0.7'
+    source:
+      postgres: { url: 'postgres://localhost/shop', outbox: { preset: strandline } }
+  - <<: *common
+    name: yaml-newest-unquoted
+    defaults: 0.7
+    source:
+      mysql: { url: 'mysql://localhost/shop', outbox: { preset: strandline } }
+  - <<: *common
     name: yaml-overridden
     defaults: '0.6'
     source:
@@ -58,11 +68,19 @@ export async function defaultsFixture(checkout: string): Promise<DefaultsFixture
     'postgres',
     'continuity/environment.js',
   );
+  const { parseOptions } = await released<Pick<DefaultsParts, 'parseOptions'>>(
+    checkout,
+    'delivery',
+    'config/schema.js',
+  );
   const library = await released<DefaultsParts['library']>(checkout, 'strandline');
-  const yaml = YAML.split('\n');
+  const configs = { yaml: YAML.split('\n'), sets: ['0.6', '0.7'] } as const;
   return {
-    yaml,
-    options: await optionsWithDefaults({ library, loadConfig, internalsOf, withDefaults }, yaml),
+    ...configs,
+    options: await optionsWithDefaults(
+      { library, loadConfig, internalsOf, parseOptions, withDefaults },
+      configs,
+    ),
     slots: SLOTS.map(([pipeline, database]) => ({
       pipeline,
       database,

@@ -1,7 +1,8 @@
-import { NO_CONTROLS, recordOf } from '@strandline/core';
+import { NO_CONTROLS, recordOf, type OffsetStore } from '@strandline/core';
 import assert from 'node:assert/strict';
 import { EnvironmentPipeline, ROLE } from '../environment-pipeline.js';
 import type { EnvironmentsFixture, StoredPipeline } from '../fixtures.js';
+import { stampOf } from '../place.js';
 import { untilParked, type RecoveryPipeline } from '../recovery-pipeline.js';
 import { dump } from './dump.js';
 import { assertContains, type Stage } from './stage.js';
@@ -13,7 +14,7 @@ export async function environmentsFixture(stage: Stage): Promise<EnvironmentsFix
   const afterSetup = (scenario: Scenario): Promise<StoredPipeline> =>
     stage.play(async ({ db }: RecoveryPipeline) => {
       const golden = new EnvironmentPipeline(db);
-      return scenario(golden, await setUp(golden));
+      return scenario(golden, await setUpEmpty(golden));
     });
   return {
     prepared: await afterSetup(prepared),
@@ -22,12 +23,18 @@ export async function environmentsFixture(stage: Stage): Promise<EnvironmentsFix
   };
 }
 
-/** Sets up the empty outbox, and then writes the rows 1 and 2. Returns the statements that the release has run. */
-async function setUp(golden: EnvironmentPipeline): Promise<string[]> {
+/** Sets up the empty outbox, and then writes the rows 1 and 2. */
+async function setUpEmpty(golden: EnvironmentPipeline): Promise<string[]> {
+  const setup = await setUp(golden);
+  await golden.insert({ 1: 'a', 2: 'a' });
+  return setup;
+}
+
+/** Returns the statements that the release has run. */
+export async function setUp(golden: RecoveryPipeline): Promise<string[]> {
   await using pipeline = golden.define();
   const { complete, steps } = await golden.db.library.setup(pipeline, { url: golden.db.url });
   assert.ok(complete);
-  await golden.insert({ 1: 'a', 2: 'a' });
   return steps.filter(({ done }) => done).map(({ text }) => text.replace('<password>', ROLE.password));
 }
 
@@ -38,7 +45,11 @@ async function prepared(golden: EnvironmentPipeline, setup: readonly string[]): 
 
 /** The first start has planned the rows 1 and 2, and has ended as soon as it had saved that offset. */
 async function planned(golden: EnvironmentPipeline, setup: readonly string[]): Promise<StoredPipeline> {
-  const offsets = golden.db.library.memoryOffsets({ storage: golden.storage });
+  await endAtClaim(golden, golden.db.library.memoryOffsets({ storage: golden.storage }));
+  return assertContains(await storedEnvironment(golden, setup), /wasReset:false,.*offset:\{identity/);
+}
+
+export async function endAtClaim(golden: RecoveryPipeline, offsets: OffsetStore): Promise<void> {
   const claim = offsets.claim.bind(offsets);
   offsets.claim = async (...given) => {
     await claim(...given);
@@ -49,7 +60,6 @@ async function planned(golden: EnvironmentPipeline, setup: readonly string[]): P
     await assert.rejects(pipeline.start(), /killed/);
   }
   assert.deepEqual(golden.live, []);
-  return assertContains(await storedEnvironment(golden, setup), /wasReset:false,offset:/);
 }
 
 /** The first start has delivered the rows 1 and 2, and the log 4. Row 3 is a dead letter, and the bookmark `before` precedes it. */
@@ -79,8 +89,8 @@ async function running(golden: EnvironmentPipeline, setup: readonly string[]): P
 }
 
 /** Unlike `stored`, it runs no command, because a pipeline without a checkpoint has nothing to verify. */
-async function storedEnvironment(
-  golden: EnvironmentPipeline,
+export async function storedEnvironment(
+  golden: RecoveryPipeline,
   setup: readonly string[],
 ): Promise<StoredPipeline> {
   const { db } = golden;
@@ -91,6 +101,7 @@ async function storedEnvironment(
     from pg_tables where schemaname = '${db.ownSchema}' order by 1`;
   return {
     setup,
+    stamp: await stampOf(db),
     offsets: Object.fromEntries(golden.storage),
     controls: NO_CONTROLS,
     letters: [],

@@ -100,10 +100,13 @@ interface Querying {
   query(sql: string): Promise<unknown>;
 }
 
-/** An inbox that finds the connection in `tx` closes it before the effect's COMMIT, which leaves no mark. */
+/**
+ * An inbox that finds the connection closes it before the effect's COMMIT, which leaves no mark. It looks in `tx`, and at the driver's
+ * calls while `runSql` is on the stack.
+ */
 function hidingConnection(adapter: InboxAdapter<Querying>): InboxAdapter<Querying> {
   return {
     transaction: (work) => adapter.transaction((tx) => work({ query: (sql) => tx.query(sql) })),
-    runSql: (tx, sql) => tx.query(sql),
+    runSql: (tx, sql) => Promise.resolve().then(() => tx.query(sql)),
   };
 }

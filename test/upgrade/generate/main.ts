@@ -1,29 +1,24 @@
 // Usage: npx jiti test/upgrade/generate/main.ts <built checkout of a release>
+// It keeps the files that exist, so a second run continues after a failure.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { Kind, Library } from '../database.js';
-import {
-  FIXTURES,
-  type ChecksFixture,
-  type EnvironmentsFixture,
-  type Fixtures,
-  type IdsFixture,
-  type PlansFixture,
-  type ProgressFixture,
-  type RebuildsFixture,
-  type RecoveryFixture,
-} from '../fixtures.js';
+import type { Library } from '../database.js';
+import { fixture, FIXTURES, type Fixtures } from '../fixtures.js';
 import { checksFixture } from './checks.js';
+import { configsFixture } from './configs.js';
+import { copiesFixture } from './copies.js';
 import { databaseFixture } from './databases.js';
 import { defaultsFixture } from './defaults.js';
 import { environmentsFixture } from './environments.js';
 import { idsFixture } from './ids.js';
 import { kafkaFixture } from './kafka.js';
 import { storeFixtures } from './offset-stores.js';
+import { partitionFixture } from './partition.js';
 import { plansFixture } from './plans.js';
 import { progressFixture } from './progress.js';
 import { rebuildsFixture } from './rebuilds.js';
+import { recordsFixture } from './records.js';
 import { recoveryFixture } from './recovery.js';
 import { relaysFixture } from './relays.js';
 import { released } from './release.js';
@@ -32,75 +27,49 @@ import { yamlFixture } from './yaml.js';
 
 const [checkout] = process.argv.slice(2);
 if (checkout === undefined) throw new Error('Name a built checkout of the release.');
-const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' });
-
-const yaml = await yamlFixture(checkout);
-const defaults = await defaultsFixture(checkout);
+const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=7', 'HEAD']).toString().trim();
 const library = await released<Library>(checkout, 'strandline');
-const [postgres, mysql, mariadb] = [
-  await pipelineFixtures('postgres'),
-  await pipelineFixtures('mysql'),
-  await pipelineFixtures('mariadb'),
-];
-const recovery = {
-  'postgres-recovery': postgres.recovery,
-  'mysql-recovery': mysql.recovery,
-  'mariadb-recovery': mariadb.recovery,
-};
-const databases = {
-  postgres: await databaseFixture(checkout, 'postgres'),
-  mysql: await databaseFixture(checkout, 'mysql'),
-  mariadb: await databaseFixture(checkout, 'mariadb'),
-};
-const fixtures: Fixtures = {
-  ...databases,
-  ...recovery,
-  ...(await storeFixtures(checkout, databases, Object.entries(recovery), postgres.environments.running)),
-  'postgres-progress': postgres.progress,
-  'mysql-progress': mysql.progress,
-  'mariadb-progress': mariadb.progress,
-  'postgres-plans': postgres.plans,
-  'mysql-plans': mysql.plans,
-  'mariadb-plans': mariadb.plans,
-  'postgres-rebuilds': postgres.rebuilds,
-  'mysql-rebuilds': mysql.rebuilds,
-  'mariadb-rebuilds': mariadb.rebuilds,
-  'postgres-checks': postgres.checks,
-  'mysql-checks': mysql.checks,
-  'mariadb-checks': mariadb.checks,
-  'postgres-ids': postgres.ids,
-  'mysql-ids': mysql.ids,
-  'mariadb-ids': mariadb.ids,
-  'postgres-environments': postgres.environments,
-  'mysql-environments': mysql.environments,
-  'mariadb-environments': mariadb.environments,
-  defaults,
-  relays: await relaysFixture(checkout),
-  yaml,
-  kafka: await kafkaFixture(checkout),
-};
-const directory = path.join(FIXTURES, commit.trim());
-mkdirSync(directory, { recursive: true });
-for (const [name, contents] of Object.entries(fixtures))
-  writeFileSync(path.join(directory, `${name}.json`), `${JSON.stringify(contents, null, 2)}\n`);
+mkdirSync(path.join(FIXTURES, commit), { recursive: true });
 
-async function pipelineFixtures(kind: Kind): Promise<{
-  recovery: RecoveryFixture;
-  progress: ProgressFixture;
-  plans: PlansFixture;
-  rebuilds: RebuildsFixture;
-  checks: ChecksFixture;
-  ids: IdsFixture;
-  environments: EnvironmentsFixture;
-}> {
+await write('yaml', () => yamlFixture(checkout));
+await write('defaults', () => defaultsFixture(checkout));
+await write('relays', () => relaysFixture(checkout));
+await write('kafka', () => kafkaFixture(checkout));
+await write('partition', () => partitionFixture(new Stage(library, 'postgres')));
+
+const kinds = ['postgres', 'mysql', 'mariadb'] as const;
+for (const kind of kinds) {
   const stage = new Stage(library, kind);
-  return {
-    recovery: await recoveryFixture(stage),
-    progress: await progressFixture(stage),
-    plans: await plansFixture(stage),
-    rebuilds: await rebuildsFixture(stage),
-    checks: await checksFixture(stage),
-    ids: await idsFixture(stage),
-    environments: await environmentsFixture(stage),
-  };
+  await write(kind, () => databaseFixture(checkout, kind));
+  await write(`${kind}-recovery`, () => recoveryFixture(stage));
+  await write(`${kind}-progress`, () => progressFixture(stage));
+  await write(`${kind}-plans`, () => plansFixture(stage));
+  await write(`${kind}-rebuilds`, () => rebuildsFixture(stage));
+  await write(`${kind}-checks`, () => checksFixture(stage));
+  await write(`${kind}-ids`, () => idsFixture(stage));
+  await write(`${kind}-environments`, () => environmentsFixture(stage));
+  await write(`${kind}-configs`, () => configsFixture(stage));
+  await write(`${kind}-records`, () => recordsFixture(stage));
+  await write(`${kind}-copies`, () => copiesFixture(stage));
+}
+
+const stores = await storeFixtures(
+  checkout,
+  {
+    postgres: fixture(commit, 'postgres'),
+    mysql: fixture(commit, 'mysql'),
+    mariadb: fixture(commit, 'mariadb'),
+  },
+  kinds.map((kind) => [`${kind}-recovery`, fixture(commit, `${kind}-recovery`)]),
+  fixture(commit, 'postgres-environments').running,
+);
+await write('redis', () => stores.redis);
+await write('files', () => stores.files);
+
+async function write<Name extends keyof Fixtures>(
+  name: Name,
+  generate: () => Fixtures[Name] | Promise<Fixtures[Name]>,
+): Promise<void> {
+  const file = path.join(FIXTURES, commit, `${name}.json`);
+  if (!existsSync(file)) writeFileSync(file, `${JSON.stringify(await generate(), null, 2)}\n`);
 }

@@ -1,4 +1,4 @@
-import { recordOf } from '@strandline/core';
+import { NO_CONTROLS, recordOf } from '@strandline/core';
 import assert from 'node:assert/strict';
 import type { PipelineOptions } from 'strandline';
 import { waitUntil } from '../../kit/src/wait-until.js';
@@ -29,28 +29,40 @@ export class Stage {
     await using db = new GoldenDatabase(library, kind, await server.createDatabase(DATABASE), PIPELINE);
     for (const statement of statements) await db.run(statement);
     // A scenario without tables restores a fixture, which moves the log itself.
-    const segments = kind === 'postgres' && statements.length > 0 ? SEGMENTS : 0;
-    for (let n = 0; n < segments; n += 1) await db.switchWal();
+    if (statements.length > 0) await skipSegments(db);
     return await scenario(new RecoveryPipeline(db), this);
   }
 }
 
+export async function skipSegments(db: GoldenDatabase): Promise<void> {
+  if (db.kind === 'postgres') for (let n = 0; n < SEGMENTS; n += 1) await db.switchWal();
+}
+
 /** Both stores as they are now, and what the release reads from them. */
 export async function stored(golden: RecoveryPipeline): Promise<StoredPipeline> {
-  const { db } = golden;
-  const deadLetters = golden.store();
-  await using stopped = golden.define({ deadLetters });
+  await using stopped = golden.define();
   const { rows, delivered, pending, preexisting, missing } = await stopped.verify();
   const letters = (await stopped.deadLetters?.list()) ?? [];
+  const read = {
+    controls: await stopped.control.controls(),
+    bookmarks: await golden.db.library.memoryOffsets({ storage: golden.storage }).bookmarks.list(PIPELINE),
+    letters: letters.map((letter) => ({ ...letter, event: recordOf(letter.event) })),
+    verified: { rows, delivered, pending, preexisting, missing },
+  };
+  return { ...(await storedTables(golden)), ...read };
+}
+
+/** Unlike `stored`, it runs no command. */
+export async function storedTables(golden: RecoveryPipeline): Promise<StoredPipeline> {
+  const { db } = golden;
   const tables = await db.run(`select table_name as name from information_schema.tables
     where table_schema = ${db.kind === 'postgres' ? "'public'" : 'database()'} order by 1`);
   return {
     offsets: Object.fromEntries(golden.storage),
-    controls: await stopped.control.controls(),
-    bookmarks: await db.library.memoryOffsets({ storage: golden.storage }).bookmarks.list(PIPELINE),
-    letters: letters.map((letter) => ({ ...letter, event: recordOf(letter.event) })),
-    verified: { rows, delivered, pending, preexisting, missing },
-    storeServer: (await deadLetters.checkpoints?.server?.()) ?? assert.fail('the store names no server'),
+    controls: NO_CONTROLS,
+    letters: [],
+    verified: {},
+    storeServer: await golden.withStore((store) => store.checkpoints?.server?.()),
     dump: await dump(
       db,
       tables.map(({ name }) => String(name)),
@@ -88,7 +100,10 @@ export async function untilExpired({ db }: RecoveryPipeline): Promise<void> {
 }
 
 /** Fails the generator if the release did not store the record that a scenario exists for. */
-export function assertContains(fixture: StoredPipeline, ...records: readonly RegExp[]): StoredPipeline {
+export function assertContains<Stored extends object>(
+  fixture: Stored,
+  ...records: readonly RegExp[]
+): Stored {
   const text = searchable(fixture);
   for (const record of records) assert.ok(record.test(text), `the fixture lacks ${String(record)}`);
   return fixture;

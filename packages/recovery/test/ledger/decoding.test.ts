@@ -46,6 +46,7 @@ describe('what the releases wrote', () => {
     ['5b5a124', 10],
     ['eaeb910', 15],
     ['9cf288a', 17],
+    ['3493b3b', 22],
   ])('each note in the fixtures of %s is decoded, and encoded to the same text', async (release, kinds) => {
     const dumps = readdirSync(path.join(FIXTURES, release))
       .filter((file) => file.startsWith('postgres'))
@@ -55,7 +56,8 @@ describe('what the releases wrote', () => {
       .matchAll(/,-1,([^,]+),1,x([\da-f]*)\)'::(?:strandline\.)?strandline_id_lists/g);
     const seen = new Set<unknown>();
     for (const [, name = '', hex = ''] of rows) {
-      if (name.startsWith('table mark')) continue;
+      // Besides the table mark of 0.4.0, the notes of an offset's scope and of a refused copy, which are not the ledger's.
+      if (/^(table mark|offset scope:|refused:)/.test(name)) continue;
       const text = Buffer.from(hex, 'hex').toString();
       expect(kindOf(name).note.encode(await noteOf(name, text)), name).toBe(text);
       seen.add(kindOf(name));

@@ -68,16 +68,17 @@ export const CI = {
     'kit/test/judge-properties',
   ],
   /**
-   * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on Postgres and MySQL with at least one release, and the
-   * fixtures up to 5b5a124 also on MariaDB.
+   * Names of tests that the part `variants` runs instead. Each upgrade scenario stays on Postgres with at least one release, most also on
+   * MySQL, and the fixtures up to 5b5a124 also on MariaDB.
    */
   deferred: [
     '^(?:on |after a )?mariadb',
     '^on Postgres 17',
-    '^release (?:(?:eaeb910|2775013|9cf288a) on m|(?:eaeb910|2775013) on postgres)',
+    '^release (?:3493b3b on m|(?:eaeb910|2775013|9cf288a) on )',
     '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
-    '^(?:checks|rebuilds) of release (?:(?:eaeb910|2775013) on postgres|9cf288a on mysql)',
-    '^ids of release 9cf288a on mysql (?!its key stamps)',
+    '^(?:checks|rebuilds) of release (?:(?:eaeb910|2775013|9cf288a) on postgres|(?:9cf288a|3493b3b) on mysql)',
+    '^ids of release 9cf288a on (?!mysql its key stamps)',
+    '^(?:ids|environments|records|copies) of release 3493b3b on mysql (?!a replay from a time)',
     '^\\w+ of release \\w+ on mariadb',
   ],
 };
