@@ -24,7 +24,7 @@ const ARROWS: Readonly<Record<string, string>> = {
   stores: 'sql core',
   handlers: 'sql core outbox',
   'source-kit': 'sql core outbox',
-  sql: 'core',
+  sql: 'core outbox',
   core: '',
   outbox: '',
 };

@@ -1,9 +1,11 @@
 import { validDdl, type DdlOptions } from './ddl-options.js';
-import { quoted, quotedTable, type TableName } from './dialect.js';
+import { quoted, quotedTable, type Dialect, type TableName } from './dialect.js';
 import { checkExecutor, type Executor } from './executor.js';
+import { privateTable } from './postgres-sql.js';
 
 /**
- * Returns the statements that create the table of the `strandline` preset. They have no effect if it exists.
+ * Returns the statements that create the table of the `strandline` preset. They have no effect if it exists. On Postgres, a new
+ * table gets no privileges for PUBLIC, `anon`, `anonymous` or `authenticated`, whatever the default privileges are.
  *
  * A partitioned table starts with one catch-all partition, so an insert never fails for lack of a partition.
  * `createPartitions` adds the daily ones.
@@ -12,6 +14,11 @@ import { checkExecutor, type Executor } from './executor.js';
  */
 export function outboxDdl(options: DdlOptions): string[] {
   const { dialect, table, partitioned } = validDdl(options);
+  return tableDdl(dialect, table, partitioned);
+}
+
+/** `outboxDdl` for a name that needs no parsing, and so may have any schema. */
+export function tableDdl(dialect: Dialect, table: TableName, partitioned = false): string[] {
   return dialect === 'postgres' ? postgresDdl(table, partitioned) : [mysqlDdl(table, partitioned)];
 }
 
@@ -54,13 +61,17 @@ function postgresDdl(table: TableName, partitioned: boolean): string[] {
     'headers json',
     'created_at timestamptz not null default clock_timestamp()',
   ];
+  const rest = quotedTable('postgres', restPartition(table));
   if (partitioned)
     return [
-      `create table if not exists ${sql} (${columns.join(', ')}, primary key (id, created_at)) partition by range (created_at)`,
-      `create table if not exists ${quotedTable('postgres', restPartition(table))} partition of ${sql} default`,
+      privateTable(
+        `create table if not exists ${sql} (${columns.join(', ')}, primary key (id, created_at)) partition by range (created_at)`,
+        sql,
+      ),
+      privateTable(`create table if not exists ${rest} partition of ${sql} default`, rest),
     ];
   return [
-    `create table if not exists ${sql} (${columns.join(', ')})`,
+    privateTable(`create table if not exists ${sql} (${columns.join(', ')})`, sql),
     // For deleting by age. Partitions are dropped instead.
     `create index if not exists ${quoted('postgres', `${table.name}_created_at`)} on ${sql} (created_at)`,
   ];

@@ -1,5 +1,6 @@
 import { dayAfter, daysFrom, partitionOf, type Day } from './days.js';
 import { quoted, quotedTable, type TableName } from './dialect.js';
+import { privateTable } from './postgres-sql.js';
 
 /** The statements that create the missing partitions. */
 export interface PartitionPlan {
@@ -33,7 +34,7 @@ export function planPostgres(table: TableName, days: number, found: PostgresTabl
       const partition = quotedTable('postgres', { schema: table.schema, name: nameOf(day) });
       const range = `from ('${day} 00:00:00+00') to ('${dayAfter(day)} 00:00:00+00')`;
       return [
-        `create table if not exists ${partition} (like ${sql} including all)`,
+        privateTable(`create table if not exists ${partition} (like ${sql} including all)`, partition),
         `alter table ${sql} attach partition ${partition} for values ${range}`,
       ];
     });

@@ -1,11 +1,11 @@
+export { backquoteName, backquoteTable, mysqlLiteral, quoteName, quoteTable } from './quote.js';
 export {
-  backquoteName,
-  backquoteTable,
-  mysqlLiteral,
+  doBlock,
   postgresLiteral,
-  quoteName,
-  quoteTable,
-} from './quote.js';
+  privateTable,
+  PUBLIC_ROLES,
+  revokePublic,
+} from '@strandline/outbox/postgres-sql';
 export type { QualifiedName } from './quote.js';
 export { MYSQL_INSTANCE, MYSQL_START_TIME } from './mysql-start.js';
 export { DATABASE_PLACE, OWN_SCHEMA, ownDatabaseOf } from './own-database.js';

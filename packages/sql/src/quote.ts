@@ -26,11 +26,6 @@ export function backquoteTable({ schema, name }: QualifiedName): string {
   return schema === null ? backquoteName(name) : `${backquoteName(schema)}.${backquoteName(name)}`;
 }
 
-/** A Postgres string literal, valid with either setting of standard_conforming_strings. */
-export function postgresLiteral(text: string): string {
-  return text.includes('\\') ? ` E${enclose("'", text.replaceAll('\\', '\\\\'))}` : enclose("'", text);
-}
-
 /** A MySQL string literal. It is safe only in a session with NO_BACKSLASH_ESCAPES. */
 export function mysqlLiteral(text: string): string {
   return enclose("'", text);

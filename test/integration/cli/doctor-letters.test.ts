@@ -1,6 +1,6 @@
 import type { Finding, HandlerParts, DeadLetterLimits } from '@strandline/core';
 import { deadLetters } from '@strandline/stores/sql';
-import { databaseKinds, TestLog, testOutbox } from '@strandline/test-kit';
+import { databaseKinds, statementsOf, TestLog, testOutbox } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { assertExplained } from '@strandline/conformance';
@@ -45,8 +45,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     });
     const refused = (await lettersFound(db.options(poor.url))).get('letters-tables');
     expect(refused?.result).toBe('fail');
-    for (const statement of refused?.remedy?.split(';\n') ?? [])
-      await db.run(statement.trim().replace(/;$/, ''));
+    for (const statement of statementsOf(refused?.remedy)) await db.run(statement);
 
     // There now, as the remedy has it.
     expect((await lettersFound(db.options())).get('letters-tables')).toMatchObject({
@@ -103,8 +102,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     expect(missing.get('inbox-table')?.result).toBe(kind === 'postgres' ? 'pass' : 'warn');
     const unmade = (await handlerFound(db.handler(effect, { create: false }))).get('inbox-table');
     expect(unmade?.result).toBe('fail');
-    for (const statement of unmade?.remedy?.split(';').filter((part) => part.trim() !== '') ?? [])
-      await db.run(statement);
+    for (const statement of statementsOf(unmade?.remedy)) await db.run(statement);
     const made = await handlerFound(db.handler(effect));
     expect([...made.values()].map(({ check, result }) => [check, result])).toEqual([
       ['inbox-table', 'pass'],

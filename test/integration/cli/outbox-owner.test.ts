@@ -114,7 +114,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       .replaceAll(/(?<=to ["'])strandline/g, 'scripted')
       .split('-- Part 2');
     const statements = first.split('\n').filter((line) => /^\w/.test(line));
-    expect(statements[0]).toMatch(/^create table if not exists /);
+    expect(statements[0]).toContain('create table if not exists ');
     await as(undefined, ...statements, insert, ...statements);
     expect(await as(undefined, 'select type from strandline_outbox')).toEqual([{ type: 'paid' }]);
   });

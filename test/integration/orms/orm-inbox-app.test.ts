@@ -11,7 +11,7 @@ import {
   type MysqlServer,
   type PostgresServer,
 } from '@strandline/servers';
-import { ormPackages, runSql, TcpProxy, waitUntil } from '@strandline/test-kit';
+import { ormPackages, runSql, statementsOf, TcpProxy, waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { context, outboxEvent } from '../shared/inbox-database.js';
 import { AppFolder, openApp, ormsOn, paymentsTable } from './outbox-libraries/orm-apps.js';
@@ -158,7 +158,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
         const { pipelines } = JSON.parse(output) as { pipelines: { findings: Finding[] }[] };
         return pipelines[0]?.findings.find(({ check }) => check === 'inbox-table');
       };
-      await runSql(admin, ...((await inboxCheck())?.remedy?.split(';').filter(Boolean) ?? []));
+      await runSql(admin, ...statementsOf((await inboxCheck())?.remedy));
       expect(await inboxCheck()).toMatchObject({ result: 'pass' });
 
       let log = '';

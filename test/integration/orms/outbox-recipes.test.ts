@@ -40,6 +40,7 @@ describe('the table of the documentation is the one that outboxDdl makes', () =>
     .filter((text) => text.startsWith('create table strandline_outbox'));
   const plain = (sql: string): string =>
     sql
+      .replace(/^do .*? begin (.*?); if former .*\$\$/, '$1')
       .replaceAll(/if not exists |\s*;\s*/g, '')
       .replaceAll(/\s+/g, ' ')
       .replaceAll(/\( | \)/g, (bracket) => bracket.trim())

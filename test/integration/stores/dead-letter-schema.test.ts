@@ -1,7 +1,7 @@
 import type { LettersError } from '@strandline/stores/sql';
 import { deadLetterDesk, deadLetters } from '@strandline/stores/sql';
 import { startPgBouncer, startPostgres } from '@strandline/servers';
-import { databaseKinds, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
+import { databaseKinds, statementsOf, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { inspect } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { closing } from '../../../packages/conformance/src/case.js';
@@ -56,7 +56,7 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
     const error = await failing(store.claim(fence, 'w'));
     expect(error).toMatchObject(schemaError);
     const [, ...script] = error.remedy.split(':\n');
-    const statements = script.join(':\n').split(/;\n?/).filter(Boolean);
+    const statements = statementsOf(script.join(':\n'));
     expect(statements.length).toBeGreaterThan(2);
     for (const statement of statements) await db.run(statement);
     await poor.grant();

@@ -1,6 +1,6 @@
 import { recordOf, restoreEvent } from '@strandline/core';
 import { deadLetterDesk, deadLetters } from '@strandline/stores/sql';
-import { databaseKinds } from '@strandline/test-kit';
+import { databaseKinds, statementsOf } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { closing } from '../../../packages/conformance/src/case.js';
@@ -20,10 +20,6 @@ const TO_VERSION_1 = [
 
 async function runAll(db: LetterDatabase, statements: readonly string[]): Promise<void> {
   for (const statement of statements) await db.run(statement);
-}
-
-function statementsOf(script = ''): string[] {
-  return script.split(/;\n?/).filter(Boolean);
 }
 
 /** Claims the tables, and checks that the letters are whole, recognised when delivered again, and can be released. */

@@ -104,3 +104,4 @@ export { waitUntil, watchFor, type WaitOptions } from './wait-until.js';
 export { restoreEnvironment } from './restore-environment.js';
 export { createProjectFolder, programFile } from './programs.js';
 export { slotWithDefaults, storedName, withOption, withoutDefaults } from './generated-config.js';
+export { statementsOf } from './sql-script.js';

@@ -13,6 +13,7 @@ import { FAILOVER_CHECKS } from './failover.js';
 import { diagnoseGrowth } from './growth.js';
 import { attemptLog } from './log-attempts.js';
 import { diagnoseOutboxes } from './outboxes.js';
+import { diagnosePublicAccess } from './public-access.js';
 import { PUBLICATION_CHECKS } from './publication.js';
 import { attemptReads } from './read-attempts.js';
 import { RETENTION_CHECKS } from './retention.js';
@@ -51,6 +52,7 @@ export async function diagnose(
       return [
         ...findingsOf(POSTGRES_CHECKS, facts),
         ...outboxes,
+        ...(await diagnosePublicAccess(sql, request, facts, queries)),
         ...(await attemptLog(sql, request, { ...asked, facts }, queries)),
         ...(await attemptReads(sql, request, { ...asked, facts }, queries)),
         ...(await diagnoseGrowth(sql, { ...asked, facts }, queries)),

@@ -1,5 +1,5 @@
 import { outboxTableSteps, type Choice, type Script, type Step } from '@strandline/source-kit/setup';
-import { quoteName, quoteTable } from '@strandline/sql';
+import { doBlock, quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { existsWithoutIndex } from '../catalog/keys.js';
 import { publicationOf, type Needs } from './needs.js';
@@ -59,7 +59,7 @@ export function script(server: SetupServer, needs: Needs, choice: Choice, creati
       return [{ ...step, text: text.replace(/^create schema /, '$&if not exists ') }];
     return [text, ...(/^create publication \S+ for table /.test(text) ? additions : [])].map((one) => ({
       ...step,
-      text: `do $$ begin ${one} exception when duplicate_object then null; end $$;`,
+      text: `${doBlock(`begin ${one} exception when duplicate_object then null; end`)};`,
     }));
   };
   const isNamed = ({ text }: Step): boolean => text.startsWith('grant connect on database ');

@@ -1,6 +1,6 @@
 /* The table of the preset `strandline`. A set-up creates it if it is missing, but it belongs to the application. */
-import { outboxDdl } from '@strandline/outbox';
-import { backquoteName, quoteName } from '@strandline/sql';
+import { tableDdl } from '@strandline/outbox/ddl';
+import type { QualifiedName } from '@strandline/sql';
 import type { Choice } from './choice.js';
 import type { ServerKind } from './facts.js';
 import { statement, type Step } from './steps.js';
@@ -27,18 +27,11 @@ export function isStandardOutbox({ table, several }: Choice): boolean {
  *
  * @param table a null schema is the session's own
  */
-export function outboxTableSteps(
-  flavour: ServerKind,
-  { schema, name }: { readonly schema: string | null; readonly name: string },
-): Step[] {
-  const quote = flavour === 'postgres' ? quoteName : backquoteName;
-  // `outboxDdl` refuses some valid names of schemas, such as those with a dot.
-  const [table = '', ...rest] = outboxDdl({ dialect: flavour, table: name }).map((sql) =>
-    schema === null ? sql : sql.replace(quote(name), (own) => `${quote(schema)}.${own}`),
-  );
+export function outboxTableSteps(flavour: ServerKind, table: QualifiedName): Step[] {
+  const [create = '', ...rest] = tableDdl(flavour, table);
   return [
     statement(
-      `${table};`,
+      `${create};`,
       'The outbox. The application inserts an event in the same transaction as its change, and needs insert on this table.',
     ),
     ...rest.map((sql) => statement(`${sql};`, 'Lets pruning find old rows.')),
@@ -47,7 +40,7 @@ export function outboxTableSteps(
 
 /** Whether the step is one of `outboxTableSteps`. */
 export function createsOutbox({ text }: Step): boolean {
-  return /^create (table|index) if not exists /.test(text) && text.includes(OUTBOX_TABLE);
+  return /^(do .* begin )?create (table|index) if not exists /s.test(text) && text.includes(OUTBOX_TABLE);
 }
 
 /** Puts the application's steps directly after the table's. After a later failure, the next run would find a table that it must not change. */

@@ -103,7 +103,7 @@ export async function runSteps(
       await run(sql.replace(/;$/, ''));
     } catch (cause) {
       refused.push({ step, cause });
-      if (isDenied(cause) && !/^create /i.test(sql)) continue;
+      if (isDenied(cause) && !/^(create|do) /i.test(sql)) continue;
       break;
     }
     done(step);

@@ -8,6 +8,7 @@ import {
   OUTBOX_TABLE,
   outboxTableSteps,
 } from '@strandline/source-kit/setup';
+import { quoteTable, revokePublic } from '@strandline/sql';
 import type { InitPlan } from '../plan.js';
 import { django } from './django.js';
 import { drizzle } from './drizzle.js';
@@ -61,11 +62,20 @@ export function schemaAdvice(project: Project, layout: Layout, outbox: OutboxKin
   // A migration runs in other databases, and a schema on MySQL is the database.
   const schema = layout.flavour === 'postgres' && layout.schema !== 'public' ? layout.schema : null;
   const statements = outboxTableSteps(layout.flavour, { schema, name: OUTBOX_TABLE }).map(({ text }) => text);
-  return tools.flatMap((tool) =>
-    [
-      ...(outbox === 'other' ? [] : tool.model(layout, project)),
+  return tools.flatMap((tool) => {
+    const model = outbox === 'other' ? [] : tool.model(layout, project);
+    return [
+      ...model,
+      ...(model.length > 0 && layout.flavour === 'postgres' ? [revokeAdvice(schema)] : []),
       ...(outbox === 'new' ? [tool.migration(statements)] : []),
       ...tool.setting(layout, project),
-    ].map((advice) => ({ tool: tool.name, ...advice })),
-  );
+    ].map((advice) => ({ tool: tool.name, ...advice }));
+  });
+}
+
+export function revokeAdvice(schema: string | null): Advice {
+  return {
+    why: "A table that is created from a model can inherit privileges for public roles, such as Supabase's anon. Run this in the migration that creates it, or directly after a push:",
+    text: `${revokePublic(quoteTable({ schema, name: OUTBOX_TABLE }))};`,
+  };
 }

@@ -1,4 +1,4 @@
-import { postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
+import { postgresLiteral, privateTable, quoteName, quoteTable } from '@strandline/sql';
 import { PRIVILEGES } from '../common/diagnose.js';
 import type { TableName } from '../common/options.js';
 import type { TableDialect } from '../common/table.js';
@@ -25,7 +25,10 @@ export const POSTGRES_TABLE: TableDialect = {
   literal: postgresLiteral,
 
   ddl: (table) => [
-    `CREATE TABLE IF NOT EXISTS ${quoteTable(table)} (inbox text COLLATE "C" NOT NULL, event bytea NOT NULL, recorded_at timestamptz NOT NULL, PRIMARY KEY (inbox, event))`,
+    privateTable(
+      `CREATE TABLE IF NOT EXISTS ${quoteTable(table)} (inbox text COLLATE "C" NOT NULL, event bytea NOT NULL, recorded_at timestamptz NOT NULL, PRIMARY KEY (inbox, event))`,
+      quoteTable(table),
+    ),
     `CREATE INDEX IF NOT EXISTS ${quoteName(`${table.name}_recorded`)} ON ${quoteTable(table)} (inbox, recorded_at)`,
   ],
 

@@ -1,4 +1,4 @@
-import type { Migration } from '@strandline/sql';
+import { privateTable, type Migration } from '@strandline/sql';
 import type { Dialect } from './dialect.js';
 
 /** The location of a SQL store's tables. */
@@ -56,6 +56,17 @@ export function createTables(group: TableGroup, { prefix }: Namespace, ddl: read
   return {
     version: 1,
     description: `create the ${group.name} tables`,
-    pending: ({ catalog }) => (group.tables.every(({ name }) => catalog.has(prefix + name)) ? [] : ddl),
+    pending: ({ catalog }) =>
+      group.tables.every(({ name }) => catalog.has(prefix + name)) ? [] : ddl.map(withoutPublicAccess),
   };
+}
+
+/** The beginning of a statement that creates a table on Postgres, up to its quoted name. MySQL's names have backquotes. */
+const CREATES_TABLE = /^create (?:unlogged )?table if not exists ((?:"[^"]*"\.?)+)/;
+
+/** On Postgres, keeps a table that the statement creates from inheriting privileges for public roles. */
+export function withoutPublicAccess(statement: string): string {
+  const [head = '', table] = CREATES_TABLE.exec(statement) ?? [];
+  const identity = /(\w+) \w+ generated always as identity/.exec(statement.slice(head.length))?.[1];
+  return table === undefined ? statement : privateTable(statement, table, identity);
 }

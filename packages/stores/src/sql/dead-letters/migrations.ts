@@ -1,6 +1,12 @@
 import type { Migration } from '@strandline/sql';
 import { ddlOf } from './ddl.js';
-import { createTables, tableName, type BaseGroup, type Namespace } from '../database/table-group.js';
+import {
+  createTables,
+  tableName,
+  withoutPublicAccess,
+  type BaseGroup,
+  type Namespace,
+} from '../database/table-group.js';
 import { tablesOf, type Tables } from './tables.js';
 
 export const DEAD_LETTER_GROUP: BaseGroup = {
@@ -12,7 +18,7 @@ export const DEAD_LETTER_GROUP: BaseGroup = {
     { name: 'letter_owners' },
   ],
   hasEvents: true,
-  ddl: (namespace) => ddlOf(tablesOf(namespace)),
+  ddl: (namespace) => ddlOf(tablesOf(namespace)).map(withoutPublicAccess),
   migrations: (namespace) => migrationsOf(tablesOf(namespace)),
 };
 

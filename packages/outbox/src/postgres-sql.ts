@@ -1,0 +1,54 @@
+// The entry `@strandline/outbox/postgres-sql`, for Strandline's other packages. It is here because this package depends on none of them.
+
+/**
+ * The roles with which a host's HTTP API runs the requests of browsers: `anon` and `authenticated` on Supabase, and `anonymous` and
+ * `authenticated` on Neon. Default privileges can give them every new table.
+ */
+export const PUBLIC_ROLES = ['anon', 'anonymous', 'authenticated'] as const;
+
+/** A string literal of one line, valid with either setting of standard_conforming_strings. */
+export function postgresLiteral(text: string): string {
+  const escaped = text.replaceAll(/[\\\u0001-\u001f\u007f]/g, (char) =>
+    char === '\\' ? '\\\\' : `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+  return `${escaped === text ? '' : ' E'}'${escaped.replaceAll("'", "''")}'`;
+}
+
+/** A DO statement. A name may contain `$$`, so its quotes get a tag that the code does not have. */
+export function doBlock(code: string): string {
+  let quote = '$$';
+  while (code.includes(quote)) quote = `$_${quote.slice(1)}`;
+  return `do ${quote} ${code} ${quote}`;
+}
+
+/**
+ * A statement that takes a table's privileges from PUBLIC, and from the public roles that exist.
+ *
+ * @param table quoted
+ */
+export function revokePublic(table: string): string {
+  return doBlock(`begin ${revoking(postgresLiteral(table))} end`);
+}
+
+/**
+ * Makes `create table if not exists` also revoke what the new table inherits for the public roles. The result is one statement, so
+ * even a client without a transaction never leaves the table open. A table that exists keeps its privileges.
+ *
+ * @param table quoted
+ * @param identity the table's identity column, whose sequence has privileges of its own
+ */
+export function privateTable(create: string, table: string, identity?: string): string {
+  const name = postgresLiteral(table);
+  const sequences =
+    identity === undefined ? [] : [`pg_get_serial_sequence(${name}, ${postgresLiteral(identity)})`];
+  const revokes = [name, ...sequences].map(revoking).join(' ');
+  return doBlock(
+    `declare former regclass = to_regclass(${name}); begin ${create}; if former is distinct from to_regclass(${name}) then ${revokes} end if; end`,
+  );
+}
+
+/** `to_regrole` is null for a role that does not exist, and `concat_ws` skips nulls. */
+function revoking(nameExpression: string): string {
+  const roles = PUBLIC_ROLES.map((role) => `to_regrole('${role}')`).join(', ');
+  return `execute concat_ws(', ', 'revoke all on ' || ${nameExpression} || ' from public', ${roles});`;
+}
