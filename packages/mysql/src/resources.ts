@@ -9,7 +9,7 @@ import {
   type SourceResources,
 } from '@strandline/core';
 import { tableNameOf, type OutboxTable } from '@strandline/source-kit';
-import { backquoteTable, mysqlErrorKind, mysqlLiteral, type MysqlClient } from '@strandline/sql';
+import { backquoteTable, mysqlErrorKind, mysqlValue, type MysqlClient } from '@strandline/sql';
 import { readEntry } from './catalog/definitions.js';
 import { findStartTables } from './catalog/own-database.js';
 import { readFacts, readLogin } from './catalog/server.js';
@@ -84,7 +84,7 @@ async function startRecord(
   outbox: QualifiedName,
   pipeline: string,
 ): Promise<PipelineResource[]> {
-  const rows = `from ${backquoteTable(table)} where pipeline = ${mysqlLiteral(pipeline)} and outbox = ${mysqlLiteral(outbox.name)}`;
+  const rows = `from ${backquoteTable(table)} where pipeline = ${mysqlValue(pipeline)} and outbox = ${mysqlValue(outbox.name)}`;
   if ((await queryRows(sql, `select 1 ${rows}`)).length === 0) return [];
   const remove = (): Promise<'removed' | 'denied'> =>
     withSession(connector, async (session) => {

@@ -6,12 +6,10 @@
  */
 export const PUBLIC_ROLES = ['anon', 'anonymous', 'authenticated'] as const;
 
-/** A string literal of one line, valid with either setting of standard_conforming_strings. */
+/** A string literal, valid with either setting of standard_conforming_strings. */
 export function postgresLiteral(text: string): string {
-  const escaped = text.replaceAll(/[\\\u0001-\u001f\u007f]/g, (char) =>
-    char === '\\' ? '\\\\' : `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-  return `${escaped === text ? '' : ' E'}'${escaped.replaceAll("'", "''")}'`;
+  const literal = `'${text.replaceAll("'", "''")}'`;
+  return text.includes('\\') ? ` E${literal.replaceAll('\\', '\\\\')}` : literal;
 }
 
 /** A DO statement. A name may contain `$$`, so its quotes get a tag that the code does not have. */

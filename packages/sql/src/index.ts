@@ -1,4 +1,16 @@
-export { backquoteName, backquoteTable, mysqlLiteral, quoteName, quoteTable } from './quote.js';
+export {
+  backquoteName,
+  backquoteTable,
+  fillMarks,
+  isPlainName,
+  mysqlAccount,
+  mysqlLiteral,
+  mysqlValue,
+  printableSql,
+  quoteName,
+  quoteTable,
+  readableTable,
+} from './quote.js';
 export {
   doBlock,
   postgresLiteral,

@@ -95,6 +95,6 @@ function setupCommand(pipeline: string): string {
 
 /** On Postgres a table belongs to the role that creates it. On MySQL it has no owner. */
 function asRole({ protocol, url }: ConnectionTarget, role: string): string {
-  const option = encodeURIComponent(`-c role=${role.replaceAll(' ', '\\ ')}`);
+  const option = encodeURIComponent(`-c role=${role.replaceAll(/[\s\\]/g, '\\$&')}`);
   return protocol === 'postgres' ? `${url}${url.includes('?') ? '&' : '?'}options=${option}` : url;
 }

@@ -2,7 +2,7 @@ import path from 'node:path';
 import { definePipeline, env, type Pipeline } from '@strandline/pipeline';
 import { listTables } from '@strandline/source-kit';
 import { hasPassword, type Choice, type ConnectionTarget } from '@strandline/source-kit/setup';
-import { backquoteTable } from '@strandline/sql';
+import { backquoteName, backquoteTable } from '@strandline/sql';
 import { examine, type ComponentFinding } from '../inspect/examine.js';
 import { createLog } from '../output/log.js';
 import { firstLineOf } from '../output/print-error.js';
@@ -139,7 +139,9 @@ async function compareTables(url: string, { several, role }: Choice): Promise<re
       result: 'fail',
       found: `${role} cannot see ${listTables(unseen.map(tableText))}`,
       why: 'A start snapshot, verify, a repair and prune cover only the tables that this user can see.',
-      remedy: unseen.map((table) => `grant select on ${backquoteTable(table)} to \`${role}\`;`).join(' '),
+      remedy: unseen
+        .map((table) => `grant select on ${backquoteTable(table)} to ${backquoteName(role)};`)
+        .join(' '),
     },
   ];
 }

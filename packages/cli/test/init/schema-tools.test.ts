@@ -99,6 +99,12 @@ describe('the advice', () => {
     expect(textOf(files, MYSQL)).not.toContain('revoke');
   });
 
+  test("keeps a schema's name inside Alembic's string", () => {
+    expect(textOf({ 'alembic.ini': '' }, { ...POSTGRES, schema: '\\ :a"' }, 'new')).toContain(
+      String.raw`create table if not exists "\\ \\:a\"\""."strandline_outbox"`,
+    );
+  });
+
   test('follows the installed release of Drizzle', () => {
     const installed = {
       ...npm('drizzle-orm', 'rc'),

@@ -1,5 +1,5 @@
 import { listTables, tableLabel, type TablePattern } from '@strandline/source-kit';
-import { backquoteName, mysqlErrorKind, mysqlLiteral, quoteTable, type MysqlClient } from '@strandline/sql';
+import { backquoteName, mysqlAccount, mysqlErrorKind, quoteTable, type MysqlClient } from '@strandline/sql';
 import { queryRows } from '../connection/connection.js';
 import { isDropped, type MatchedTables } from './outboxes.js';
 import { readOwnGrants, type Grants } from './privileges.js';
@@ -93,7 +93,7 @@ async function grantsFor(
   open: readonly TablePattern[],
 ): Promise<string> {
   const { user, host } = await readLogin(sql);
-  const account = `${mysqlLiteral(user)}@${mysqlLiteral(host)}`;
+  const account = mysqlAccount(`${user}@${host}`);
   const select = (target: string): string => `grant select on ${target} to ${account};`;
   const statements = [
     ...denied.map(({ schema }) => select(grants.databaseTarget(schema))),

@@ -1,5 +1,5 @@
 import { hasIdPath, tableNameOf, type OutboxTable } from '@strandline/source-kit';
-import { backquoteTable, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
+import { backquoteTable, mysqlErrorKind, readableTable, type MysqlClient } from '@strandline/sql';
 import type { MysqlOutbox } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { Charsets } from './charsets.js';
@@ -103,7 +103,7 @@ export async function describeTable(
       'MYSQL_TABLE_ENGINE',
       `The table ${schema}.${name} uses the engine ${table.engine ?? '?'}, ` +
         'so its rows do not commit or roll back with the business data.',
-      `Run: alter table ${/^\w+$/.test(schema + name) ? `${schema}.${name}` : backquoteTable({ schema, name })} engine = InnoDB;`,
+      `Run: alter table ${readableTable({ schema, name }, backquoteTable)} engine = InnoDB;`,
     );
   }
   const types = await withJson(sql, { schema, name }, columns);

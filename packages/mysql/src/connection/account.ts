@@ -1,4 +1,4 @@
-import type { MysqlClient } from '@strandline/sql';
+import { mysqlAccount, type MysqlClient } from '@strandline/sql';
 import { gapRemedy, gapWaysOf, remedyOf, type Remedy, type RemedyLike } from '@strandline/core';
 import { MysqlSourceError } from '../config/errors.js';
 import { queryRows, withSession, type Connector } from './connection.js';
@@ -8,14 +8,15 @@ export const ACCOUNT = '<user>';
 
 export async function readAccount(sql: MysqlClient): Promise<string> {
   const [row] = await queryRows(sql, 'select current_user() as account');
-  return `'${(row?.['account'] ?? '').replace(/@(?=[^@]*$)/, "'@'")}'`;
+  return mysqlAccount(row?.['account'] ?? '');
 }
 
 /** Never rejects. A server that denies the database names the account in its refusal. */
 export function accountOf(connector: Connector): Promise<string> {
-  return withSession(connector, readAccount).catch(
-    (error: unknown) => /user ('[^']*'@'[^']*') to database/.exec(String(error))?.[1] ?? ACCOUNT,
-  );
+  return withSession(connector, readAccount).catch((error: unknown) => {
+    const [, user, host = ''] = /user '(.*?)'@'([^']*)' to database/s.exec(String(error)) ?? [];
+    return user === undefined ? ACCOUNT : mysqlAccount(`${user}@${host}`);
+  });
 }
 
 /** Completes the grant in the error's remedy. Any other error is returned as it is. */

@@ -1,9 +1,10 @@
 import { createHash, randomInt, randomUUID } from 'node:crypto';
 import { scanLease } from '@strandline/source-kit';
 import {
+  fillMarks,
   lockSeconds,
-  type MysqlClient,
   mysqlLiteral,
+  type MysqlClient,
   type MysqlClientSettings,
   type MysqlEndpoint,
 } from '@strandline/sql';
@@ -142,12 +143,9 @@ export async function queryBytes(
 
 /** mysql2 escapes with backslashes, which is wrong in these sessions because they set NO_BACKSLASH_ESCAPES. */
 function withValues(sql: string, values: readonly (string | number)[]): string {
-  // A quoted name may contain a question mark.
   if (values.length === 0) return sql;
-  let index = 0;
-  return sql.replaceAll('?', () => {
+  return fillMarks(sql, (index) => {
     const value = values[index];
-    index += 1;
     return typeof value === 'number' ? String(value) : mysqlLiteral(value ?? '');
   });
 }

@@ -1,6 +1,6 @@
 import { advise, strandline, type Asked, type DiagnosisRequest, type Remedy } from '@strandline/core';
 import { DiagnosticQueries, DIAGNOSTIC_TIMEOUT, type StartOutcome } from '@strandline/source-kit';
-import { errnoOf, MYSQL_TIME_LIMITS, type MysqlClient } from '@strandline/sql';
+import { errnoOf, MYSQL_TIME_LIMITS, mysqlAccount, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES, readBinlogStatus } from '../catalog/binlog.js';
 import { isPartitioned } from '../catalog/definitions.js';
 import { readOwnGrants } from '../catalog/privileges.js';
@@ -126,7 +126,7 @@ async function serverState(sql: MysqlClient, host: string): Promise<ServerState>
       ? `set session max_statement_time = ${String(DIAGNOSTIC_TIMEOUT / 1_000)}`
       : `set session max_execution_time = ${String(DIAGNOSTIC_TIMEOUT)}`,
   );
-  return { ...facts, host, variables, session, clock, user: `'${login.user}'@'${login.host}'` };
+  return { ...facts, host, variables, session, clock, user: mysqlAccount(`${login.user}@${login.host}`) };
 }
 
 async function lockOwner(sql: MysqlClient, lock: string): Promise<LockOwner | null> {

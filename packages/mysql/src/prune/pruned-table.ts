@@ -1,10 +1,11 @@
 import type { PrunerRequest } from '@strandline/core';
 import type { ErasableTable, PrunedTable } from '@strandline/source-kit';
-import { mysqlErrorKind, quoteTable, type MysqlClient } from '@strandline/sql';
+import { backquoteTable, mysqlErrorKind, quoteTable, readableTable, type MysqlClient } from '@strandline/sql';
 import { readIndexes } from '../catalog/definitions.js';
 import type { MappedTable, TableFacts } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { readAccount } from '../connection/account.js';
 import { queryRows } from '../connection/connection.js';
 import { lockName } from '../connection/lock.js';
 import { RowMapper } from '../protocol/row-mapper.js';
@@ -43,20 +44,13 @@ export async function checkDeletePrivilege(sql: MysqlClient, table: TableFacts):
     await sql.run(`delete from ${quoteTable(table)} where false`);
   } catch (cause) {
     if (mysqlErrorKind(cause) !== 'privilege') throw cause;
-    const [row] = await queryRows(sql, 'select current_user() as account');
     throw new MysqlSourceError(
       'MYSQL_PRUNE_PRIVILEGE',
       `This user may not delete rows of ${table.label}.`,
-      `Run: grant delete on ${table.label} to ${accountOf(row?.['account'] ?? '')};`,
+      `Run: grant delete on ${readableTable(table, backquoteTable)} to ${await readAccount(sql)};`,
       { cause },
     );
   }
-}
-
-/** `'shop'@'%'` */
-function accountOf(account: string): string {
-  const at = account.lastIndexOf('@');
-  return `'${account.slice(0, at)}'@'${account.slice(at + 1)}'`;
 }
 
 /** The lock is released when the session ends. */

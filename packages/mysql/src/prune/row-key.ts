@@ -1,4 +1,4 @@
-import { mysqlLiteral } from '@strandline/sql';
+import { backquoteTable, mysqlLiteral, readableTable } from '@strandline/sql';
 import type { IndexDefinition } from '../catalog/definitions.js';
 import { MysqlSourceError } from '../config/errors.js';
 import type { TableFacts } from '../catalog/table.js';
@@ -27,7 +27,7 @@ export function keyOf(indexes: readonly IndexDefinition[], table: TableFacts): r
   throw new MysqlSourceError(
     'MYSQL_PRUNE_KEY',
     `Cannot prune the table ${table.label}: it has no primary key.`,
-    `Run: alter table ${table.label} add primary key (…);`,
+    `Run: alter table ${readableTable(table, backquoteTable)} add primary key (…);`,
   );
 }
 

@@ -1,5 +1,5 @@
 import { SetupError, tablesOf, type Choice, type TableName } from '@strandline/source-kit/setup';
-import { mysqlLiteral, type MysqlClient } from '@strandline/sql';
+import { mysqlAccount, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES } from '../catalog/binlog.js';
 import { readIndexes, readSizes, tableType } from '../catalog/definitions.js';
 import { type Grants, readAccountGrants, readAccountHosts, readOwnGrants } from '../catalog/privileges.js';
@@ -77,7 +77,7 @@ export async function readNeeds(sql: MysqlClient, server: SetupServer, choice: C
 
 export function accountAmong(role: string, hosts: readonly string[] | null): string {
   const host = hosts === null || hosts.includes('%') ? '%' : (hosts[0] ?? '%');
-  return `${mysqlLiteral(role)}@${mysqlLiteral(host)}`;
+  return mysqlAccount(`${role}@${host}`);
 }
 
 async function readUnindexed(sql: MysqlClient, choice: Choice): Promise<Needs['unindexed']> {

@@ -1,5 +1,7 @@
 import {
+  advise,
   rowBytes,
+  strandline,
   type OrderedRows,
   type OutboxEvent,
   type Position,
@@ -28,6 +30,7 @@ import {
 import {
   backquoteName,
   backquoteTable,
+  isPlainName,
   mayPass,
   mysqlErrorKind,
   mysqlLiteral,
@@ -284,7 +287,9 @@ export function queryError(cause: Error, table: string): MysqlSourceError {
     return new MysqlSourceError(
       'MYSQL_PRIVILEGE',
       `The user may not read the table ${table} (${cause.message}).`,
-      `Run: grant select on ${table} to <user>;`,
+      isPlainName(table)
+        ? `Run: grant select on ${table} to <user>;`
+        : advise`Run ${strandline('doctor')}, and then the grants that it prints.`,
       { cause },
     );
   }

@@ -1,4 +1,4 @@
-import { quoteName } from '@strandline/sql';
+import { printableSql, quoteName } from '@strandline/sql';
 
 /** The role that owns an object, and so can alter it and grant privileges on it. */
 export interface Owner {
@@ -37,12 +37,22 @@ export function distinctOwners(owners: readonly Owner[]): Owner[] {
   return [...new Map(owners.map((owner) => [owner.login, owner])).values()];
 }
 
+/**
+ * Adds a comment that says who can run the statement.
+ *
+ * @param role its names are quoted. A line break in one would otherwise end the comment.
+ */
+export function asRole(statement: string, role: string): string {
+  return `${printableSql(statement)} -- as ${printableSql(role)}`;
+}
+
 /** Adds a comment that names the role that can run a statement which needs the privileges of all these owners. */
 export function asOwner(statement: string, ...owners: readonly Owner[]): string {
   const logins = distinctOwners(owners).map(({ login }) => quoteName(login));
-  return logins.length === 1
-    ? `${statement} -- as ${logins.join()}`
-    : `${statement} -- as a member of ${logins.join(' and ')}, or a superuser`;
+  return asRole(
+    statement,
+    logins.length === 1 ? logins.join() : `a member of ${logins.join(' and ')}, or a superuser`,
+  );
 }
 
 /** The statements before and after CREATE PUBLICATION, for an owner of tables that lacks CREATE on the database. */

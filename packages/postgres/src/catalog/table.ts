@@ -1,5 +1,5 @@
 import { tableNameOf, type OutboxTable, type QualifiedTable } from '@strandline/source-kit';
-import { quoteTable } from '@strandline/sql';
+import { isPlainName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { PostgresSourceError } from '../config/errors.js';
 import { selectRows } from './query.js';
@@ -227,7 +227,7 @@ function checkLogged({ name, sqlName, persistence, unlogged: [partition], child 
     throw new PostgresSourceError(
       'PG_TABLE_UNLOGGED',
       `The table ${name} is ${persistence}, so its rows are not written to the WAL.`,
-      `Run: alter table ${/^[a-z_][a-z\d_]*\.[a-z_][a-z\d_]*$/.test(name) ? name : sqlName} set logged;`,
+      `Run: alter table ${isPlainName(name) ? name : sqlName} set logged;`,
     );
   }
   if (partition !== undefined) {

@@ -1,3 +1,4 @@
+import { postgresLiteral } from '@strandline/sql';
 /*
  * How each kind of server is administered. `init`, `doctor` and the errors of a start all take their advice from here.
  * It follows the vendors' documentation; the tests imitate the services on local servers.
@@ -35,7 +36,7 @@ const SELF_MANAGED: Advice = {
   administrator: 'a superuser',
   replication: 'attribute',
   setting: (name, value, restart) =>
-    `alter system set ${name} = '${value}'; ` +
+    `alter system set ${name} = ${postgresLiteral(value)}; ` +
     (restart ? '-- as a superuser, then restart the server' : 'select pg_reload_conf(); -- as a superuser'),
 };
 

@@ -7,7 +7,15 @@ import {
   type OutboxTable,
   type StartOutcome,
 } from '@strandline/source-kit';
-import { endClient, selectAtLogin, setPostgresSession, postgresErrorKind, quoteName } from '@strandline/sql';
+import {
+  endClient,
+  postgresErrorKind,
+  quoteName,
+  quoteTable,
+  readableTable,
+  selectAtLogin,
+  setPostgresSession,
+} from '@strandline/sql';
 import type pg from 'pg';
 import { countWalSenders, readTransactions } from '../catalog/activity.js';
 import { readConnectionLimit } from '../catalog/connection-limit.js';
@@ -235,11 +243,12 @@ export function explainFailure(
 ): { unasked: string; remedy: string } {
   const { message } = error instanceof Error ? error : new Error(String(error));
   if (postgresErrorKind(error) === 'privilege') {
-    const [, kind = 'function', name = '…'] =
-      /permission denied for (table|view|function|schema) (\S+)/.exec(message) ?? [];
+    const [, kind = 'function', name] =
+      /permission denied for (table|view|function|schema) (.+)/s.exec(message) ?? [];
     const privilege =
       kind === 'function' ? 'execute on function' : kind === 'schema' ? 'usage on schema' : 'select on';
-    return { unasked: message, remedy: `grant ${privilege} ${name} to ${role}; -- as a superuser` };
+    const object = name === undefined ? '…' : readableTable({ schema: null, name }, quoteTable);
+    return { unasked: message, remedy: `grant ${privilege} ${object} to ${role}; -- as a superuser` };
   }
   return { unasked: message, remedy: connectError(error, target).remedy };
 }

@@ -1,4 +1,5 @@
 import { answerOf, bytesText, durationText, pass, warn, type Check, type Verdict } from '@strandline/core';
+import { postgresLiteral, printableSql } from '@strandline/sql';
 import type { PostgresFacts } from './facts.js';
 import { adviceFor, asAdministrator, changeSetting } from '../config/advice.js';
 import { LOST_SLOT_WHY } from './slot.js';
@@ -91,9 +92,9 @@ function preparedVerdict({ transactions }: PostgresFacts): Verdict {
   if (oldest === undefined) return pass('none');
   const found = `the oldest was prepared ${durationText(oldest.age)} ago`;
   if (oldest.age <= LONG_TRANSACTION) return pass(found);
-  const gid = oldest.gid.replaceAll("'", "''");
+  const gid = printableSql(postgresLiteral(oldest.gid));
   return warn(
     found,
-    `rollback prepared '${gid}'; -- as the role that prepared it; or: commit prepared '${gid}';`,
+    `rollback prepared ${gid}; -- as the role that prepared it; or: commit prepared ${gid};`,
   );
 }

@@ -10,7 +10,7 @@ import {
 } from '@strandline/core';
 import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
 import { ADVISED_CONNECTIONS, balanceCheck, quoteName } from '@strandline/sql';
-import { asOwner } from '../catalog/owners.js';
+import { asOwner, asRole } from '../catalog/owners.js';
 import { canDecode, OLDEST_VERSION } from '../catalog/server.js';
 import { poolerHazard } from '../connection/pooler.js';
 import type { PostgresFacts } from './facts.js';
@@ -158,8 +158,7 @@ function sessionLimits({ server: { settings, role } }: PostgresFacts): Verdict {
     `the pipeline's sessions have ${set.map((name) => `${name} ${settings.get(name) ?? ''}`).join(', ')}`,
     'Bypass the proxy that drops startup options (such as PgBouncer with `ignore_startup_parameters ' +
       '= options`), or give the pipeline its own role: ' +
-      set.map((name) => `alter role ${role} set ${name} = 0;`).join(' ') +
-      ` -- as ${role}`,
+      asRole(set.map((name) => `alter role ${role} set ${name} = 0;`).join(' '), role),
   );
 }
 

@@ -1,3 +1,4 @@
+import { asRole } from '../catalog/owners.js';
 import { advise, answerOf, bytesText, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { PostgresFacts } from './facts.js';
 import { changeSetting } from '../config/advice.js';
@@ -109,7 +110,7 @@ function slotVerdict(facts: PostgresFacts): Verdict | null {
       ? pass(`the slot ${name} does not exist yet; the first start creates it`)
       : fail(
           `the slot ${name} does not exist, and create is false`,
-          `${createSlotStatement(name, server.version)} -- as ${server.role}, after the publication`,
+          asRole(createSlotStatement(name, server.version), `${server.role}, after the publication`),
         );
   }
   // postgres-slot-kind reports a slot that is not the pipeline's.

@@ -1,5 +1,5 @@
 import { StrandlineError } from '@strandline/core';
-import { endClient, postgresLiteral, quoteName, selectAtLogin } from '@strandline/sql';
+import { endClient, quoteName, selectAtLogin } from '@strandline/sql';
 import type pg from 'pg';
 import { LogicalReplicationService } from 'pg-logical-replication';
 import { rawConnection, type Connector } from '../connection/connection.js';
@@ -217,7 +217,8 @@ export function slotName(slot: string | SessionSlot): string {
 function startReplication({ slot, publication, messages, start }: StreamOptions): string {
   const options = [
     "proto_version '1'",
-    `publication_names ${postgresLiteral(quoteName(publication))}`,
+    // A replication command has no E'…' strings, and a backslash is never an escape in it.
+    `publication_names '${quoteName(publication).replaceAll("'", "''")}'`,
     ...(messages ? ["messages 'true'"] : []),
   ];
   const name = quoteName(slotName(slot));

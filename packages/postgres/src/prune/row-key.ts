@@ -1,3 +1,4 @@
+import { isPlainName } from '@strandline/sql';
 import type pg from 'pg';
 import { PostgresSourceError } from '../config/errors.js';
 import type { TableFacts } from '../catalog/table.js';
@@ -29,7 +30,7 @@ export async function findKey(sql: pg.Client, table: TableFacts): Promise<readon
   throw new PostgresSourceError(
     'PG_PRUNE_KEY',
     `Cannot prune the table ${table.name}: it has no primary key.`,
-    `Run: alter table ${table.name} add primary key (…);`,
+    `Run: alter table ${isPlainName(table.name) ? table.name : table.sqlName} add primary key (…);`,
   );
 }
 

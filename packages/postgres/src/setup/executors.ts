@@ -1,5 +1,5 @@
 import type { Step } from '@strandline/source-kit/setup';
-import { quoteName } from '@strandline/sql';
+import { printableSql, quoteName } from '@strandline/sql';
 import type { Owner } from '../catalog/owners.js';
 import { adviceFor } from '../config/advice.js';
 import type { SetupServer } from './server.js';
@@ -11,7 +11,7 @@ export type StepRole = Pick<Step, 'by' | 'as'>;
 export const SESSION: StepRole = { by: null, as: null };
 
 export function step(text: string, why: string, executor: StepRole): Step {
-  return { text, why, ...executor };
+  return { text: printableSql(text), why, ...executor };
 }
 
 /** @param detail follows the role's name, such as `which owns the table` */

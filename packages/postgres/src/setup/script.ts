@@ -1,5 +1,5 @@
 import { outboxTableSteps, type Choice, type Script, type Step } from '@strandline/source-kit/setup';
-import { doBlock, quoteName, quoteTable } from '@strandline/sql';
+import { doBlock, printableSql, quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { existsWithoutIndex } from '../catalog/keys.js';
 import { publicationOf, type Needs } from './needs.js';
@@ -50,17 +50,20 @@ export function script(server: SetupServer, needs: Needs, choice: Choice, creati
     },
     { ...choice, create: false },
   );
-  const additions = needs.tables.map(
-    (table) => `alter publication ${quoteName(publicationOf(choice))} add table ${quoteTable(table)};`,
+  const publication = printableSql(quoteName(publicationOf(choice)));
+  const additions = needs.tables.map((table) =>
+    printableSql(`alter publication ${publication} add table ${quoteTable(table)};`),
   );
   const repeatable = (step: Step): Step[] => {
     const { text } = step;
     if (!/^create (publication|policy) /.test(text))
       return [{ ...step, text: text.replace(/^create schema /, '$&if not exists ') }];
-    return [text, ...(/^create publication \S+ for table /.test(text) ? additions : [])].map((one) => ({
-      ...step,
-      text: `${doBlock(`begin ${one} exception when duplicate_object then null; end`)};`,
-    }));
+    return [text, ...(text.startsWith(`create publication ${publication} for table `) ? additions : [])].map(
+      (one) => ({
+        ...step,
+        text: `${doBlock(`begin ${one} exception when duplicate_object then null; end`)};`,
+      }),
+    );
   };
   const isNamed = ({ text }: Step): boolean => text.startsWith('grant connect on database ');
   return {

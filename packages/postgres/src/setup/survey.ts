@@ -6,6 +6,7 @@ import {
   type TableFacts,
   type TableName,
 } from '@strandline/source-kit/setup';
+import { printableSql } from '@strandline/sql';
 import type pg from 'pg';
 import { readKeys } from '../catalog/keys.js';
 import { readTablePrivileges } from '../catalog/privileges.js';
@@ -84,7 +85,7 @@ export function obstacleOf({
   if (child !== null)
     return {
       what: 'Other tables inherit from this one, and their rows would not be delivered.',
-      sql: `-- make it a partitioned table, or for each child: alter table … no inherit ${sqlName};`,
+      sql: `-- make it a partitioned table, or for each child: alter table … no inherit ${printableSql(sqlName)};`,
     };
   return null;
 }

@@ -1,6 +1,6 @@
 /* The table of the preset `strandline`. A set-up creates it if it is missing, but it belongs to the application. */
 import { tableDdl } from '@strandline/outbox/ddl';
-import type { QualifiedName } from '@strandline/sql';
+import { printableSql, type QualifiedName } from '@strandline/sql';
 import type { Choice } from './choice.js';
 import type { ServerKind } from './facts.js';
 import { statement, type Step } from './steps.js';
@@ -28,7 +28,9 @@ export function isStandardOutbox({ table, several }: Choice): boolean {
  * @param table a null schema is the session's own
  */
 export function outboxTableSteps(flavour: ServerKind, table: QualifiedName): Step[] {
-  const [create = '', ...rest] = tableDdl(flavour, table);
+  const [create = '', ...rest] = tableDdl(flavour, table).map((sql) =>
+    flavour === 'postgres' ? printableSql(sql) : sql,
+  );
   return [
     statement(
       `${create};`,

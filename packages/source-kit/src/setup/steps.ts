@@ -4,6 +4,7 @@ import type { TableFacts } from './facts.js';
 
 /** The placeholder for the new role's password in a statement, so that printed text never contains the password. */
 export const PASSWORD = '<password>';
+const PASSWORD_ENDING = `'${PASSWORD}';`;
 
 /** A change that the server needs before the pipeline can run. */
 export interface Step {
@@ -51,9 +52,9 @@ export function isBlocking({ text, optional: isOptional }: Pick<Step, 'text' | '
   return isOptional !== true && text !== RESTART_FOR_LIMITS.text;
 }
 
-/** Whether the step creates the role and so sets its password. */
+/** Whether the step creates the role and so sets its password. Anywhere but at its end, the placeholder is part of a name. */
 export function hasPassword({ text }: Step): boolean {
-  return text.includes(`'${PASSWORD}'`);
+  return text.endsWith(PASSWORD_ENDING);
 }
 
 export function obstacleStep({ sql, what, owner }: NonNullable<TableFacts['obstacle']>): Step {
@@ -98,7 +99,7 @@ export async function runSteps(
   const refused: { readonly step: Step; readonly cause: unknown }[] = [];
   for (const step of steps.filter(({ by }) => by === null)) {
     const sql =
-      hasPassword(step) && quoted !== null ? step.text.replace(`'${PASSWORD}'`, () => quoted) : step.text;
+      hasPassword(step) && quoted !== null ? step.text.slice(0, -PASSWORD_ENDING.length) + quoted : step.text;
     try {
       await run(sql.replace(/;$/, ''));
     } catch (cause) {

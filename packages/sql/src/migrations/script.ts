@@ -1,4 +1,4 @@
-import { backquoteName, backquoteTable, quoteName, quoteTable } from '../quote.js';
+import { backquoteName, backquoteTable, printableSql, quoteName, quoteTable } from '../quote.js';
 import type { MigrationPlan } from './plan.js';
 import type { MigrationSession, VersionedSchema } from './schema.js';
 
@@ -22,7 +22,7 @@ export async function migrationScript(
   const [readRoleAndNamespace, table] =
     dialect === 'postgres' ? [postgresRoleAndNamespace, quoteTable] : [mysqlRoleAndNamespace, backquoteTable];
   const { role, selectNamespace } = await readRoleAndNamespace(session);
-  return [
+  const lines = [
     ...(namespace === null && selectNamespace !== null ? [selectNamespace] : []),
     ...pending.flatMap(({ version, description, statements }) => [
       `-- Migration ${String(version)}: ${description}`,
@@ -31,7 +31,8 @@ export async function migrationScript(
     ...missingTables.map(
       (name) => `grant select, insert, update, delete on ${table({ schema: namespace, name })} to ${role};`,
     ),
-  ].join('\n');
+  ];
+  return (dialect === 'postgres' ? lines.map(printableSql) : lines).join('\n');
 }
 
 async function postgresRoleAndNamespace(session: MigrationSession): Promise<RoleAndNamespace> {

@@ -8,7 +8,7 @@ import {
   OUTBOX_TABLE,
   outboxTableSteps,
 } from '@strandline/source-kit/setup';
-import { quoteTable, revokePublic } from '@strandline/sql';
+import { printableSql, quoteTable, revokePublic } from '@strandline/sql';
 import type { InitPlan } from '../plan.js';
 import { django } from './django.js';
 import { drizzle } from './drizzle.js';
@@ -76,6 +76,6 @@ export function schemaAdvice(project: Project, layout: Layout, outbox: OutboxKin
 export function revokeAdvice(schema: string | null): Advice {
   return {
     why: "A table that is created from a model can inherit privileges for public roles, such as Supabase's anon. Run this in the migration that creates it, or directly after a push:",
-    text: `${revokePublic(quoteTable({ schema, name: OUTBOX_TABLE }))};`,
+    text: printableSql(`${revokePublic(quoteTable({ schema, name: OUTBOX_TABLE }))};`),
   };
 }

@@ -34,6 +34,11 @@ class StrandlineOutbox(Base):
 
 const FILTER = `include_name=lambda name, type_, parents: type_ != "table" or name == "strandline_outbox" or not name.startswith("strandline_"),`;
 
+/** A schema's name must not be a parameter to SQLAlchemy, as `:name` is, nor end Python's string. */
+function escaped(sql: string): string {
+  return sql.replaceAll(/(?<![:\w]):(?=\w)/g, '\\:').replaceAll(/\\|"(?=")/g, '\\$&');
+}
+
 export const sqlalchemy: SchemaTool = {
   name: 'SQLAlchemy',
   isUsed: (project) =>
@@ -49,7 +54,7 @@ export const sqlalchemy: SchemaTool = {
   ],
   migration: (statements) => ({
     why: 'Autogenerate finds nothing to do for a table that exists. For your other databases, run alembic revision, and put this in upgrade():',
-    text: statements.map((text) => `op.execute("""${text}""")`).join('\n'),
+    text: statements.map((text) => `op.execute("""${escaped(text)}""")`).join('\n'),
   }),
   setting: ({ exposedTables }) => [
     {

@@ -35,10 +35,7 @@ export function driverOf(tx: { readonly connection: object }): Connection {
   return tx.connection as Connection;
 }
 
-/** A string literal that means the same in every SQL mode, and that no library takes for a placeholder. */
-export function literal(text: string): string {
-  return /^[\w .:-]*$/.test(text) ? `'${text}'` : `_utf8mb4 x'${Buffer.from(text).toString('hex')}'`;
-}
+export { mysqlValue as literal } from '@strandline/sql';
 
 /** Whether this connection refuses writes. */
 export async function isReadOnly(sql: Sql): Promise<boolean> {

@@ -2,7 +2,7 @@ import type { InboxNeeds } from '@strandline/core';
 import {
   backquoteTable,
   DATABASE_PLACE,
-  mysqlLiteral,
+  mysqlAccount,
   quoteName,
   quoteTable,
   type DatabaseKind,
@@ -47,13 +47,7 @@ export async function sessionOf(
 ): Promise<{ kind: DatabaseKind; place: string; schema: string; user: string }> {
   const kind = table.dialect === MYSQL_TABLE ? 'mysql' : 'postgres';
   const [[place = '', schema = '', login = ''] = []] = await table.sql(SESSION[kind]);
-  const user =
-    kind === 'mysql'
-      ? login
-          .split(/@(?=[^@]*$)/)
-          .map(mysqlLiteral)
-          .join('@')
-      : login;
+  const user = kind === 'mysql' ? mysqlAccount(login) : login;
   return { kind, place, schema, user };
 }
 

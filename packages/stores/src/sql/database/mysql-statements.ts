@@ -1,4 +1,4 @@
-import type { MysqlClient } from '@strandline/sql';
+import { fillMarks, type MysqlClient } from '@strandline/sql';
 import type { Result, Row, SqlSession, Value } from './dialect.js';
 
 /** Bytes of a packet that are left for the protocol, and for the statement around a piece of a value. */
@@ -69,8 +69,7 @@ export class MysqlStatements implements SqlSession {
       length += parameter.sql.length - parameter.length;
     }
     if (length > this.#maxStatement) throw new PacketTooLarge('a statement', this.maxValueBytes);
-    let next = 0;
-    return { sql: text.replaceAll('?', () => parameters[next++]?.sql ?? '?'), variables };
+    return { sql: fillMarks(text, (index) => parameters[index]?.sql ?? '?'), variables };
   }
 
   async #assign(name: string, bytes: Buffer): Promise<void> {

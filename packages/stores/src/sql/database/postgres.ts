@@ -1,5 +1,6 @@
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import {
+  fillMarks,
   lockTimeout,
   POSTGRES_INSTANCE,
   POSTGRES_RECOVERY_IF_KNOWN,
@@ -112,8 +113,7 @@ function linkOf({ client, session }: PostgresLogin): Link {
   return {
     session,
     async run(sql, values = []) {
-      let n = 0;
-      const text = sql.replaceAll('?', () => `$${String((n += 1))}`);
+      const text = fillMarks(sql, (index) => `$${String(index + 1)}`);
       // Without values, the text may hold several statements. pg then returns a list of results, which no caller reads.
       const result = await new Promise<pg.QueryResult<Row>>((resolve, reject) => {
         // pg's own promise would keep the values until V8's next full collection.
