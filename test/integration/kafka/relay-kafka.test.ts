@@ -18,10 +18,11 @@ const quick = { requestTimeout: 1_000, connectTimeout: 1_000 };
 function event(key: string, id: number | string, overrides: Partial<OutboxEvent> = {}): OutboxEvent {
   const payloadText = overrides.payloadText ?? JSON.stringify({ key, id });
   return {
-    ...{ id: String(id), key, type: 'Placed', payload: null, payloadText, payloadFormat: 'json' },
+    ...{ id: String(id), key, type: 'Placed', payloadText, payloadFormat: 'json' },
     ...{ headers: {}, headersText: null, columns: {}, position: `0/${String(id)}`, table: 'public.outbox' },
     transaction: { id: '7', ordinal: 1, commitTime: '2026-01-01T00:00:00.123456Z' },
     bytes: 100,
+    payload: JSON.parse(payloadText) as unknown,
     ...overrides,
   };
 }

@@ -63,7 +63,7 @@ describe('a batch is split, in order,', () => {
 
 it('the id of a batch message depends on its events', () => {
   const idOf = (given: typeof events): unknown => partsOf(given, one)[0]?.message.id;
-  expect(idOf(events)).toBe(idOf(events.map((given) => ({ ...given }))));
+  expect(idOf(events)).toBe(idOf(events.map((given) => ({ ...given, payload: given.payload }))));
   expect(idOf(events)).not.toBe(idOf(events.slice(1)));
   expect(idOf(events)).not.toBe(idOf(events.toReversed()));
 });

@@ -1,4 +1,4 @@
-import type { HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import { restoreEvent, type HandlerContext, type Logger, type OutboxEvent } from '@strandline/core';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -15,13 +15,11 @@ export const SECRET = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSwMfKQ9r8GKYo=';
 
 export function event(overrides: Partial<OutboxEvent> = {}): OutboxEvent {
   const payloadText = overrides.payloadText === undefined ? '{"cents":1}' : overrides.payloadText;
-  return {
+  const made = restoreEvent({
     id: '42',
     key: 'order-1',
     type: 'order.placed',
-    payload: null,
     payloadFormat: 'json',
-    headers: {},
     headersText: null,
     columns: {},
     position: '16/B374D848:3',
@@ -30,7 +28,8 @@ export function event(overrides: Partial<OutboxEvent> = {}): OutboxEvent {
     bytes: 100,
     ...overrides,
     payloadText,
-  };
+  });
+  return Object.defineProperties(made, Object.getOwnPropertyDescriptors({ ...overrides, payloadText }));
 }
 
 export interface TestContext extends HandlerContext {

@@ -27,10 +27,10 @@ describe('forward', () => {
   const tenant = { forward: { headers: ['tenant'] } };
 
   it('sends the listed headers and columns as HTTP headers and in the signed body, and no others', () => {
-    const given = {
-      ...withHeaders('{"tenant":"acme","token":"t"}'),
+    const given = event({
+      headersText: '{"tenant":"acme","token":"t"}',
       columns: { region_id: '7', note: null },
-    };
+    });
     const forward = {
       headers: ['tenant', 'absent', 'constructor'],
       columns: { region_id: 'X-Region', note: 'x-note' },

@@ -1,4 +1,4 @@
-import type { HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import { restoreEvent, type HandlerContext, type Logger, type OutboxEvent } from '@strandline/core';
 
 export interface TestLog extends Logger {
   readonly lines: string[];
@@ -22,13 +22,11 @@ export function testLog(): TestLog {
 
 export function event(overrides: Partial<OutboxEvent> = {}): OutboxEvent {
   const payloadText = overrides.payloadText === undefined ? '{"cents": 1}' : overrides.payloadText;
-  return {
+  const made = restoreEvent({
     id: '42',
     key: 'order-1',
     type: 'OrderPlaced',
-    payload: null,
     payloadFormat: 'json',
-    headers: {},
     headersText: null,
     columns: {},
     position: '16/B374D848:3',
@@ -37,7 +35,8 @@ export function event(overrides: Partial<OutboxEvent> = {}): OutboxEvent {
     bytes: 100,
     ...overrides,
     payloadText,
-  };
+  });
+  return Object.defineProperties(made, Object.getOwnPropertyDescriptors({ ...overrides, payloadText }));
 }
 
 export function context(overrides: Partial<HandlerContext> = {}): HandlerContext {
