@@ -67,6 +67,33 @@ describe.each(['mysql', 'mariadb'] as const)('the columns of %s', (kind) => {
     ]);
   });
 
+  test.each(['json', 'text'])(
+    'a large integer in a %s payload is a bigint, in the snapshot and the log',
+    async (type) => {
+      await using db = await testMysqlDatabase(kind);
+      const ids = [9007199254740993n, -(2n ** 63n), 2n ** 64n - 1n, 7];
+      const row = `insert into outbox (k, payload) values ('k', '{"ids": [${ids.join()}]}')`;
+      await insert(db, [
+        `create table outbox (id int auto_increment primary key, k text, payload ${type})`,
+        row,
+      ]);
+      const events: OutboxEvent[] = [];
+      const outbox = {
+        table: 'outbox',
+        id: 'id',
+        key: 'k',
+        payload: 'payload',
+        payloadFormat: 'json',
+      } as const;
+      await using pipeline = valuesPipeline(db, outbox, events);
+      await pipeline.start();
+      await waitUntil('the snapshot is handled', () => events.length === 1);
+      await insert(db, [row]);
+      await waitUntil('the new row is handled', () => events.length === 2);
+      expect(events.map(({ payload }) => payload)).toEqual([{ ids }, { ids }]);
+    },
+  );
+
   test('columns of any name and place: invisible, generated, odd, in another case', async () => {
     await using db = await testMysqlDatabase(kind);
     await insert(db, [
