@@ -7,7 +7,7 @@ import type { InitReport } from '../../../packages/cli/src/init/report.js';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 import { CommandFolder, CONFIG, type Answered } from '../shared/strandline-command.js';
 
-const RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'];
+const RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'];
 const STUB = /ctx\.log\.info\(.*\);/;
 const STORE = /^ {2}(deadLetters|history|onUndeliverable|onPartialReplay):.*\n/gm;
 

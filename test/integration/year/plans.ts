@@ -18,7 +18,7 @@ function choicesOf(step: Step, team: Team): ReturnType<Step['choices']> {
   return team.release === 'current' || step.beforeUpgrade === true ? step.choices(team) : [];
 }
 
-/** Six to eight steps. Consecutive seeds favour each step in turn, and one team in five begins with 0.6.0. */
+/** Six to eight steps. Consecutive seeds favour each step in turn, and one team in five begins with 0.7.0. */
 export function drawnPlan(kind: DatabaseKind, seed: number): Plan {
   const random = new Random(seed);
   const favourite = STEPS[seed % STEPS.length];
@@ -26,7 +26,7 @@ export function drawnPlan(kind: DatabaseKind, seed: number): Plan {
   const beginning: Beginning = {
     kind,
     ...(kind === 'postgres' ? { version: random.pick([16, 17]) } : { gtids: random.chance(0.5) }),
-    release: random.chance(0.2) ? '0.6.0' : 'current',
+    release: random.chance(0.2) ? '0.7.0' : 'current',
   };
   const weightOf = (step: Step, taken: readonly Taken[]): number => {
     const times = taken.filter(([name]) => name === step.name).length;

@@ -3,7 +3,7 @@ import type { Beginning } from './team/team.js';
 /** A step's name, and its arguments. */
 export type Taken = readonly [name: string, ...args: string[]];
 
-/** As text: `postgres 17 from 0.6.0: hold(production,orders) upgrade-strandline()`, or `mysql gtids: park(staging)`. */
+/** As text: `postgres 17 from 0.7.0: hold(production,orders) upgrade-strandline()`, or `mysql gtids: park(staging)`. */
 export interface Sequence {
   readonly beginning: Beginning;
   readonly steps: readonly Taken[];
@@ -19,7 +19,7 @@ export function formatSequence({ beginning: { kind, version, gtids, release }, s
 }
 
 export function parseSequence(text: string): Sequence {
-  const match = /^(postgres|mysql|mariadb)( \d+)?( gtids)?( from 0\.6\.0)?:((?: [\w-]+\([^ ()]*\))*)$/.exec(
+  const match = /^(postgres|mysql|mariadb)( \d+)?( gtids)?( from 0\.7\.0)?:((?: [\w-]+\([^ ()]*\))*)$/.exec(
     text.trim(),
   );
   if (match === null) throw new Error(`This is no sequence: ${text}`);
@@ -29,7 +29,7 @@ export function parseSequence(text: string): Sequence {
       kind: kind as Beginning['kind'],
       ...(version !== undefined && { version: Number(version) }),
       gtids: gtids !== undefined,
-      release: old === undefined ? 'current' : '0.6.0',
+      release: old === undefined ? 'current' : '0.7.0',
     },
     steps: [...steps.matchAll(/([\w-]+)\((.*?)\)/g)].map(([, name = '', args = '']) => [
       name,

@@ -21,6 +21,11 @@ const FOR_CI =
   'postgres 17: hold(production,orders) add-preview(seeded) park(production) reset-preview(preview,database,start) ' +
   'rebuild(production,orders,103) deploy(production,kill)';
 
+/** Both releases run side by side, with a held key and dead letters that the earlier one has stored. */
+const UPGRADE =
+  'from 0.7.0: hold(production,orders) park(production) deploy(production,standby) upgrade-strandline() ' +
+  'rebuild(production,orders,103)';
+
 const releases = new Releases();
 beforeAll(() => releases.modules('current').then(() => undefined), INSTALL_TIMEOUT);
 afterAll(() => releases[Symbol.asyncDispose]());
@@ -84,6 +89,7 @@ else {
   });
   describe('further years', OPTIONS, () => {
     testGiven(kept.filter((line) => KINDS.some((kind) => line.startsWith(kind))));
+    testGiven(KINDS.map((kind) => `${kind} ${UPGRADE}`));
     for (const [index, kind] of KINDS.entries()) testDrawn(kind, testSeed + index);
   });
 }

@@ -45,13 +45,12 @@ export const upgradeStrandline: Step = {
   name: 'upgrade-strandline',
   weight: 3,
   beforeUpgrade: true,
-  choices: ({ release }) => (release === '0.6.0' ? [[]] : []),
+  choices: ({ release }) => (release === '0.7.0' ? [[]] : []),
   async run(team) {
     await team.install('current');
     await team.command(team.production, 'migrate');
     for (const environment of team.environments) await roll(team, environment, 'SIGTERM');
     await team.settle();
-    team.repository.adoptDefaults();
     for (const environment of team.environments) await deploy.run(team, environment.name, 'stop');
   },
 };

@@ -5,7 +5,7 @@ export interface Step {
   readonly name: string;
   /** How often it is drawn, in comparison with the others. Default: 1. */
   readonly weight?: number;
-  /** Whether a team that still runs 0.6.0 takes it. That release's messages cannot be followed, so it must need no remedy. */
+  /** Whether a team that still runs 0.7.0 takes it. It must need no remedy, because a release's messages cannot be corrected. */
   readonly beforeUpgrade?: true;
   /** Each list of arguments with which it can be taken now. The same steps must always lead to the same choices. */
   choices(team: Team): readonly (readonly string[])[];

@@ -4,9 +4,9 @@ import { exclusively } from '../../../../infra/servers/src/process/exclusive.ts'
 import { Project, root } from '../../packaging/package/project.js';
 import { copyInstallation } from '../../packaging/package/tarballs.js';
 
-export type Release = 'current' | '0.6.0';
+export type Release = 'current' | '0.7.0';
 
-const COMMIT_OF_0_6_0 = '9cf288a1';
+const COMMIT_OF_0_7_0 = '3493b3be';
 
 /** Installs each release from its tarballs when a team first needs it. All teams of a run share the installation. */
 export class Releases implements AsyncDisposable {
@@ -30,7 +30,7 @@ export class Releases implements AsyncDisposable {
     const project = new Project();
     this.#projects.push(project);
     if (release === 'current') await copyInstallation(project);
-    else await project.npmInstall(await tarballsOf(COMMIT_OF_0_6_0));
+    else await project.npmInstall(await tarballsOf(COMMIT_OF_0_7_0));
     return project.file('node_modules');
   }
 }

@@ -88,10 +88,6 @@ export class Repository extends Project {
     this.pipelines.push(name);
   }
 
-  adoptDefaults(): void {
-    this.#edit(/defaults: '0\.6'/g, "defaults: '0.7'");
-  }
-
   /** The handler fails permanently for this key. */
   addBug(environment: string, key: string): void {
     mkdirSync(this.file(`bugs/${environment}`), { recursive: true });
