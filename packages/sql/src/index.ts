@@ -46,7 +46,7 @@ export { ServerChange, View } from './owner/view.js';
 export { MYSQL_SERVER, reachedMysql } from './connect/mysql-server.js';
 export { MYSQL_TIME_LIMITS, TIME_LIMIT_REMEDY } from './connect/mysql-limits.js';
 export {
-  MYSQL_SESSION,
+  mysqlSession,
   POSTGRES_FORMATS,
   postgresSession,
   selectAtLogin,

@@ -29,7 +29,7 @@ const SESSION_SETTINGS = "wait_timeout = 31536000, sql_mode = 'ANSI_QUOTES,NO_BA
 /** The default for a table's lock is a year on MySQL. */
 export function lockWaits(queryTimeout: number): string {
   const seconds = lockSeconds(queryTimeout);
-  return `set session lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`;
+  return `lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`;
 }
 
 /** `scanLease`, as the server takes it. */
@@ -71,10 +71,13 @@ export function createConnector(
     options: { ...LOSSLESS, connectTimeout, enableKeepAlive: true },
     queryTimeout: silenceTimeout,
     signal,
+    variables: [
+      lockWaits(silenceTimeout),
+      `net_write_timeout = ${leaseSeconds(silenceTimeout)}`,
+      SESSION_SETTINGS,
+    ],
     prepare: async (client) => {
       await client.loggedIn();
-      const limits = `${lockWaits(silenceTimeout)}, net_write_timeout = ${leaseSeconds(silenceTimeout)}`;
-      await client.run(`${limits}, ${SESSION_SETTINGS}`, connectTimeout);
       // MariaDB lists the password's hash too. A server that is only compatible may refuse the statement.
       const grants = await queryRows(client, 'show grants', [], connectTimeout).catch((error: unknown) => {
         if (isTransient(error)) throw error;

@@ -1,6 +1,6 @@
 import {
   MYSQL_SERVER,
-  MYSQL_SESSION,
+  mysqlSession,
   mysqlErrorKind,
   reachedMysql,
   ServerChange,
@@ -222,10 +222,10 @@ export class BinlogConnection {
     // If binlog_checksum is NONE, zongji sets nothing, and the server then refuses older files that have checksums.
     const checksum = raw.useChecksum ? 'CRC32' : 'NONE';
     const setting =
-      `set @source_binlog_checksum = '${checksum}', @master_binlog_checksum = '${checksum}', ` +
+      `@source_binlog_checksum = '${checksum}', @master_binlog_checksum = '${checksum}', ` +
       `@source_heartbeat_period = ${nanoseconds}, @master_heartbeat_period = ${nanoseconds}, ` +
       `session net_write_timeout = ${String(NET_WRITE_TIMEOUT)}`;
-    for (const sql of [...MYSQL_SESSION, setting])
+    for (const sql of mysqlSession(setting))
       connection.query(sql, (error: unknown) => {
         if (error !== null && error !== undefined) this.fail(error);
         else if (!this.#checked) this.fail(libraryChanged("mysql2's connection does not call handlePacket"));

@@ -30,7 +30,7 @@ async function withClient<T>(
       // The types of the catalog's columns differ between servers, so every value is read as text.
       options: { connectTimeout: QUERY_TIMEOUT, typeCast: (field) => field.string() },
       queryTimeout,
-      prepare: (client) => client.run(lockWaits(queryTimeout), QUERY_TIMEOUT),
+      variables: [lockWaits(queryTimeout)],
     });
   } catch (cause) {
     throw connectError(cause, target);

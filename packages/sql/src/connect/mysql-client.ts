@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { DriverSession } from '../owner/session.js';
 import { MYSQL_SERVER, reachedMysql } from './mysql-server.js';
-import { MYSQL_SESSION } from './session-settings.js';
+import { mysqlSession } from './session-settings.js';
 
 /** See `MysqlEndpoint`, which opens the clients. */
 interface Endpoint {
@@ -22,8 +22,10 @@ export interface MysqlClientSettings {
   readonly queryTimeout: number;
   /** Cancels the attempt to connect. It has no effect on a client that is already open. */
   readonly signal?: AbortSignal;
-  /** Adds to `MYSQL_SESSION`. It is called before the login has finished, so that its timeouts can cover the login. */
-  readonly prepare: (client: MysqlClient) => Promise<void>;
+  /** Assignments of session variables, beyond those that every session has. */
+  readonly variables?: readonly string[];
+  /** Completes the set-up. It is called before the login has finished, so that its timeouts can cover the login. */
+  readonly prepare?: (client: MysqlClient) => Promise<void>;
 }
 
 /** Milliseconds allowed for killing an abandoned statement. */
@@ -71,7 +73,7 @@ export class MysqlClient {
 
   /** Loads the driver and connects. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
   static async connect(endpoint: Endpoint, settings: MysqlClientSettings): Promise<MysqlClient> {
-    const { signal, queryTimeout, prepare } = settings;
+    const { signal, queryTimeout, variables = [], prepare = () => Promise.resolve() } = settings;
     const { default: driver } = await import('mysql2');
     return endpoint.connect(async (current) => {
       signal?.throwIfAborted();
@@ -85,7 +87,7 @@ export class MysqlClient {
       signal?.addEventListener('abort', abort, { once: true });
       try {
         // The driver sends statements in order, so the timeouts of the later ones cover these.
-        const settled = MYSQL_SESSION.map((sql) => client.run(sql, Infinity));
+        const settled = mysqlSession(...variables).map((sql) => client.run(sql, Infinity));
         await Promise.all([...settled, prepare(client).then(() => client.#describe())]);
         client.#endpoint = endpoint;
         client.#hasState = false;

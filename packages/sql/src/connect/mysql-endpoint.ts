@@ -44,8 +44,7 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
 
   protected async probe(signal: AbortSignal): Promise<DriverSession> {
     const options = { connectTimeout: this.probeTimeout };
-    const prepare = (): Promise<void> => Promise.resolve();
-    return (await MysqlClient.connect(this, { options, queryTimeout: Infinity, signal, prepare })).session;
+    return (await MysqlClient.connect(this, { options, queryTimeout: Infinity, signal })).session;
   }
 
   /** Notes an attempt to kill an abandoned statement. If it fails, the server's own timeouts remain. */

@@ -33,14 +33,17 @@ const RECURSION = '/*!80003 , cte_max_recursion_depth = 1000 */ /*M! , max_recur
 /**
  * The first statements on a connection to MySQL or MariaDB. The character set of the login is not enough: init_connect runs
  * later, and mysql2 then encodes statements in the set that the server reports, dropping the bits that do not fit.
+ *
+ * @param own further assignments, which override the common ones
  */
-export const MYSQL_SESSION: readonly string[] = [
-  `set names utf8mb4 collate utf8mb4_general_ci, ${Object.entries(MYSQL_VARIABLES)
-    .map(([name, value]) => `${name} = ${value}`)
-    .join(', ')} ${RECURSION} ${NO_MYSQL_TIME_LIMITS}`,
-  // One statement then reads one snapshot of committed rows, and takes no gap locks, which would block the inserts of others.
-  'set session transaction isolation level read committed',
-];
+export function mysqlSession(...own: readonly string[]): readonly string[] {
+  const variables = [...Object.entries(MYSQL_VARIABLES).map(([name, value]) => `${name} = ${value}`), ...own];
+  return [
+    `set names utf8mb4 collate utf8mb4_general_ci, ${variables.join(', ')} ${RECURSION} ${NO_MYSQL_TIME_LIMITS}`,
+    // One statement then reads one snapshot of committed rows, and takes no gap locks, which would block the inserts of others.
+    'set session transaction isolation level read committed',
+  ];
+}
 
 /** How Postgres prints values. A row must have the same key in a snapshot and in the stream. pg itself asks for UTF8 at the login. */
 export const POSTGRES_FORMATS = {

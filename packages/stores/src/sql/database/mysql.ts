@@ -59,7 +59,7 @@ export class Mysql implements Dialect {
     // The timeouts release the locks of a client that has vanished. The sql_mode must allow backslash escapes, which
     // the driver uses. From 200 values on, a list is planned by statistics unless the dive limit is 0. After a burst those are
     // stale, and the table is scanned.
-    this.#session = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', eq_range_index_dive_limit = 0,
+    this.#session = `sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', eq_range_index_dive_limit = 0,
       lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)},
       net_write_timeout = ${String(3 * seconds)}`;
   }
@@ -69,7 +69,6 @@ export class Mysql implements Dialect {
     let maxPacket = Infinity;
     const setUp = async (client: MysqlClient): Promise<void> => {
       await client.loggedIn();
-      await client.run(this.#session);
       await client.run(NAME_SERVER).catch((error: unknown) => {
         // A server that is only compatible with MySQL may refuse it.
         if (errnoOf(error) === 0) throw error;
@@ -81,6 +80,7 @@ export class Mysql implements Dialect {
       options: this.#config,
       queryTimeout: Infinity,
       signal,
+      variables: [this.#session],
       prepare: (opened) =>
         withDeadline(timeout, setUp(opened), () =>
           unavailable(this.name, `no response within ${String(timeout)} ms`),
