@@ -57,10 +57,12 @@ export function isOurs(name: string): boolean {
   return name === 'strandline' || name.startsWith('@strandline/');
 }
 
-/** A workspace's exports: each subpath with its module, relative to the root and without an extension. */
+/** A workspace's exports: each subpath with its module, relative to the root and without an extension. `./internal/` is only for other workspaces. */
 export function entryPoints({ folder, manifest }: Workspace): { subpath: string; stem: string }[] {
-  return Object.entries(manifest.exports ?? {}).map(([subpath, target]) => ({
-    subpath,
-    stem: `./${path.posix.join(folder, target.default.replace(/\.js$/, ''))}`,
-  }));
+  return Object.entries(manifest.exports ?? {})
+    .filter(([subpath]) => !subpath.startsWith('./internal/'))
+    .map(([subpath, target]) => ({
+      subpath,
+      stem: `./${path.posix.join(folder, target.default.replace(/\.js$/, ''))}`,
+    }));
 }

@@ -1,4 +1,4 @@
-// The entry `@strandline/outbox/postgres-sql`, for Strandline's other packages. It is here because this package depends on none of them.
+// The entry `@strandline/outbox/internal/postgres-sql`, for Strandline's other packages. It is here because this package depends on none of them.
 
 /**
  * The roles with which a host's HTTP API runs the requests of browsers: `anon` and `authenticated` on Supabase, and `anonymous` and

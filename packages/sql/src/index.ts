@@ -17,7 +17,7 @@ export {
   privateTable,
   PUBLIC_ROLES,
   revokePublic,
-} from '@strandline/outbox/postgres-sql';
+} from '@strandline/outbox/internal/postgres-sql';
 export type { QualifiedName } from './quote.js';
 export { MYSQL_INSTANCE, MYSQL_START_TIME } from './mysql-start.js';
 export { DATABASE_PLACE, OWN_SCHEMA, ownDatabaseOf } from './own-database.js';

@@ -31,10 +31,12 @@ export class Checkout {
   entryPoints(): { specifier: string; file: string }[] {
     return DISTRIBUTED.flatMap((folder) => {
       const { name, exports } = this.#manifest(folder);
-      return Object.entries(exports).map(([subpath, { types }]) => ({
-        specifier: path.posix.join(name, subpath),
-        file: path.join(this.#packages, folder, types),
-      }));
+      return Object.entries(exports)
+        .filter(([subpath]) => !subpath.startsWith('./internal/'))
+        .map(([subpath, { types }]) => ({
+          specifier: path.posix.join(name, subpath),
+          file: path.join(this.#packages, folder, types),
+        }));
     });
   }
 

@@ -1,5 +1,5 @@
 /* The table of the preset `strandline`. A set-up creates it if it is missing, but it belongs to the application. */
-import { tableDdl } from '@strandline/outbox/ddl';
+import { tableDdl } from '@strandline/outbox/internal/ddl';
 import { printableSql, type QualifiedName } from '@strandline/sql';
 import type { Choice } from './choice.js';
 import type { ServerKind } from './facts.js';
