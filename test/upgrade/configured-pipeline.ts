@@ -47,7 +47,10 @@ export class ConfiguredPipeline extends RecoveryPipeline {
   /** By their stored names. */
   async offsets(): Promise<Record<string, Offset>> {
     const store = this.raw.open();
-    const listed = await store.list().finally(() => store.close());
-    return Object.fromEntries(listed.map(({ pipeline, offset }) => [pipeline, offset]));
+    try {
+      return Object.fromEntries((await store.list()).map(({ pipeline, offset }) => [pipeline, offset]));
+    } finally {
+      await store.close();
+    }
   }
 }

@@ -1,5 +1,5 @@
 // The generator runs these with a release, and the tests with the working tree.
-import type { Pipeline } from 'strandline';
+import type { PipelineOptions } from 'strandline';
 import type { KafkaPart } from '../kit/src/kafka-part.js';
 import type { GoldenDatabase } from './database.js';
 import { ConfiguredPipeline } from './configured-pipeline.js';
@@ -14,7 +14,10 @@ export class PartitionPipeline extends ConfiguredPipeline {
     this.#options = { brokers: kafka.brokers, topic, group: kafka.group() };
   }
 
-  override source(): Pipeline['source'] {
-    return this.db.library.kafka({ ...this.#options, start: 'earliest' });
+  protected override stateOptions(): Partial<PipelineOptions> {
+    return {
+      ...super.stateOptions(),
+      source: this.db.library.kafka({ ...this.#options, start: 'earliest' }),
+    };
   }
 }

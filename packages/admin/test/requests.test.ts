@@ -54,7 +54,10 @@ afterEach(async () => {
   held.length = 0;
 });
 
-function send(url: string, init: RequestInit & { headers?: Record<string, string> } = {}): Promise<Response> {
+function send(
+  url: string,
+  init: Omit<RequestInit, 'headers'> & { headers?: Record<string, string> } = {},
+): Promise<Response> {
   return fetch(url, { ...init, headers: { 'strandline-token': TOKEN, ...init.headers } });
 }
 

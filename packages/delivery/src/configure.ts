@@ -1,4 +1,4 @@
-import { invariant, RateLimiter } from '@strandline/core';
+import { invariant, RateLimiter, type Source } from '@strandline/core';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from './config/config.js';
@@ -23,7 +23,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const { source, threads, handlerTimeout, batch, deadLetters, log, prune, retry } = parsed;
   const { retryable } = retry;
   const mistakes = new Mistakes(parsed.onMistake === 'fail');
-  mistakes.lacksTypes = 'keyMapping' in source && source.keyMapping?.lacksTypes === true;
+  mistakes.lacksTypes = (source as Partial<Source>).keyMapping?.lacksTypes === true;
   refuseInvalidText(mistakes.fails);
   const pool =
     threads &&

@@ -6,7 +6,6 @@ import type { AddressInfo } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { sendsEvents } from '@strandline/core';
 import * as outbox from '@strandline/outbox';
-import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
 import {
   definePipeline,
   memoryOffsets,

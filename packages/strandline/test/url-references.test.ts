@@ -79,5 +79,5 @@ test('a reference in place of a host or a whole URL is named as the cause', () =
   expect(() => postgres({ url: '${DATABASE_URL}', outbox })).toThrow(
     'postgres.url must not contain an unexpanded',
   );
-  expect(() => kafka({ brokers: ['$BROKER:9092'], topics: ['orders'] })).toThrow('unexpanded reference');
+  expect(() => kafka({ brokers: ['$BROKER:9092'], topic: 'orders' })).toThrow('unexpanded reference');
 });

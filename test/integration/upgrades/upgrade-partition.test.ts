@@ -28,7 +28,7 @@ describe.each(releases('partition'))('a Kafka partition of release %s', (release
     for (const statement of dump) await db.run(statement);
     const golden = new PartitionPipeline(db, await restoreOffsets(db.library, raw), kafka, topic);
     {
-      await using storeless = golden.define({ deadLetters: undefined });
+      await using storeless = golden.define({ deadLetters: undefined as never });
       await expect(Promise.all([storeless.finished, storeless.start()])).rejects.toThrow(
         'have events in its dead-letter table',
       );

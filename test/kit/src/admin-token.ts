@@ -4,7 +4,7 @@ export const ADMIN_TOKEN = 'test-admin-token';
 /** `fetch` with that token. */
 export function adminFetch(
   url: string | URL,
-  init: RequestInit & { readonly headers?: Record<string, string> } = {},
+  init: Omit<RequestInit, 'headers'> & { readonly headers?: Record<string, string> } = {},
 ): Promise<Response> {
   return fetch(url, { ...init, headers: { authorization: `Bearer ${ADMIN_TOKEN}`, ...init.headers } });
 }

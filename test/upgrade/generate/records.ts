@@ -70,7 +70,7 @@ async function erased(golden: ConfiguredPipeline): Promise<ConfiguredFixture> {
     await golden.db.run(statement);
   assert.equal((await pipeline.erase?.({ key: 'gone' }))?.remainingRows, 0);
   assert.equal((await pipeline.erase?.({ key: 'left' }))?.remainingRows, 1);
-  return storedConfig(golden, setup);
+  return await storedConfig(golden, setup);
 }
 
 /** The owner has delivered the rows 1 to 3, and has checked them ahead of a failover. */

@@ -55,7 +55,7 @@ const FIRST_VALUE = /['(=<>]|\s[-\d]/;
 
 /** Prisma's heading, and the lines of source code and arguments between that and its reason. */
 const PRISMA_CALL = /\n?(Invalid `[^`\n]+` invocation)(?: in\n.*|:)(?:\n(?![A-Za-z]).*)*\n/;
-// oxlint-disable-next-line no-control-regex -- Prisma's format `pretty` has colors
+/** Prisma's format `pretty` has colors. */
 const COLOR = /\u001b\[\d+m/g;
 
 /** The fields of an error that tell more than its text. */
