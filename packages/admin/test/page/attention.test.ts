@@ -106,12 +106,14 @@ describe('the overview', () => {
     ]);
   });
 
-  test('names no command in the advice for a problem that it can show', () => {
+  test('names no command in the advice for a problem that it can show, except the repair of a stopped pipeline', () => {
     const actions = Object.values(PROBLEMS)
       .filter(([, condition]) => !condition.includes('Only in `status`'))
       .map(([, , action]) => remedyOf(action))
       .map(({ remedy, commands }) => withButtons(remedy, commands));
-    expect(actions.filter((action) => action.includes('strandline'))).toEqual([]);
+    expect(actions.filter((action) => action.includes('strandline'))).toEqual([
+      expect.stringContaining('Stop the pipeline, run `strandline verify --repair`'),
+    ]);
   });
 
   test.each([

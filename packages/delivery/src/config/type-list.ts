@@ -42,7 +42,7 @@ export class TypeList {
     return [
       'EVENT_TYPE_UNMATCHED',
       `${this.#subject} names ${String(named)}, but types must match exactly, and have no wildcards.`,
-      `Write ${String(meant)}. To drop that type, give it the route 'ignore', or filter with a function.`,
+      `Write ${String(meant)}.`,
     ];
   }
 }

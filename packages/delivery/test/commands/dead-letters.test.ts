@@ -53,7 +53,7 @@ describe('pipeline.deadLetters', () => {
     expect(connect).not.toHaveBeenCalled();
     expect(await client.counts()).toEqual({ keys: 2, waiting: 5, skipped: 0 });
     expect((await client.list()).map(({ id }) => id)).toEqual(['1', '2']);
-    expect(list).toHaveBeenLastCalledWith('shop', {}, { after: null, limit: 100 });
+    expect(list).toHaveBeenLastCalledWith('shop', {}, { after: null, limit: 100, content: true });
     expect(await client.list({ key: 'a' }, { after: '1', limit: 1 })).toMatchObject([{ id: '3' }]);
     expect(await client.show('3')).toMatchObject({ id: '3' });
     expect(await client.retry({ error: 'timeout' })).toEqual([]);

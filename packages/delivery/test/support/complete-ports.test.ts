@@ -101,7 +101,7 @@ describe("an adapter's own members", () => {
   });
 
   it('are called without a proxy if the store lacks none', () => {
-    const store = { remove: vi.fn(), diagnose: vi.fn() } as unknown as DeadLetterStore;
+    const store = { remove: vi.fn(), diagnose: vi.fn(), first: vi.fn() } as unknown as DeadLetterStore;
     expect(completeStore(store)).toBe(store);
   });
 });

@@ -123,7 +123,7 @@ describe('the plan for Postgres', () => {
     const tables = [{ ...TABLE, exists: false, maySelect: false, isOwner: false }];
     const made = texts({}, { ...ALL, tables, store: null }, { create: true, deadLetters: false });
     expect(made).toEqual([
-      expect.stringMatching(/^create table (if not exists )?"public"."Outbox" \(/),
+      expect.stringMatching(/ create table if not exists "public"."Outbox" \(.*revoke all on /),
       expect.stringMatching(/^create index /),
       'grant select on "public"."Outbox" to "strandline";',
     ]);

@@ -7,7 +7,6 @@ export const GENERATED = {
   history: { retention: 7 * 24 * 3_600_000, payloads: false },
   onPartialReplay: 'refuse',
   onGap: 'repair',
-  onMistake: 'fail',
   handlerTimeout: 60_000,
 } as const;
 
