@@ -49,11 +49,17 @@ export function contradicted(saved: Variables, exported: Variables): string[] {
   return [...new Set([...whole.map(([name]) => name), ...parts])];
 }
 
-/** Another login to the same database is the same address, unless a gateway routes by its suffix, as in `role.project`. */
+/** Another login to the same database and schema is the same address, unless a gateway routes by its suffix, as in `role.project`. */
 export function isSameAddress(one: string, other: string): boolean {
   const [first, second] = [one, other].map((url) => /\/\/[^:/@]*?(?:\.|%40)([^:/@]+)[^/]*@/.exec(url)?.[1]);
   const isRoutedApart = first !== undefined && second !== undefined && first !== second;
-  return (databaseIn(one) ?? one) === (databaseIn(other) ?? other) && !isRoutedApart;
+  return placeOf(one) === placeOf(other) && !isRoutedApart;
+}
+
+function placeOf(address: string): string {
+  // Prisma writes the default schema into its URLs.
+  const schemas = address.match(/(?<=[?&](schema|currentSchema|search_path)=)(?!public(&|$))[^&]*/gi) ?? [];
+  return [databaseIn(address) ?? address, ...schemas].join(' ');
 }
 
 export function isHostList(value: string): boolean {
@@ -62,13 +68,17 @@ export function isHostList(value: string): boolean {
 
 /** The kind, hosts and name of the database that a URL leads to, without the login. Null for any other address. */
 export function databaseIn(url: string): string | null {
-  const [, kind, place, query = ''] =
-    /^(postgres|mysql|mariadb)\w*:\/\/(?:[^/?]*@)?([^?#]*)(?:\?(.*))?$/.exec(url) ?? [];
+  const [, kind, login, place = '', query = ''] =
+    /^(postgres|mysql|mariadb)\w*:\/\/(?:([^/?:]*)[^/?]*@)?([^?#]*)(?:\?(.*))?$/.exec(url) ?? [];
   if (kind === undefined) return null;
-  const overrides = query
-    .split('&')
-    .filter((one) => /^(host|port|db|dbname|database|options|socket\w*)=/.test(one));
-  return [kind, place, ...overrides].join(' ');
+  const parameters = query.split('&');
+  const overrides = parameters.filter((one) =>
+    /^(host|port|db|dbname|database|options|socket\w*)=/.test(one),
+  );
+  // Postgres takes the login's name for a database that the URL does not name.
+  const isImplied = kind === 'postgres' && !/\/./.test(place);
+  const implied = isImplied ? [login, ...parameters.filter((one) => one.startsWith('user='))] : [];
+  return [kind, place, ...overrides, ...implied].join(' ');
 }
 
 function plain(value = ''): string {
