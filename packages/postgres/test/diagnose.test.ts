@@ -230,6 +230,12 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
   ['postgres-wal-level', 'fail', 'replica', { server: { walLevel: 'replica' } }],
   ['postgres-encoding', 'warn', 'LATIN1', { server: { encoding: 'LATIN1' } }],
   ['postgres-session-limits', 'warn', 'a timeout is still set', { settings: { statement_timeout: '5000' } }],
+  [
+    'postgres-session-limits',
+    'pass',
+    'the lease of a scan',
+    { settings: { idle_in_transaction_session_timeout: '30000' } },
+  ],
   ['postgres-synchronous', 'fail', 'no standby', { facts: { missingStandby: { answer: 'commits wait' } } }],
   ['postgres-synchronous', 'pass', 'a wildcard', { server: { synchronousStandbyNames: 'ANY 1 (*)' } }],
   ['postgres-pooler', 'warn', 'it passes replication on', { facts: { isPooled: true } }],

@@ -12,6 +12,7 @@ import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
 import { ADVISED_CONNECTIONS, balanceCheck, quoteName } from '@strandline/sql';
 import { asOwner, asRole } from '../catalog/owners.js';
 import { canDecode, OLDEST_VERSION } from '../catalog/server.js';
+import { leaseSettings } from '../connection/lease.js';
 import { poolerHazard } from '../connection/pooler.js';
 import type { PostgresFacts } from './facts.js';
 import {
@@ -151,9 +152,11 @@ export const SESSION_TIMEOUTS = [
   'transaction_timeout',
 ];
 
-function sessionLimits({ server: { settings, role } }: PostgresFacts): Verdict {
-  const set = SESSION_TIMEOUTS.filter((name) => (settings.get(name) ?? '0') !== '0');
-  if (set.length === 0) return pass("the pipeline's sessions have no timeouts");
+function sessionLimits({ server: { settings, role }, config }: PostgresFacts): Verdict {
+  const own = leaseSettings(config.silenceTimeout);
+  const set = SESSION_TIMEOUTS.filter((name) => !['0', own[name]].includes(settings.get(name) ?? '0'));
+  if (set.length === 0)
+    return pass("no timeout of the role or the database applies to the pipeline's sessions");
   return warn(
     `the pipeline's sessions have ${set.map((name) => `${name} ${settings.get(name) ?? ''}`).join(', ')}`,
     'Bypass the proxy that drops startup options (such as PgBouncer with `ignore_startup_parameters ' +
