@@ -13,6 +13,8 @@ describe.each([{}, { onMistake: 'warn' }] as const)('with %j', (mode) => {
     [{ data: null, error, count: null, status: 503, statusText: '', success: false }, FOUND],
     [{ data: null, error, headers: {} }, FOUND],
     [{ error, response: new Response(null, { status: 503 }) }, FOUND],
+    [{ error: '<html>', response: new Response(null, { status: 502 }) }, FOUND],
+    [{ error: undefined, response: new Response(null, { status: 503 }) }, FOUND],
     [{ data: { user: null, session: null }, error }, FOUND],
     [[null, { data: 1, error: null }, { data: null, error }], FOUND],
     [{ data: null, error: null }, []],

@@ -13,7 +13,7 @@ import { WRAPPERS } from './combinations/wrappers.js';
 
 /** The functions of `strandline` that neither make nor wrap a handler. */
 const NO_HANDLERS = [
-  'setup',
+  ...['setup', 'stringifyJson'],
   ...['definePipeline', 'env', 'hashedKey', 'listen', 'mysqlPoolOptions', 'postgresPoolOptions'],
   ...['kafka', 'mysql', 'postgres'],
   ...['deadLetterDesk', 'deadLetters', 'fileOffsets', 'memoryOffsets', 'redisOffsets'],

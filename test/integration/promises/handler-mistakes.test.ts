@@ -317,6 +317,27 @@ describe.each([
       ['order.paid', 'invoice.sent', 'orders'],
       ['order.paid', 'invoice.sent'],
     ],
+    [
+      ['#.paid', 'order.#.eu'],
+      ['order.paid', 'order.sent.eu', 'order.sent'],
+      ['order.paid', 'order.sent.eu'],
+    ],
+    [
+      ['order/+', 'invoice.+'],
+      ['order/paid', 'invoice.sent', 'orders'],
+      ['order/paid', 'invoice.sent'],
+    ],
+    [
+      ['^Order.*$', String.raw`bill\..*`],
+      ['OrderPaid', 'bill.sent', 'billing'],
+      ['OrderPaid', 'bill.sent'],
+    ],
+    [
+      ['OrderPai?', 'bill.{sent,paid}'],
+      ['OrderPaid', 'bill.paid', 'bill.lost'],
+      ['OrderPaid', 'bill.paid'],
+    ],
+    [['Order+Paid', 'Order#paid'], ['Order+Item+Paid', 'OrderItem#paid'], []],
     [['*'], ['OrderPaid'], ['OrderPaid']],
     [['OrderPaid, OrderPlaced'], ['OrderPlaced'], ['OrderPlaced']],
     [['Pay\uFFFDe'], ['Payée'], ['Payée']],

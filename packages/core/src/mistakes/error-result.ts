@@ -20,7 +20,7 @@ const FIELD_TYPES: ReadonlyMap<string, string> = new Map([
 
 /** Whether a value is the failure of a client that does not throw. A row with the columns `data` and `error` has others too, such as its id. */
 export function isErrorResult(result: unknown): boolean {
-  if (!isObject(result) || !isObject(ownValue(result, 'error')) || !lacksData(result)) return false;
+  if (!isObject(result) || !hasFailed(result)) return false;
   return Object.keys(result).every((name) => {
     const value = ownValue(result, name) ?? null;
     const type = FIELD_TYPES.get(name);
@@ -28,10 +28,12 @@ export function isErrorResult(result: unknown): boolean {
   });
 }
 
-function lacksData(result: object): boolean {
-  // openapi-fetch leaves `data` out, and returns `{ error, response }`.
-  if (!Object.hasOwn(result, 'data'))
-    return Reflect.get(Object(ownValue(result, 'response')) as object, Symbol.toStringTag) === 'Response';
+function hasFailed(result: object): boolean {
+  // openapi-fetch returns `{ error, response }`, where `error` is the body, and so may be a page of HTML or nothing.
+  const response = Object(ownValue(result, 'response')) as Partial<Response & Record<symbol, unknown>>;
+  if (response[Symbol.toStringTag] === 'Response' && Number(response.status) >= 400)
+    return Object.hasOwn(result, 'error');
+  if (!isObject(ownValue(result, 'error')) || !Object.hasOwn(result, 'data')) return false;
   const data = ownValue(result, 'data') ?? null;
   if (data === null) return true;
   // Some clients keep the shape of the data, as in `{ user: null, session: null }`.

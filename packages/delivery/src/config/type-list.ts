@@ -3,8 +3,13 @@ import { reportTo, type MistakeFinding } from '@strandline/core/mistakes';
 
 const MAX_TYPE_LENGTH = 100;
 
-/** The wildcards of shells, regular expressions, SQL, AMQP and NATS. A file in another encoding has U+FFFD for an accented letter. */
-const WILDCARD = /\.?\*+|[%\uFFFD]+|(?<=^|\.)[#>]$/;
+/**
+ * The wildcards of shells, regular expressions, SQL, AMQP, MQTT and NATS. A file in another encoding has U+FFFD for an accented letter.
+ * `#`, `+` and `>` count only as a whole part of a name, because `Order+Paid` is a nested class of .NET.
+ */
+const WILDCARD = /\.?\*+|[%?\uFFFD]+|\.\+$|(?<=^|[./])[#+>](?=$|[./])/;
+/** `order.{paid,placed}` and `Order(Paid|Placed)`. */
+const CHOICE = /^(.*)[{(](.*[,|].*)[})](.*)$/s;
 
 /**
  * The event types that a filter or router is meant to handle. It recognizes a type that they miss only by letter case or a wildcard.
@@ -49,15 +54,13 @@ export class TypeList {
 
 /** What the name would match if case did not count, and if it could be a list or have wildcards. */
 function patternOf(name: string): RegExp {
-  const alternatives = name
-    .normalize()
-    .split(/[,|]/)
-    .map((part) =>
-      part
-        .trim()
-        .split(WILDCARD)
-        .map((text) => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
-        .join('.*'),
-    );
+  const plain = name.normalize().replaceAll(/^\^|\$$|\\(?=\.)/g, '');
+  const [, before = '', list = plain, after = ''] = CHOICE.exec(plain) ?? [];
+  const alternatives = list.split(/[,|]/).map((part) =>
+    (before + part.trim() + after)
+      .split(WILDCARD)
+      .map((text) => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
+      .join('.*'),
+  );
   return new RegExp(`^(?:${alternatives.join('|')})$`, 'isu');
 }
