@@ -128,6 +128,18 @@ test('a check that throws is logged and shown by doctor, until one succeeds afte
   expect(await finding(site)).toMatchObject({ result: 'pass' });
 });
 
+test('a deleted row does not hide an undelivered one', async () => {
+  await using site = await Site.on(host, 'serial');
+  const attach = await site.stage();
+  await site.check();
+  await site.sql(`delete from outbox where id = (select min(id) from outbox); ${attach}`);
+  await waitUntil('the row is found', async () => {
+    await site.check();
+    return site.log.has('found undelivered rows');
+  });
+  await expect.poll(() => problems(site), { timeout: 20_000 }).toMatchObject([{ code: 'ROWS_UNDELIVERED' }]);
+});
+
 test('an undelivered row is a critical problem of each owner, until it is repaired', async () => {
   await using site = await Site.on(host, 'serial');
   const attach = await site.stage();

@@ -81,7 +81,15 @@ export class HorizonAdvance {
       stored === null
         ? await this.#compareAll(check, history)
         : await this.#compareRecent(stored, { timeline, watermark, gaps: [], check, history });
-    const checked = addTallies(all, await this.#laterRows(new Erasures(config, timeline.state.identity)), -1);
+    // A deleted or changed row rules out a horizon, but must not hide the rows that were never delivered.
+    const later = await this.#laterRows(new Erasures(config, timeline.state.identity)).catch(
+      (error: unknown) => {
+        if (error instanceof TooEarly) requireUnchanged(check);
+        throw error;
+      },
+    );
+    requireUnchanged(check);
+    const checked = addTallies(all, later, -1);
     // A horizon is useless if many of its checked rows look recent. Counting those takes another scan, which is needed
     // only if this check has listed many rows, because no others can look recent.
     if (
@@ -127,11 +135,8 @@ export class HorizonAdvance {
       rowTypes.add(ids);
       await this.#join.addRows(ids);
     }
-    for await (const ids of check.settledIds(knownTypes.add.bind(knownTypes), undefined, part)) {
-      requireUnchanged(check);
+    for await (const ids of check.settledIds(knownTypes.add.bind(knownTypes), undefined, part))
       await this.#join.addKnown('delivered', ids);
-    }
-    requireUnchanged(check);
     const unsettled = new Set(await history.pendingIds(pipeline));
     for (const { list } of await loadBaseline(context))
       for await (const ids of idsOf(lists, pipeline, list)) {
