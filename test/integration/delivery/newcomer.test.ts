@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { waitUntil } from '@strandline/test-kit';
@@ -16,11 +16,8 @@ class Folder implements AsyncDisposable {
   readonly path = mkdtempSync(path.join(tmpdir(), 'strandline-newcomer-'));
   readonly #started: StrandlineCommand[] = [];
 
-  start(args: readonly string[], env: Readonly<Record<string, string>> = {}): StrandlineCommand {
-    const command = new StrandlineCommand(this.path, args, {
-      program: [process.execPath, BIN],
-      env,
-    });
+  start(args: readonly string[]): StrandlineCommand {
+    const command = new StrandlineCommand(this.path, args, { program: [process.execPath, BIN] });
     this.#started.push(command);
     return command;
   }
@@ -60,13 +57,16 @@ describe.each(CASES)('a new user on %s with a %s table', (kind, layout) => {
     expect(await init.exitCode(), init.stderr).toBe(0);
     const secret = /^WEBHOOK_SECRET=(.*)$/m.exec(folder.read(VARIABLES))?.[1] ?? '';
     await using receiver = await startReceiver(secret.replaceAll(/['"]/g, ''));
-    const service = { WEBHOOK_URL: receiver.url };
+    writeFileSync(
+      path.join(folder.path, VARIABLES),
+      folder.read(VARIABLES).replace(/^WEBHOOK_URL=.*/m, `WEBHOOK_URL=${receiver.url}`),
+    );
 
-    const doctor = folder.start(['doctor', '--dotenv', VARIABLES], service);
+    const doctor = folder.start(['doctor', '--dotenv', VARIABLES]);
     expect(await doctor.exitCode(), doctor.stdout + doctor.stderr).toBe(0);
     expect(doctor.stdout).toMatch(/pass +webhook-reachable/);
 
-    const run = folder.start(['run', '--dotenv', VARIABLES], service);
+    const run = folder.start(['run', '--dotenv', VARIABLES]);
     await run.says('ready: running');
     for (const insert of inserts) await db.run(insert);
     await waitUntil('all are delivered', async () => (await receiver.counts()).handled === inserts.length, {
