@@ -14,7 +14,7 @@ const QUOTATIONS: readonly Quotation[] = [
   [/\nparams: /],
   // MikroORM, TypeORM, Sequelize, the MariaDB driver and Prisma's engine
   [/(?=\n - detail: )|, detail: Some\(/],
-  [/ found\nentity: | not found \((?=\{ )/],
+  [/ found(?=\nentity: )| not found \((?=\{ )/],
   [/Trying to set \S+ of type '\w+' to /, ' of type '],
   [/Could not find any entity of type "[^"]*" matching: /],
   [/\nsql: /],

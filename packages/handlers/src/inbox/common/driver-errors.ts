@@ -1,4 +1,4 @@
-import { causesOf, readVerbatim, StrandlineError } from '@strandline/core';
+import { causesOf, readVerbatim, StrandlineError, withoutBoundValues } from '@strandline/core';
 import {
   codeOf,
   errnoOf,
@@ -65,7 +65,8 @@ export function unwrapped(error: unknown, statement = ''): Error {
   if (error instanceof Error && error.message.startsWith(`${statement} - `))
     error.message = error.message.slice(`${statement} - `.length);
   const cause = causesOf(error).at(-1) ?? error;
-  const reason = messageOf(cause).trim().split('\n').at(-1) ?? '';
+  // The values go first, because the last line alone may not show that it is one.
+  const reason = withoutBoundValues(messageOf(cause), fieldsOf(cause)).trim().split('\n').at(-1) ?? '';
   return serverErrorIn(error) ?? new NoAnswerError(reason === '' ? codeOf(cause) : reason, { cause });
 }
 
