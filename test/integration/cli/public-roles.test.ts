@@ -70,6 +70,17 @@ test('the outbox, the inbox and the SQL store inherit no privileges for public r
   expect(await as(undefined, OPEN)).toEqual([]);
 });
 
+test('a public role that can read every table is not taken for one that dumps the database', async () => {
+  const project = await hosted('dumped');
+  configure(project, 'dumped');
+  await project.as('app', 'create table paid (id int)', 'grant select on paid to readers');
+  await project.as(undefined, 'grant create on schema public to dumped');
+  await project.ends(0, 'setup', '--url', server.url('dumped'));
+  expect(
+    await project.as(undefined, "select has_table_privilege('anon', 'strandline_outbox', 'select') as reads"),
+  ).toEqual([{ reads: false }]);
+});
+
 test('no statement leaves a partition open, and a table that exists keeps its grants', async () => {
   const { as } = await hosted('parted');
   const executor = pgExecutor(await clientOf('parted'));

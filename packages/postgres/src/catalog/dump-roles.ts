@@ -1,3 +1,4 @@
+import { PUBLIC_ROLES } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRows } from './query.js';
 
@@ -33,6 +34,7 @@ const DUMP_ROLES = `
       group by d.defaclrole having count(distinct d.defaclobjtype) = 2) as "sharedBy"
   from pg_roles r left join store s on true
   where not pg_has_role(r.oid, 'pg_read_all_data', 'usage')
+    and not exists (select from pg_roles p where p.rolname = any ($3) and pg_has_role(p.oid, r.oid, 'usage'))
     and (r.oid = (select datdba from pg_database where datname = current_database())
       or r.oid in (select oid from candidates) and not exists (select from tables t
         where not (has_schema_privilege(r.oid, t.relnamespace, 'usage') and has_table_privilege(r.oid, t.oid, 'select'))
@@ -42,11 +44,12 @@ const DUMP_ROLES = `
 /**
  * The database's owner, and the roles that can read every row of every table, so that the store shows them no new data.
  * Superusers and members of pg_read_all_data need no grant. A pipeline's role counts only if it owns the database or a table.
+ * A host's public role never counts, nor does a role whose privileges it has: what it may read is open to every browser.
  */
 export function readDumpRoles(
   sql: pg.Client,
   storeSchema: string,
   pipelineRole: string,
 ): Promise<DumpRole[]> {
-  return selectRows(sql, DUMP_ROLES, [storeSchema, pipelineRole]);
+  return selectRows(sql, DUMP_ROLES, [storeSchema, pipelineRole, PUBLIC_ROLES]);
 }
