@@ -1,5 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { HandlerParts } from '@strandline/core';
 import { createOutbox, insertEvent } from '@strandline/outbox';
 import { ormPackages, databaseKinds, waitUntil } from '@strandline/test-kit';
@@ -162,6 +163,22 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       await small.runAlone('UPDATE counters SET n = 0');
       await handle(event, retry);
       expect(await rowsOf(event)).toEqual([1, 2]);
+    });
+
+    test('a branch that ignores its errors commits nothing behind the rollback', async () => {
+      const [event, ended] = [next(), new AbortController()];
+      let branch: Promise<unknown> = Promise.resolve();
+      const handle = twoSteps((tx) => {
+        branch = (async () => {
+          for (; !ended.signal.aborted; await nextTurn())
+            await Promise.allSettled([(async () => app.pay(tx, event.key, 9))()]);
+        })();
+        throw new Error('no');
+      });
+      await expect(handle(event, context())).rejects.toThrow('no');
+      ended.abort();
+      await branch;
+      expect(await rowsOf(event)).toEqual([]);
     });
 
     test('a branch that resumes after its effect has failed commits nothing', async () => {

@@ -179,8 +179,14 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   async restore(): Promise<void> {
     const open = this.#open;
     this.#open = null;
-    await open?.session.beforeEnd?.('rollback');
-    await open?.end('rollback');
+    if (open === null) return;
+    await open.session.beforeEnd?.('rollback');
+    const seals = recognizeAll(open.tx).map(({ orm, tx }) => orm.seal?.(tx));
+    try {
+      await open.end('rollback');
+    } finally {
+      for (const unseal of seals) unseal?.();
+    }
   }
 
   prune(pruning: Pruning): Promise<number> {

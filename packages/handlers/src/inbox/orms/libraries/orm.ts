@@ -34,6 +34,11 @@ export interface Orm<Tx = Fields> {
   watchUse?(tx: Tx): UseWatch;
   /** For a library in whose transaction one effect can disturb the next. */
   share?(tx: Tx): AroundEffect;
+  /**
+   * For a library that would still send a failed effect's statements behind its ROLLBACK. Refuses them from now on.
+   * @returns the function that ends this
+   */
+  seal?(tx: Tx): () => void;
   /** Whether the callback of an adapter must last as long as an effect whose connection was ended. */
   readonly keepsCallback?: true;
   /** What endangers the effects of this transaction or client. */

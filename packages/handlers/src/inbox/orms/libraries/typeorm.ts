@@ -1,5 +1,7 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { typeormExecutor } from '@strandline/outbox';
-import { ignore } from '../../common/database.js';
+import { beforeCall } from '../../common/before-call.js';
+import { ignore, transactionOver } from '../../common/database.js';
 import { has, offers } from '../../common/members.js';
 import { watchCalls } from '../../common/use-watch.js';
 import { ANY_DIALECT, type Begin, type Library, type Orm } from './orm.js';
@@ -14,6 +16,7 @@ interface Runner extends Queryable {
   readonly isTransactionActive?: boolean;
   /** Returns the driver's connection. */
   connect(): Promise<Queryable>;
+  rollbackTransaction(): Promise<void>;
   release(): Promise<void>;
 }
 
@@ -44,6 +47,7 @@ export const TYPEORM: Orm<Manager> = {
     return owner === undefined ? null : { owner, methods: BY_QUERY };
   },
   watchUse: (tx) => watchCalls(runnerOf(tx), ['query', 'stream', 'connect']),
+  seal: (tx) => (isRunner(runnerOf(tx)) ? seal(runnerOf(tx) as Runner) : ignore),
   // Once its callback has ended, typeorm-transactional sends the effect's further queries to the pool. TypeORM's pool replaces a
   // closed connection without waiting for that.
   keepsCallback: true,
@@ -60,6 +64,24 @@ function open(source: DataSource): Library<Manager> {
     mayWriteAtCommit: true,
     atTimeout: 'disconnect',
     connections: extra?.max ?? extra?.connectionLimit ?? poolSize,
+  };
+}
+
+/**
+ * A runner accepts queries until it is released, so one that follows its ROLLBACK would commit by itself. Only TypeORM's rollback may
+ * still use it, with the subscribers that it calls.
+ */
+function seal(runner: Runner): () => void {
+  const rollingBack = new AsyncLocalStorage<true>();
+  const rollback = runner.rollbackTransaction.bind(runner);
+  runner.rollbackTransaction = () => rollingBack.run(true, rollback);
+  const remove = beforeCall(runner, 'query', ([sql]) =>
+    sql === 'ROLLBACK' || rollingBack.getStore() === true ? null : Promise.reject(transactionOver()),
+  );
+  return () => {
+    remove();
+    runner.rollbackTransaction = rollback;
+    rollingBack.disable();
   };
 }
 
