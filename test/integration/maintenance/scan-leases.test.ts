@@ -1,6 +1,7 @@
 import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
+import { MysqlClient } from '@strandline/sql';
 import { TcpProxy, waitUntil, watchFor } from '@strandline/test-kit';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { gate } from '../shared/inbox-database.js';
 import { allIds, ScannedOutbox } from '../shared/scanned-outbox.js';
 
@@ -59,6 +60,40 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', (kind) => {
     expect(await isLocked(outbox)).toBe(true);
     await untilReleased(outbox);
   });
+
+  if (kind !== 'postgres')
+    test("the server ends a pruner's trial whose process has frozen", async () => {
+      await using outbox = await filled(2);
+      const { project } = outbox;
+      await project.sql("alter table outbox add written datetime not null default '2020-01-01'");
+      await project.sql('create table disputes as select id from outbox limit 1');
+      await project.sql('alter table disputes add foreign key (id) references outbox (id)');
+      const [frozen, run] = [gate(), Reflect.get(MysqlClient.prototype, 'run')];
+      const spy = vi.spyOn(MysqlClient.prototype, 'run').mockImplementation(function (
+        this: MysqlClient,
+        ...args
+      ) {
+        if (args[0] !== 'rollback') return run.apply(this, args);
+        frozen.open();
+        return new Promise(() => undefined);
+      });
+      onTestFinished(() => void spy.mockRestore());
+      const request = {
+        ...outbox.request,
+        keep: 1_000,
+        createdAt: 'written',
+        ignoreSlots: [],
+        replicas: [],
+        dryRun: false,
+      };
+      await using pruner =
+        (await outbox.source({ ...QUICK, url: `${server.url}/${project.name}` }).pruner?.(request)) ??
+        expect.fail('no pruner');
+      void pruner.remove((await pruner.look(null, 2)).old);
+      await frozen.promise;
+      expect(await isLocked(outbox)).toBe(true);
+      await untilReleased(outbox);
+    });
 
   test('a scan with a slow consumer completes', async () => {
     await using outbox = await filled(ROWS);

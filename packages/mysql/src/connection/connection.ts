@@ -24,7 +24,8 @@ const LOSSLESS = {
 } as const;
 
 /** The server's default would end a session that waits in the pool, or beside the stream. */
-const SESSION_SETTINGS = "wait_timeout = 31536000, sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'";
+export const NO_IDLE_LIMIT = 'wait_timeout = 31536000';
+const SESSION_SETTINGS = `${NO_IDLE_LIMIT}, sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'`;
 
 /** The default for a table's lock is a year on MySQL. */
 export function lockWaits(queryTimeout: number): string {

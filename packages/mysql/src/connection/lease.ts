@@ -5,7 +5,7 @@ import { openUnlinked } from '@strandline/core/files';
 import { leaseRenewal } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import { MysqlSourceError } from '../config/errors.js';
-import { leaseSeconds } from './connection.js';
+import { leaseSeconds, NO_IDLE_LIMIT } from './connection.js';
 
 /*
  * The server ends a scan whose client is silent, or does not read, for the time of `scanLease`. It cannot tell a frozen process from
@@ -25,6 +25,14 @@ export async function leaseSnapshot(sql: MysqlClient): Promise<void> {
   };
   // It ends with the connection, whose user sees the next query fail.
   renew().catch(() => undefined);
+}
+
+/** Holds locks only for `work`, which must wait for nothing but the server, and must release them. After an error, close the session. */
+export async function withLease<T>(sql: MysqlClient, work: () => Promise<T>): Promise<T> {
+  await sql.run(`set session wait_timeout = ${leaseSeconds(sql.queryTimeout)}`);
+  const result = await work();
+  await sql.run(`set session ${NO_IDLE_LIMIT}`);
+  return result;
 }
 
 /**

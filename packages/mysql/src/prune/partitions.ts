@@ -9,6 +9,7 @@ import {
   quoteTable,
   type MysqlClient,
 } from '@strandline/sql';
+import { withLease } from '../connection/lease.js';
 import { queryRows } from '../connection/connection.js';
 import type { TableFacts } from '../catalog/table.js';
 import { hasPrepared } from '../catalog/undecided-xa.js';
@@ -89,7 +90,7 @@ export class Partitions {
     if (aside === undefined) return 'done';
     try {
       await this.#sql.run(`drop table ${name}`);
-      return await this.#dropEmpty(aside.partition);
+      return await withLease(this.#sql, () => this.#dropEmpty(aside.partition));
     } catch (error) {
       if (isContention(mysqlErrorKind(error))) return 'locked';
       throw error;

@@ -17,6 +17,7 @@ import {
   type MysqlClient,
 } from '@strandline/sql';
 import { queryBytes, queryRows } from '../connection/connection.js';
+import { withLease } from '../connection/lease.js';
 import type { TableFacts } from '../catalog/table.js';
 import { textOrNull, type MappedColumn } from '../protocol/row-mapper.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';
@@ -63,10 +64,16 @@ export class Rows implements PrunableRows {
       (await this.#select(cutoff, listed(some))).map(({ key }) => key);
     // IGNORE is only a trial, because it would keep what a trigger has written for a row that then remains.
     const allowed: RowDeletion['allowed'] = async (some) => {
-      await sql.run('start transaction');
-      const trial = await this.#delete(`delete ignore o from ${listed(some)}`);
-      const kept = new Set((await existing(some)).map((key) => JSON.stringify(key)));
-      await sql.run('rollback');
+      const [trial, left] = await withLease(sql, async () => {
+        await sql.run('start transaction');
+        const tried = [
+          await this.#delete(`delete ignore o from ${listed(some)}`),
+          await existing(some),
+        ] as const;
+        await sql.run('rollback');
+        return tried;
+      });
+      const kept = new Set(left.map((key) => JSON.stringify(key)));
       const free = some.filter((key) => !kept.has(JSON.stringify(key)));
       return typeof trial === 'number' && free.length > 0 ? all(free) : trial;
     };
