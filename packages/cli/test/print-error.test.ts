@@ -87,3 +87,11 @@ describe('any other error', () => {
     expect(text).not.toContain('hunter2');
   });
 });
+
+test("a crash is reported without the values in a database's error", () => {
+  const cause = new Error('invalid input syntax for type integer: "private"');
+  const text = describeError(new Error('Failed query: select $1\nparams: private', { cause }), {
+    verbose: true,
+  });
+  expect(text).toMatch(/^(?![^]*private)[^]*invalid input syntax for type integer/);
+});

@@ -32,10 +32,12 @@ test.each([
   },
 );
 
-test.each(['503 - Service Unavailable', 'cannot update order 7 - it is "paid"', ''])(
-  'the error %j is reported as it is',
-  (message) => {
-    const error = new Error(message);
-    expect(readThrown(error)).toMatchObject({ message, stack: error.stack });
-  },
-);
+test.each([
+  '503 - Service Unavailable',
+  'cannot update order 7 - it is "paid"',
+  'Quantity is out of range: "12"',
+  '',
+])('the error %j is reported as it is', (message) => {
+  const error = new Error(message);
+  expect(readThrown(error)).toMatchObject({ message, stack: error.stack });
+});

@@ -1,5 +1,5 @@
 import { makePasteable, printable, type RemedyCommand } from '@strandline/core/remedy';
-import { withoutCredentials } from '@strandline/core';
+import { readThrown, withoutCredentials } from '@strandline/core';
 
 /** Limits the output for a cyclic chain of causes. */
 const MAX_CAUSE_DEPTH = 5;
@@ -93,13 +93,13 @@ function stackOf(error: Error): string[] {
 export function firstLineOf(error: unknown): string {
   if (typeof error === 'string') return withoutCredentials(firstLine(error));
   if (!(error instanceof Error)) return `a non-Error value was thrown (${typeof error})`;
-  const text = firstLine(error.message);
+  const text = firstLine(readThrown(error).message);
   return withoutCredentials(text === '' ? error.name : `${error.name}: ${text}`);
 }
 
 /** The frames of an error's stack, without the message above them. */
 function framesOf(error: Error): string[] {
-  return (error.stack ?? '').split('\n').filter((line) => /^\s+at /.test(line));
+  return (readThrown(error).stack ?? '').split('\n').filter((line) => /^\s+at /.test(line));
 }
 
 function firstLine(text: string): string {

@@ -23,7 +23,7 @@ const QUOTATIONS: readonly Quotation[] = [
   // Postgres
   [/\bKey \(.{1,500}?\)=\(|Failing row contains \(/],
   [
-    /(?:invalid input (?:syntax|value) for|malformed \w+ literal|out of range|error in tsquery)[^:\n]{0,200}: (?=\\?")/,
+    /(?:invalid input (?:syntax|value) for|malformed \w+ literal|(?<!is )out of range|error in tsquery)[^:\n]{0,200}: (?=\\?")/,
   ],
   [/\bvalue (?=\\?"[-+\d\s.e]+\\?" is out of range)/, ' is out of range for '],
   [/\b(?:time zone|invalid value|at or near) (?=\\?")/],

@@ -170,16 +170,24 @@ export function defaultLogger(): Logger {
   const configured = process.env['LOG_LEVEL']?.toLowerCase() ?? '';
   const level =
     configured === 'silent' || Object.hasOwn(pino.levels.values, configured) ? configured : 'info';
-  return pino({ name: 'strandline', level, serializers: { err: serializeError } }, stderrQueue());
+  return pino(
+    { name: 'strandline', level, serializers: { err: serializeError, error: withoutStatement } },
+    stderrQueue(),
+  );
 }
 
 /** pino takes an error's `type` from its constructor, which is `Object` for the result of `errorFields`. */
 function serializeError(given: unknown): unknown {
-  // A handler may log the error itself, and pino would print all its fields.
-  const error =
-    given instanceof Error && [given, ...causesOf(given)].some(hasStatement) ? errorFields(given) : given;
+  const error = withoutStatement(given);
   const serialized = pino.stdSerializers.err(error as Error);
   return isRecord(error) && 'type' in error ? { ...serialized, type: error['type'] } : serialized;
+}
+
+/** A handler may log the error itself, and pino would print all its fields. */
+function withoutStatement(given: unknown): unknown {
+  return given instanceof Error && [given, ...causesOf(given)].some(hasStatement)
+    ? errorFields(given)
+    : given;
 }
 
 /** The fields by which the errors of drivers and ORMs are known. They keep a statement's values in these or others. */

@@ -14,7 +14,7 @@ test("the default logger leaves out the values in an ORM's error that a handler 
   vi.stubEnv('LOG_LEVEL', 'info');
   const write = vi.spyOn(stderrQueue(), 'write').mockReturnValue();
   const failed = Object.assign(new Error('deadlock detected'), { parameters: ['private'] });
-  defaultLogger().warn({ err: failed }, 'failed');
+  defaultLogger().warn({ err: failed, error: failed }, 'failed');
   expect(String(write.mock.calls[0]?.[0])).toMatch(/^(?!.*private).*deadlock detected/);
 });
 
