@@ -44,6 +44,8 @@ const REFERENCES = [
   '${{ secrets.HUNTER }}',
   '$(HUNTER)',
   '$HUNTER',
+  '$HUNTER$TWO',
+  'a-$hunter_two',
   '%HUNTER%',
   '{{ .Values.hunter }}',
 ];

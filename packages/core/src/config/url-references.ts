@@ -11,7 +11,9 @@ const REFERENCES: readonly RegExp[] = [
   // {{ name }} of a template.
   /\{\{ *[a-z_.].*?\}\}/i,
   // $NAME and %NAME% count only as a whole part of the URL, because pa$SWORD is an ordinary password.
-  /(?:^|[:/@=,])(?:\$[A-Z_][A-Z\d_]*|%[A-Z_][A-Z\d_]*%)(?:$|[:/@?&,])/,
+  /(?:^|[:/@=,])(?:(?:\$[A-Z_][A-Z\d_]*)+|%[A-Z_][A-Z\d_]*%)(?:$|[:/@?&,])/,
+  // Words that an underscore joins, as in $db_password, are a name wherever they stand.
+  /\$[a-z]{2,}_[a-z]{2,}/i,
 ];
 
 /** Completes a sentence about a URL. It does not quote the reference, which may be part of a real password. */
