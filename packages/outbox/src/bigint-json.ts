@@ -6,11 +6,16 @@ const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/g;
 /** `JSON.stringify`, except that it writes a bigint as a number with all its digits. Use it for payloads, which can contain one. */
 export function stringifyJson(value: unknown): string {
   try {
-    // A replacer would make every value several times slower.
-    return JSON.stringify(value);
+    // A replacer would make every value several times slower. Some applications give bigints a `toJSON`, which may round them.
+    return 'toJSON' in BigInt.prototype ? stringifyWithBigints(value, keepBigint) : JSON.stringify(value);
   } catch {
-    return stringifyWithBigints(value, (_, found) => found);
+    return stringifyWithBigints(value, keepBigint);
   }
+}
+
+function keepBigint(this: object, name: string, found: unknown): unknown {
+  const own: unknown = Reflect.get(this, name);
+  return typeof own === 'bigint' ? own : found;
 }
 
 /** Node 20 has no `JSON.rawJSON`. A bigint is therefore written as a string with a random mark, which then loses its mark and quotes. */

@@ -73,6 +73,15 @@ test('stringifyJson writes what is read back', () => {
   );
 });
 
+test('stringifyJson ignores a toJSON that the application has given to bigints', () => {
+  Reflect.set(BigInt.prototype, 'toJSON', () => 0);
+  try {
+    expect(stringifyJson({ ids: [ID] })).toBe(`{"ids":[${String(ID)}]}`);
+  } finally {
+    Reflect.deleteProperty(BigInt.prototype, 'toJSON');
+  }
+});
+
 test('the JSON of an event has its bigints as strings', () => {
   const event = testEvent({ payload: { ids: [ID] }, headers: { tenant: ID } });
   expect(JSON.parse(JSON.stringify(event))).toMatchObject({
