@@ -220,6 +220,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
       folder.file('.env.staging'),
       `STRANDLINE_DATABASE_URL=${server.url('rotated', 'rotated').replace('secret', 'other')}\n`,
     );
-    expect(await status('_AUTHENTICATION', '--pipeline orders')).toContain(refused.action.split('\n')[0]);
+    // Health may report LOGIN_REFUSED first, whose action begins with the last of the remedy's answers.
+    const [sentence] = refused.action.split(/(?<=[.?])\s/);
+    expect(await status('_AUTHENTICATION', '--pipeline orders')).toContain(sentence);
   });
 });

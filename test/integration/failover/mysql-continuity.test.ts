@@ -347,7 +347,7 @@ test('MariaDB is not asked to scan its binlog for a visibility check', async () 
   const queries = JSON.stringify(
     await app.sql('set global general_log = OFF', 'select argument from mysql.general_log'),
   );
-  expect(queries).toContain('consistent snapshot');
+  expect(queries).toContain('binlog_snapshot_');
   expect(queries).not.toContain('binlog_gtid_pos');
 });
 

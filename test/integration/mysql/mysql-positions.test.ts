@@ -319,7 +319,7 @@ describe('logins of MySQL', () => {
       user,
       password,
       database: pathname.slice(1),
-      ...(tls ? { ssl: { rejectUnauthorized: false } } : {}),
+      ssl: tls && { rejectUnauthorized: false },
     };
     const [plugin] = await db.pool.query<RowDataPacket[]>(
       'SELECT plugin AS p FROM mysql.user WHERE user = ?',

@@ -81,6 +81,8 @@ test.each([
     await app.start();
     await untilHandled(app, 'late', 'next');
     expect(app.log.fieldsOf('repairing the gap')).toMatchObject({ rows: 2, isBounded: false });
+    // An event counts as delivered once its offset is saved.
+    await app.stop();
     expect(await app.verify()).toMatchObject({ verdict: 'complete', preexisting: 1, delivered: 3 });
   },
 );
