@@ -23,7 +23,12 @@ const CHANGES = {
   freeze: (site: Site) => site.sql('vacuum freeze outbox'),
   vacuumFull: (site: Site) => site.sql('vacuum full outbox'),
   rewrite: (site: Site) => site.sql("alter table outbox alter payload type text using payload || ''"),
-  addColumn: (site: Site) => site.sql('alter table outbox add if not exists note text'),
+  // A staged table could not be attached without it.
+  addColumn: (site: Site) =>
+    site.sql(`do $$ declare t regclass; begin
+      for t in select oid from pg_class where relname ~ '^(outbox|staged_[0-9]+)$' and not relispartition loop
+        execute format('alter table %s add if not exists note text', t);
+      end loop; end $$`),
   truncate: (site: Site) => site.sql('truncate outbox', site.row({ id: 1 }), site.row({ id: 2 })),
 };
 
