@@ -40,7 +40,10 @@ function eventsFrom(first: number): Event[] {
   }));
 }
 
-const parsed = ({ json }: Event): unknown => JSON.parse(json);
+const parsed = ({ order }: Event): unknown => ({
+  orderId: Number.isSafeInteger(Number(order)) ? Number(order) : BigInt(order),
+  note: 'Zoë',
+});
 const php = ({ type, order }: Event): string =>
   `O:${String(type.length)}:"${type}":1:{s:7:"orderId";i:${order};}`;
 

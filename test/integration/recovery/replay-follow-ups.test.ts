@@ -62,7 +62,7 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
   ],
   ['an adapter whose pool has callbacks', callbackInbox, {}],
 ])(
-  '%s: a rebuild warns of follow-up events, unless they are under !ctx.replay',
+  "%s: with onMistake: 'warn' a rebuild warns of follow-up events, unless they are under !ctx.replay",
   async (_, handlerOf, options) => {
     await using outbox = await testOutbox('postgres');
     await using database = await InboxDatabase.create('postgres');
@@ -76,7 +76,7 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
     const pipeline = await pipelines.start(handlerOf(database, write) as never, {
       deadLetters: deadLetters({ postgres: { url: database.url } }),
       history: {},
-      onMistake: 'fail',
+      onMistake: 'warn',
       onReplayStart: () => undefined,
       ...(options as Pick<PipelineOptions, 'batch'>),
     });
@@ -102,7 +102,7 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
   },
 );
 
-test("under defaults: '0.7' a rebuild stops at a follow-up event, and finishes once the call is guarded", async () => {
+test('a rebuild stops at a follow-up event, and finishes once the call is guarded', async () => {
   await using outbox = await testOutbox('postgres');
   await using database = await InboxDatabase.create('postgres');
   await using pipelines = new Pipelines(outbox, 'orders');
@@ -113,7 +113,7 @@ test("under defaults: '0.7' a rebuild stops at a follow-up event, and finishes o
     if (!(isGuarded && replay)) await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
   };
   const pipeline = await pipelines.start(database.handler(counting(write)), {
-    defaults: '0.7',
+    history: {},
     deadLetters: deadLetters({ postgres: { url: database.url } }),
     onReplayStart: () => undefined,
   });

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { databaseKinds } from '@strandline/test-kit';
+import { databaseKinds, statementsOf } from '@strandline/test-kit';
 import type { Pool, PoolClient } from 'pg';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { inboxGrants } from '../../../packages/handlers/src/inbox/statements/needs.js';
@@ -22,7 +22,7 @@ async function asked(work: Promise<unknown>): Promise<string[]> {
   );
   expect(error).toMatchObject({ code: 'INBOX_SCHEMA' });
   const [, statements = ''] = /exactly this: (.*);$/.exec((error as Error).message) ?? [];
-  return statements.split('; ');
+  return statementsOf(statements);
 }
 
 describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
