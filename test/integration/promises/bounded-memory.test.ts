@@ -83,15 +83,15 @@ describe.each(databaseKinds)('%s: what is read and not settled has a limit', (ki
       await outbox.insertInOneTransaction(rowsInTurn(rows, rows).map(({ key }) => ({ key, payload })));
 
       const full = await untilFull(life);
-      expect(full.status.bytes).toBeGreaterThanOrEqual(window.bytes);
+      // The next row would not fit.
+      expect(full.status.bytes).toBeGreaterThan(window.bytes - MiB);
       await watchFor(1_000, 'paused', async () => (await life.report()).status.paused === 'window');
       // The rows take 200 MiB.
       expect(await retainedSince(before, life)).toBeLessThan(48);
       life.release();
       await runs.history.untilSucceeded(rows, 60_000);
       const after = await life.report();
-      // The last one that was let in may have crossed the line.
-      expect(after.mostBytes).toBeLessThan(window.bytes + MiB);
+      expect(after.mostBytes).toBeLessThanOrEqual(window.bytes);
       expect(after.status).toMatchObject({ paused: null, bytes: 0 });
     });
 
